@@ -20,7 +20,7 @@ test: tools
 	cargo test $(SERVER)
 	cargo test -p stint-loadtest
 
-## Checks what must hold before a change is merged: format, lints, tests, alerts, manifests, pages, and faults.
+## Checks what must hold before a change is merged: format, lints, tests, alerts, manifests, pages, the API, and faults.
 verify:
 	cargo fmt --all --check
 	cargo clippy $(SERVER) --all-targets -- -D warnings
@@ -29,6 +29,7 @@ verify:
 	dashboards/check
 	.ci/kubernetes
 	.ci/pages
+	.ci/api
 	$(MAKE) chaos-short
 
 ## Formats the code, and applies the fixes that clippy suggests.

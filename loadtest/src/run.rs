@@ -266,8 +266,8 @@ fn token(length: usize) -> String {
 
 /// Ten Base62 characters, so that the alias has the form of a code: five from the token and five from the number.
 fn short_alias(token: &str, number: u64) -> String {
-    let digits = stint_idgen::base62::shortest(number);
-    format!("{}{digits:0>5}", &token[..5])
+    // In Base62, aliases such as `…1` and `…l` would look alike, which the server refuses.
+    format!("{}{number:05x}", &token[..5])
 }
 
 #[cfg(test)]
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn short_aliases_have_ten_characters_and_tokens_differ() {
         assert_eq!(short_alias("abcdefgh", 1), "abcde00001");
-        assert_eq!(short_alias("abcdefgh", 62 * 62), "abcde00100");
+        assert_eq!(short_alias("abcdefgh", 47), "abcde0002f");
         assert_eq!(token(8).len(), 8);
         assert_ne!(token(8), token(8));
     }

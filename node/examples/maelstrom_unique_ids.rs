@@ -93,8 +93,9 @@ async fn serve(loaded: &Loaded) -> anyhow::Result<()> {
         max_block: config.ids.max_block,
         patience: config.http.request_timeout.get(),
     };
-    let ids = RaftIds::without_links(
+    let ids = RaftIds::start(
         allocators_client(&config.cluster)?,
+        None,
         options,
         IdMetrics::new(&Registry::new()?, "raft"),
         Arc::new(SystemClock),

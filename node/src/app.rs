@@ -11,6 +11,7 @@ mod coordination;
 mod dev;
 mod frontend;
 mod limits;
+mod link_settings;
 mod migrate;
 mod serve;
 

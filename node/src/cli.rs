@@ -18,7 +18,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::config::{EXIT_USAGE, Role, WebUrl};
 
 pub use allocator::AllocatorArgs;
-pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, Target};
+pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKeyArgs, Target};
 pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
 pub use links::{

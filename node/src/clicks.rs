@@ -31,6 +31,7 @@ use crate::ports::entropy::{Entropy, random_128};
 use crate::ports::spawn::Spawn;
 use crate::redis_server::RedisServer;
 
+pub(crate) use self::agent::Agent;
 pub use self::collector::{Collector, Profile, Target, Visit};
 pub use self::countries::{Countries, CountriesError};
 

@@ -14,6 +14,7 @@ mod error;
 mod http;
 mod ids;
 mod layers;
+mod links;
 mod load;
 mod log;
 mod pages;
@@ -39,6 +40,7 @@ pub use environment::{ClientEnvironment, client_environment, unicode_variables};
 pub use error::ConfigError;
 pub use http::{HttpConfig, LimitsConfig, RedirectStatus};
 pub use ids::{IdSourceKind, IdsConfig};
+pub use links::LinksConfig;
 pub use load::{Inputs, Loaded, load};
 pub use log::{LogConfig, LogFilter, LogFormat, TraceConfig};
 pub use pages::{Color, PagesConfig};
@@ -86,6 +88,8 @@ impl Role {
 pub struct Config {
     /// The public port.
     pub http: HttpConfig,
+    /// The names and targets of links.
+    pub links: LinksConfig,
     /// The look of the pages.
     pub pages: PagesConfig,
     /// The admin port.

@@ -136,6 +136,11 @@ impl DataDir {
         self.path.join("raft")
     }
 
+    /// The file in which an allocator records administrative commands.
+    pub fn audit_log(&self) -> PathBuf {
+        self.path.join("audit.log")
+    }
+
     /// The bootstrap API key's file.
     pub fn admin_key_file(&self) -> PathBuf {
         self.path.join("admin.key")

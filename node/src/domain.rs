@@ -4,11 +4,14 @@
 pub mod access;
 pub mod alias;
 pub mod disabled;
+pub mod hosts;
 pub mod identity;
 pub mod label;
 pub mod link;
 pub mod rate;
+pub mod redirect;
 pub mod search_text;
+pub mod sparse;
 pub mod statistics;
 pub mod target_url;
 pub mod timestamp;

@@ -157,7 +157,7 @@ impl Line {
         let scopes = scopes.ok_or("a key in a file must have the scope `ids` or `admin`, and no other")?;
         let namespaces = Namespaces::parse(self.namespaces.as_deref(), scopes).map_err(|error| error.to_string())?;
         let owner = if scopes.allow(Scope::Admin) { OwnerId::ADMIN } else { OwnerId::ANONYMOUS };
-        Ok((hash, Identity { name, caller: Caller { owner, scopes }, namespaces }))
+        Ok((hash, Identity { key_id: None, name, caller: Caller { owner, scopes }, namespaces }))
     }
 }
 

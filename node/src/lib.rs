@@ -9,8 +9,8 @@
 //!   [`redis_server`]
 //! - [`http`], [`resp`], [`admin`], [`tasks`]: the entry points
 //! - [`client`]: the commands that talk to a server over HTTP
-//! - [`config`], [`cli`], [`telemetry`], [`metrics`], [`lifecycle`], [`data_dir`], [`keys_file`]: configuration and
-//!   operation of the process
+//! - [`config`], [`cli`], [`telemetry`], [`metrics`], [`lifecycle`], [`data_dir`], [`keys_file`], [`hosts_file`]:
+//!   configuration and operation of the process
 //! - [`app`]: connects the components. Only this module chooses the implementations
 //! - [`program`]: runs a command
 
@@ -24,6 +24,7 @@ pub mod client;
 pub mod config;
 pub mod data_dir;
 pub mod domain;
+pub mod hosts_file;
 pub mod http;
 pub mod ids;
 pub mod keys_file;

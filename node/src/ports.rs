@@ -1,6 +1,8 @@
 //! The traits through which the use cases reach databases, caches, allocators and clocks, with their errors. No port
 //! depends on a specific backend.
 
+pub mod abuse_store;
+pub mod audit_store;
 pub mod block_store;
 pub mod change_feed;
 pub mod click_store;

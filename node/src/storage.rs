@@ -1,10 +1,12 @@
 //! Implementations of the storage ports. Only this module knows which database is used.
 
 mod click_sums;
+mod columns;
 #[cfg(test)]
 mod conformance;
 mod letters;
 mod new_links;
+mod portable;
 pub mod postgres;
 pub mod sqlite;
 #[cfg(test)]

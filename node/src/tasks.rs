@@ -13,7 +13,9 @@ use crate::metrics::Registry;
 use crate::ports::change_feed::ChangeFeed;
 use crate::ports::clock::Clock;
 use crate::ports::error_chain::Chain;
-use crate::ports::link_store::LinkStore;
+use crate::ports::link_store::{LinkStore, StoreError};
+use crate::service::domains::ManageDomains;
+use crate::service::keys::ManageKeys;
 use crate::service::lists::ListLinks;
 
 /// How often histogram samples are added to their buckets.
@@ -26,6 +28,9 @@ const BETWEEN_CHUNKS: Duration = Duration::from_millis(50);
 const IDEMPOTENCY_KEPT_MS: u64 = 24 * 60 * 60 * 1000;
 /// How often new links are added to the search index. Until then, each search reads them one by one.
 const INDEX_LINKS_EVERY: Duration = Duration::from_secs(1);
+/// How often a node looks for changed domains. They must apply within a second.
+const REFRESH_DOMAINS_EVERY: Duration = Duration::from_millis(400);
+const SAVE_KEY_USES_EVERY: Duration = Duration::from_secs(1);
 
 /// Adds raw histogram samples to their buckets. Otherwise they would take more and more memory.
 pub async fn fold_metrics(registry: Registry, stop: CancellationToken) {
@@ -96,6 +101,29 @@ pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
         if !pause(rest, &stop).await {
             return;
         }
+    }
+}
+
+/// Follows the changes of blocked and allowed domains; never returns.
+pub async fn follow_domains(domains: Arc<ManageDomains>) {
+    repeat(REFRESH_DOMAINS_EVERY, "read the blocked domains", || domains.refresh()).await;
+}
+
+/// Records when API keys were last used; never returns.
+pub async fn save_key_uses(keys: Arc<ManageKeys>) {
+    repeat(SAVE_KEY_USES_EVERY, "record the use of API keys", || keys.save_uses()).await;
+}
+
+/// Of several failures in a row, only the first is logged.
+async fn repeat<F: Future<Output = Result<(), StoreError>>>(pause: Duration, what: &str, work: impl Fn() -> F) {
+    let mut was_failing = false;
+    loop {
+        sleep(pause).await;
+        let outcome = work().await;
+        if let (Err(error), false) = (&outcome, was_failing) {
+            tracing::warn!(error = %Chain(error), "can't {what}; trying again");
+        }
+        was_failing = outcome.is_err();
     }
 }
 

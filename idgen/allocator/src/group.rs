@@ -36,6 +36,7 @@ pub use super::options::GroupOptions;
 use super::rpc::{CHANGE_TIMEOUT, path};
 use super::state_machine::{Raft, StateMachine};
 use super::types::{Member, NodeId, SeededRuntime, TypeConfig};
+use crate::admin_log::AdminLog;
 use crate::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
@@ -76,6 +77,7 @@ pub struct Group {
     state: StateMachine,
     peers: Peers,
     proposer: Arc<Proposer>,
+    pub(crate) admin_log: AdminLog,
     /// When a leader was last heard by this member.
     leader_heard: Mutex<Option<Instant>>,
     /// The last status as JSON, and when its creation began.
@@ -154,6 +156,7 @@ impl Group {
             state,
             peers,
             proposer,
+            admin_log: AdminLog { file: options.admin_log, clock: options.clock },
             leader_heard: Mutex::new(None),
             last_status: tokio::sync::Mutex::default(),
         };

@@ -8,6 +8,7 @@
 //! - [`rpc`], [`transport`]: what processes send each other, and how they connect
 //! - [`ports`]: traits for the clock, randomness and tasks, and [`ports::coordination::Allocator`], which nodes use
 
+mod admin_log;
 pub mod audit;
 mod bootstrap;
 mod channel;

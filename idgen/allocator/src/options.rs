@@ -1,5 +1,6 @@
 //! The options of a member, and those of openraft.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ pub struct GroupOptions {
     pub restored: bool,
     /// The metrics to update, if any.
     pub metrics: Option<MemberMetrics>,
+    /// The file to which administrative commands are appended, if any.
+    pub admin_log: Option<PathBuf>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// The source of randomness, for identities and election timeouts.
@@ -42,6 +45,7 @@ impl GroupOptions {
             entries_kept: 6_000,
             restored: false,
             metrics: None,
+            admin_log: None,
             clock,
             entropy,
         }

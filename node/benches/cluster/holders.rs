@@ -65,8 +65,9 @@ async fn run(count: usize) -> Result<Run> {
             max_block: 10_000_000,
             patience: Duration::from_secs(5),
         };
-        let ids = RaftIds::without_links(
+        let ids = RaftIds::start(
             Arc::new(allocator(&servers)),
+            None,
             options,
             metrics.clone(),
             Arc::new(SystemClock),

@@ -65,6 +65,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let mut group = GroupOptions::new(Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
     let raft_metrics = member_metrics(&registry);
     group.metrics = Some(raft_metrics.clone());
+    group.admin_log = Some(dir.audit_log());
     let storage = Storage::open(&dir.raft(), config.cluster.node_id, &group).context("the allocator can't start")?;
     let options = member_options(config, bootstrap, group);
     let (member, task) = AllocatorMember::new(storage, dialer(tls.clone()), connections.clone(), options);

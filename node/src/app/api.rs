@@ -1,6 +1,5 @@
 //! Builds the API behind the public port from the adapters of a role.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,13 +8,15 @@ use anyhow::Context;
 use axum::http::StatusCode;
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::{CodeKey, Key, KeyCodec};
+use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
 use super::brand::brand;
+use super::link_settings::LinkSettings;
 use crate::batch::Batcher;
 use crate::cache::memory::MemoryLinkCache;
-use crate::clicks::{self, ClickOptions, Collector, Countries};
+use crate::clicks::{self, ClickOptions, Collector};
 use crate::config::{Config, Role};
 use crate::domain::access::ApiKeyHash;
 use crate::http::capacity::{BodyBudget, BulkCapacity, Places};
@@ -30,25 +31,31 @@ use crate::ids::snowflake::SnowflakeIds;
 use crate::keys_file::KeysFile;
 use crate::lifecycle::Tasks;
 use crate::metrics::{ClickMetrics, HttpMetrics, KeyMetrics, LinkMetrics, Registry};
+use crate::ports::abuse_store::AbuseStore;
+use crate::ports::audit_store::AuditStore;
 use crate::ports::click_store::ClickStore;
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::random_128;
 use crate::ports::id_source::KeySource;
 use crate::ports::key_store::KeyStore;
 use crate::ports::link_search::LinkSearch;
-use crate::ports::link_store::{CreateOutcome, LinkStore, NewLink, VisitOutcome};
+use crate::ports::link_store::{CreateOutcome, Edit, LinkStore, NewLink, VisitOutcome};
 use crate::ports::spawn::Spawn;
 use crate::redis_server::RedisServer;
+use crate::service::audit::AuditLog;
 use crate::service::cluster::{InspectCluster, KnownServers, ReservedIds};
 use crate::service::create::CreateLinks;
 use crate::service::decode_ids::DecodeIds;
+use crate::service::domains::ManageDomains;
+use crate::service::edits::{Edited, make_edits};
 use crate::service::health::{Health, Optional};
 use crate::service::issue_ids::IssueIds;
 use crate::service::keys::{ConfiguredKeys, IdentifyCallers, ManageKeys};
-use crate::service::links::{Edit, Edited, ManageLinks, make_edits};
+use crate::service::links::ManageLinks;
 use crate::service::lists::ListLinks;
 use crate::service::namespaces::ManageNamespaces;
-use crate::service::own_host::OwnHost;
+use crate::service::passwords::Passwords;
+use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
 use crate::service::stats::LinkStats;
 use crate::service::tiers::Tiers;
@@ -58,6 +65,21 @@ use crate::tasks;
 
 /// How long a request for IDs waits for a new block before it is answered with 503.
 const ID_PATIENCE: Duration = Duration::from_secs(2);
+/// How long startup waits for the blocked domains. Without any database server, cached links must redirect anyway.
+const DOMAINS_READ_WITHIN: Duration = Duration::from_secs(2);
+
+/// Everything that a database stores, except clicks.
+pub(super) trait Database: LinkStore + LinkSearch + KeyStore + AbuseStore + AuditStore {}
+
+impl<S: LinkStore + LinkSearch + KeyStore + AbuseStore + AuditStore> Database for S {}
+
+/// What the routes of all nodes use if the node has a database.
+pub(super) struct DatabaseParts {
+    keys: Arc<ManageKeys>,
+    codec: Arc<KeyCodec>,
+    sessions: Sessions,
+    audit: AuditLog,
+}
 
 /// What the API of every node is built from.
 pub(super) struct IdParts<'a> {
@@ -81,10 +103,8 @@ pub(super) struct IdParts<'a> {
 /// The additional parts of the API on nodes that serve links.
 pub(super) struct LinkParts<'a> {
     pub(super) code_key: &'a CodeKey,
-    pub(super) own_host: Arc<OwnHost>,
-    pub(super) store: Arc<dyn LinkStore>,
-    pub(super) search: Arc<dyn LinkSearch>,
-    pub(super) api_keys: Arc<dyn KeyStore>,
+    pub(super) settings: LinkSettings,
+    pub(super) database: Arc<dyn Database>,
     /// The source of link keys.
     pub(super) link_keys: Arc<dyn KeySource>,
     /// The caches in front of the store.
@@ -103,12 +123,6 @@ pub(super) fn local_cache(config: &Config, runtime: &Runtime) -> Arc<MemoryLinkC
     Arc::new(MemoryLinkCache::new(entries, ttl, Arc::clone(&runtime.clock)))
 }
 
-/// The file with the countries of visitors, if there is one.
-pub(super) fn open_countries(config: &Config) -> anyhow::Result<Option<Arc<Countries>>> {
-    let open = |file: &String| Countries::open(Path::new(file)).map(Arc::new);
-    config.clicks.country_database.as_ref().map(open).transpose().context("the countries (clicks.country_database)")
-}
-
 /// The admin key and the file of keys, if they are configured.
 pub(super) fn configured_keys(config: &Config) -> anyhow::Result<ConfiguredKeys> {
     let open = |file: &String| KeysFile::open(Path::new(file)).map(Arc::new);
@@ -119,7 +133,7 @@ pub(super) fn configured_keys(config: &Config) -> anyhow::Result<ConfiguredKeys>
 /// Starts counting clicks in `store`, through `stream` if there is one.
 pub(super) fn start_clicks(
     config: &Config,
-    countries: Option<Arc<Countries>>,
+    links: &LinkSettings,
     stream: Option<RedisServer>,
     store: Arc<dyn ClickStore>,
     registry: &Registry,
@@ -128,7 +142,7 @@ pub(super) fn start_clicks(
 ) -> Arc<Collector> {
     let options = ClickOptions::new(config.clicks.queue_size);
     clicks::start(
-        ClickOptions { keep_days: config.clicks.keep_days, countries, ..options },
+        ClickOptions { keep_days: config.clicks.keep_days, countries: links.countries.clone(), ..options },
         stream,
         store,
         Arc::clone(&runtime.clock),
@@ -138,14 +152,12 @@ pub(super) fn start_clicks(
     )
 }
 
-/// Builds the API of a node. Without a database, it has no `keys`, no `codec` for codes of links, and no `sessions`.
-pub(super) fn id_api(
-    parts: IdParts<'_>,
-    keys: Option<Arc<ManageKeys>>,
-    codec: Option<Arc<KeyCodec>>,
-    sessions: Option<Sessions>,
-    runtime: &Runtime,
-) -> IdApi {
+/// Builds the API that every node has.
+pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtime: &Runtime) -> IdApi {
+    let (keys, codec, sessions, audit) = match database {
+        Some(DatabaseParts { keys, codec, sessions, audit }) => (Some(keys), Some(codec), Some(sessions), audit),
+        None => (None, None, None, AuditLog { store: None, clock: Arc::clone(&runtime.clock) }),
+    };
     let IdParts { allocator, namespaces, registry, background, .. } = parts;
     let failures = Arc::new(Failures::default());
     let (reported, stop) = (Arc::clone(&failures), background.stopping());
@@ -164,10 +176,11 @@ pub(super) fn id_api(
     IdApi {
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes, key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
-        namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator)),
+        namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),
         callers: IdentifyCallers::new(parts.keys, keys),
         sessions,
+        audit,
         allocator,
         health,
         clock: Arc::clone(&runtime.clock),
@@ -185,45 +198,73 @@ pub(super) fn id_api(
 }
 
 /// Builds the API of a node with links, and starts the workers that write them.
-pub(super) fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
-    let LinkParts { code_key, own_host, store, tiers, .. } = links;
-    let clock = Arc::clone(&runtime.clock);
+pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
+    let LinkParts { code_key, mut settings, database, tiers, .. } = links;
+    let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
+    let (store, background) = (|| Arc::clone(&database), parts.background);
     let codec = Arc::new(KeyCodec::new(code_key));
-    let keys = Arc::new(ManageKeys::new(links.api_keys, Arc::clone(&clock), Arc::clone(&runtime.entropy)));
-    let background = parts.background;
-    let allocator = Arc::clone(&parts.allocator);
-    let cluster = InspectCluster::new(links.known, allocator, parts.health.clone(), Arc::clone(&clock));
-    let sessions = Sessions::new(code_key, Arc::clone(&runtime.entropy));
-    let common = id_api(parts, Some(Arc::clone(&keys)), Some(Arc::clone(&codec)), Some(sessions), runtime);
+    let audit = AuditLog { store: Some(store()), clock: clock() };
+    let keys = Arc::new(ManageKeys::new(store(), audit.clone(), clock(), entropy()));
+    let cluster = InspectCluster::new(links.known, Arc::clone(&parts.allocator), parts.health.clone(), clock());
+    let sessions = Sessions::new(code_key, entropy());
+    let shared = DatabaseParts { keys: Arc::clone(&keys), codec: Arc::clone(&codec), sessions, audit: audit.clone() };
+    let common = id_api(parts, Some(shared), runtime);
     let Workers { writes, edits, visits } =
-        start_workers(&store, &tiers, links.write_batches, background, &common.link_metrics);
-    let resolve =
-        Arc::new(ResolveLinks::new(Arc::clone(&store), tiers.clone(), Arc::clone(&codec), visits, Arc::clone(&clock)));
-    let lists = Arc::new(ListLinks::new(Arc::clone(&store), links.search, Arc::clone(&codec)));
+        start_workers(&(store() as _), &tiers, links.write_batches, background, &common.link_metrics);
+    let resolve = ResolveLinks::new(store(), tiers.clone(), Arc::clone(&codec), visits, settings.ignore_case, clock());
+    let lists = Arc::new(ListLinks::new(store(), store(), Arc::clone(&codec)));
     background.start("search index", tasks::index_links(Arc::clone(&lists), background.stopping()));
+    background.start_endless("key uses", tasks::save_key_uses(Arc::clone(&keys)));
+    settings.watch_files(background, &common.link_metrics.broken_lists);
+    let create = Arc::new(CreateLinks {
+        keys: links.link_keys,
+        store: store(),
+        writes,
+        edits,
+        tiers,
+        resolve: Arc::new(resolve),
+        codec: Arc::clone(&codec),
+        targets: Arc::clone(&settings.targets),
+        knows_countries: settings.countries.is_some(),
+        passwords: Passwords::new(entropy()),
+        clock: clock(),
+        entropy: entropy(),
+    });
+    let domains = ManageDomains::new(store(), Arc::clone(&settings.targets), audit.clone());
     Api {
         common: Arc::new(common),
-        create: CreateLinks::new(
-            links.link_keys,
-            Arc::clone(&store),
-            writes,
-            tiers,
-            Arc::clone(&codec),
-            Arc::clone(&own_host),
-            Arc::clone(&clock),
-            Arc::clone(&runtime.entropy),
-        ),
-        links: ManageLinks::new(store, edits, Arc::clone(&resolve), own_host, Arc::clone(&clock)),
+        links: ManageLinks { create: Arc::clone(&create), audit: audit.clone(), renaming: Mutex::default() },
+        resolve: Arc::clone(&create.resolve),
+        passwords: create.passwords.clone(),
+        password_checks: Places::for_passwords(),
+        create,
         lists,
-        resolve,
+        targets: settings.targets,
+        countries: settings.countries,
+        domains: start_domains(domains, background).await,
+        reports: ManageReports::new(store(), store(), audit),
         clicks: links.clicks,
-        stats: LinkStats::new(links.click_store, clock),
+        stats: LinkStats::new(links.click_store, clock()),
         keys,
         codec,
-        cursors: Cursors::new(code_key, Arc::clone(&runtime.entropy)),
+        cursors: Cursors::new(code_key, entropy()),
         bulk_capacity: BulkCapacity::default(),
         cluster,
     }
+}
+
+/// Reads the blocked domains before the first redirect, and then follows their changes.
+async fn start_domains(domains: ManageDomains, background: &Tasks) -> Arc<ManageDomains> {
+    let reading = async {
+        while domains.refresh().await.is_err() {
+            tokio::time::sleep(DOMAINS_READ_WITHIN / 40).await;
+        }
+    };
+    // The task below logs why this failed.
+    let _ = tokio::time::timeout(DOMAINS_READ_WITHIN, reading).await;
+    let domains = Arc::new(domains);
+    background.start_endless("blocked domains", tasks::follow_domains(Arc::clone(&domains)));
+    domains
 }
 
 /// The random number with which all request IDs of this process begin.
@@ -312,14 +353,12 @@ pub(super) fn http_settings(config: &Config, role: Role, public_url: &str) -> an
         brand: brand(&config.pages)?,
         redirect_status: StatusCode::from_u16(config.http.redirect_status.get()).expect("it was checked: 301 to 308"),
         confirm_limited: config.http.confirm_limited,
+        cors_origins: config.http.cors_origins.clone(),
+        home_url: config.links.home_url.clone(),
+        unknown_url: config.links.unknown_url.clone(),
+        expired_url: config.links.expired_url.clone(),
         anonymous_create: config.anonymous_create(role),
         max_body_size: config.http.max_body_size.as_usize(),
         request_timeout: config.http.request_timeout.get(),
     })
-}
-
-/// The host of this service. Links to it are rejected, because they would lead in a circle.
-pub(super) fn own_host(public_url: &str, listener: SocketAddr) -> anyhow::Result<Arc<OwnHost>> {
-    let public_url = public_url.parse().context("the public URL (http.public_url)")?;
-    Ok(Arc::new(OwnHost::new(&public_url, listener).context("the public URL (http.public_url) has no host")?))
 }

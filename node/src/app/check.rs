@@ -1,9 +1,10 @@
 //! The startup checks that need no running node. `stint config check` runs them, to report errors before a start.
 
-use super::api::{configured_keys, open_countries};
+use super::api::configured_keys;
 use super::brand::brand;
 use super::coordination::certificates;
 use super::frontend::resp_tls;
+use super::link_settings::LinkSettings;
 use super::serve::{database_servers, redis_server};
 use crate::config::{Config, Role};
 use crate::storage::postgres::servers::Servers;
@@ -15,7 +16,7 @@ use crate::storage::postgres::servers::Servers;
 pub fn check_start(config: &Config, role: Role) -> anyhow::Result<()> {
     if role != Role::Allocator {
         brand(&config.pages)?;
-        open_countries(config)?;
+        LinkSettings::read(config, config.http.listen.get())?;
         configured_keys(config)?;
         resp_tls(&config.resp)?;
     }

@@ -10,12 +10,10 @@ use anyhow::Context;
 use stint_idgen::CodeKey;
 
 use self::health::{OwnServers, watch_health};
-use super::api::{
-    IdParts, LinkParts, configured_keys, http_settings, id_options, link_api, local_cache, open_countries, own_host,
-    start_clicks,
-};
+use super::api::{IdParts, LinkParts, configured_keys, http_settings, id_options, link_api, local_cache, start_clicks};
 use super::frontend::{Frontend, Ports};
 use super::limits::rate_limits;
+use super::link_settings::LinkSettings;
 use super::{CLOSED_WITHIN, Runtime};
 use crate::config::{Config, Role, Secret};
 use crate::data_dir::{DataDir, SecretKey};
@@ -68,8 +66,8 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     // Ports are bound first: a port in use is the most common mistake, and nothing has been changed yet.
     let ports = Ports::bind(config)?;
     let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
-    let own_host = own_host(&public_url, address)?;
-    let (settings, countries) = (http_settings(config, Role::Dev, &public_url)?, open_countries(config)?);
+    let link_settings = LinkSettings::read(config, address)?;
+    let settings = http_settings(config, Role::Dev, &public_url)?;
     let keys = configured_keys(config)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
     // Reads the code key before anything is written, so that a missing one is reported in time.
@@ -98,18 +96,16 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     };
     let links = LinkParts {
         code_key: &code_key,
-        own_host,
-        store: Arc::clone(&store) as _,
-        search: Arc::clone(&store) as _,
-        api_keys: Arc::clone(&store) as _,
+        database: Arc::clone(&store) as _,
         link_keys: ids,
         tiers: Tiers::local_only(local_cache(config, &runtime)),
         write_batches: 1,
-        clicks: start_clicks(config, countries, None, Arc::clone(&store) as _, &registry, &background, &runtime),
+        clicks: start_clicks(config, &link_settings, None, Arc::clone(&store) as _, &registry, &background, &runtime),
+        settings: link_settings,
         click_store: Arc::clone(&store) as _,
         known: Arc::new(OwnServers { health, registry: registry.clone() }),
     };
-    let api = Arc::new(link_api(id_parts, links, &runtime));
+    let api = Arc::new(link_api(id_parts, links, &runtime).await);
     let frontend = ports.open(http::router(Arc::clone(&api)), Arc::clone(&api.common), &registry, &runtime)?;
     start_housekeeping(&background, &registry, raft_metrics, &store, &group, &runtime);
     Ok(DevNode {
@@ -222,7 +218,7 @@ fn start_ids(
     let fence: Arc<dyn FenceStore> = Arc::clone(store) as _;
     RaftIds::start(
         Arc::clone(group) as _,
-        fence,
+        Some(fence),
         id_options(config, "dev".to_owned()),
         IdMetrics::new(registry, "raft"),
         Arc::clone(&runtime.clock),

@@ -116,7 +116,7 @@ fn start_ids_only(
         background: &background,
         stopping: ports.stopping(),
     };
-    let api = Arc::new(id_api(id_parts, None, None, None, runtime));
+    let api = Arc::new(id_api(id_parts, None, runtime));
     ServeNode::open(ports, http::ids_only_router(Arc::clone(&api)), api, background, registry, runtime)
 }
 

@@ -150,7 +150,9 @@ impl Weighter<Key, Entry> for BySize {
         let title = content.title.as_ref().map_or(0, |title| title.as_str().len());
         let tags: usize = content.tags.iter().map(str::len).sum();
         let reason = content.disabled.as_ref().and_then(Disabled::reason).map_or(0, str::len);
-        1 + ((content.url.as_str().len() + title + tags + reason) / BYTES_PER_ENTRY) as u64
+        let options = content.options.to_stored().map_or(0, |json| 2 * json.len());
+        let names: usize = entry.link.naming.former_codes.iter().map(|name| name.as_str().len()).sum();
+        1 + ((content.url.as_str().len() + options + names + title + tags + reason) / BYTES_PER_ENTRY) as u64
     }
 }
 
@@ -181,6 +183,7 @@ mod tests {
     use super::*;
     use crate::domain::label::Tags;
     use crate::domain::link::LinkContent;
+    use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
     use crate::ports::clock::ManualClock;
 
@@ -192,6 +195,7 @@ mod tests {
             version,
             created_at: UnixMs::new(0).unwrap(),
             content: None,
+            naming: Sparse::default(),
         })
     }
 
@@ -225,8 +229,15 @@ mod tests {
     fn a_long_link_counts_as_several() {
         let (cache, _) = cache();
         let url = format!("https://example.com/{}", "x".repeat(10 * BYTES_PER_ENTRY)).parse().unwrap();
-        let content =
-            LinkContent { url, expires_at: None, limit: None, title: None, tags: Tags::default(), disabled: None };
+        let content = LinkContent {
+            url,
+            expires_at: None,
+            limit: None,
+            title: None,
+            tags: Tags::default(),
+            disabled: None,
+            options: Sparse::default(),
+        };
         for number in 1..=1000 {
             let key = Key::new(number).unwrap();
             cache.remember(&Arc::new(Link { key, content: Some(content.clone()), ..Link::clone(&link(1)) }));

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, RangedI64ValueParser};
 use clap::{Args, Subcommand};
 
-use crate::config::{ClientEnvironment, Secret, WebUrl};
+use crate::config::{ClientEnvironment, Secret, Span, WebUrl};
 
 /// The default address of `stint dev`.
 const DEFAULT_SERVER: ([u8; 4], u16) = ([127, 0, 0, 1], 8080);
 
-const SCOPES: [&str; 4] = ["links:read", "links:write", "ids", "admin"];
+const SCOPES: [&str; 5] = ["links:read", "links:write", "links:shorten", "ids", "admin"];
 
 const CREATE_EXAMPLES: &str = "\
 The key is printed once and can't be shown again. Examples:
@@ -53,6 +53,8 @@ pub enum KeysCommand {
     Create(CreateKeyArgs),
     /// List the API keys, without their secrets
     List(ClientArgs),
+    /// Create a key with the same rights and print it; the old one keeps working for a while
+    Rotate(RotateKeyArgs),
     /// Revoke an API key permanently
     Revoke(RevokeKeyArgs),
 }
@@ -77,9 +79,29 @@ pub struct CreateKeyArgs {
     /// The only namespaces that the key may use; * stands for any text [default: all]
     #[arg(long, value_delimiter = ',')]
     pub namespaces: Option<Vec<String>>,
+    /// When the key expires, such as 2030-01-31T12:00:00Z [default: never]
+    #[arg(long, value_name = "TIME", conflicts_with = "file")]
+    pub expires_at: Option<String>,
     /// Add the key's hash to this file of keys instead of connecting to a server
     #[arg(long, value_name = "FILE", conflicts_with_all = ["owner", "server", "key", "data_dir"])]
     pub file: Option<PathBuf>,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint keys rotate`
+#[derive(Debug, Args)]
+pub struct RotateKeyArgs {
+    /// The old key's ID, as `stint keys list` shows it
+    #[arg(value_parser = RangedI64ValueParser::<i64>::new().range(1..))]
+    pub id: i64,
+    /// How long the old key keeps working
+    #[arg(long, value_name = "DURATION", default_value = "24h")]
+    pub grace: Span,
+    /// When the new key expires, such as 2030-01-31T12:00:00Z [default: never]
+    #[arg(long, value_name = "TIME")]
+    pub expires_at: Option<String>,
     /// The server to connect to.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -117,6 +139,7 @@ impl KeysCommand {
         match self {
             Self::Create(args) => &args.client,
             Self::List(client) => client,
+            Self::Rotate(args) => &args.client,
             Self::Revoke(args) => &args.client,
         }
     }

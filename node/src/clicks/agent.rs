@@ -92,10 +92,10 @@ const TOOLS: [&str; 3] = ["curl/", "Wget/", "stint-loadtest/"];
 
 /// What a client says about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Agent {
+pub(crate) struct Agent {
     pub(super) browser: Option<&'static str>,
-    pub(super) system: Option<&'static str>,
-    pub(super) device: Option<&'static str>,
+    pub(crate) system: Option<&'static str>,
+    pub(crate) device: Option<&'static str>,
     /// Whether it is a program that nobody looks at.
     pub(super) is_library: bool,
 }
@@ -120,7 +120,8 @@ impl Agents {
 }
 
 impl Agent {
-    fn parse(text: &str) -> Self {
+    /// Recognizes a client by its `User-Agent`.
+    pub(crate) fn parse(text: &str) -> Self {
         let contains = |part: &&str| text.contains(*part);
         let name =
             |names: &[(&str, &'static str)]| names.iter().find(|(part, _)| text.contains(part)).map(|(_, name)| *name);

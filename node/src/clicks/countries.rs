@@ -2,7 +2,10 @@
 //! a minute.
 
 #[cfg(test)]
-pub(super) mod tests;
+#[path = "../../tests/it/support/countries.rs"]
+pub(super) mod test_file;
+#[cfg(test)]
+mod tests;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -63,7 +66,7 @@ impl Countries {
     }
 
     /// The code of the country to which an address belongs, such as `DE`.
-    pub(super) fn find(&self, address: IpAddr) -> Option<String> {
+    pub fn find(&self, address: IpAddr) -> Option<String> {
         let networks = self.networks.read().unwrap_or_else(PoisonError::into_inner);
         let found = networks.reader.lookup(address).ok()?;
         // The files of MaxMind and DB-IP have it in the first place, and others in the second.

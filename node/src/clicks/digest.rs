@@ -146,10 +146,11 @@ fn count_origin(values: &mut Values, profile: &Profile<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clicks::countries::tests::file;
+    use crate::clicks::countries::test_file::file;
     use crate::domain::access::OwnerId;
     use crate::domain::label::Tags;
     use crate::domain::link::LinkContent;
+    use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
     use crate::ports::entropy::OsEntropy;
 
@@ -163,9 +164,18 @@ mod tests {
             title: None,
             tags: Tags::parse(tags).unwrap(),
             disabled: None,
+            options: Sparse::default(),
         };
         let (key, created_at) = (Key::new(number).unwrap(), UnixMs::new(0).unwrap());
-        Arc::new(Link { key, alias: None, owner: OwnerId(owner), version: 1, created_at, content: Some(content) })
+        Arc::new(Link {
+            key,
+            alias: None,
+            owner: OwnerId(owner),
+            version: 1,
+            created_at,
+            content: Some(content),
+            naming: Sparse::default(),
+        })
     }
 
     fn person(link: &Arc<Link>, last_byte: u8) -> Visit<'static> {

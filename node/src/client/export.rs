@@ -13,14 +13,15 @@ use super::{Connection, Console};
 use crate::cli::StdioPath;
 
 pub(super) async fn run(output: &StdioPath, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let all = [("limit", "1000"), ("owner", "all"), ("deleted", "true")].map(|(name, value)| (name, value.to_owned()));
+    let all = [("limit", "1000"), ("password_hashes", "true"), ("owner", "all"), ("deleted", "true")]
+        .map(|(name, value)| (name, value.to_owned()));
     let mut pages = Pages { client: connection.client(PATIENT)?, parameters: all.into(), cursor: None };
     let mut whose = "";
     // Request the first page before creating the file, so that a wrong key or address changes nothing.
     let mut links = match pages.next().await {
         Err(error) if error.status() == Some(403) => {
             whose = " (only those of the key's owner, because the key lacks the scope `admin`)";
-            pages.parameters.truncate(1);
+            pages.parameters.truncate(2);
             pages.next().await?
         }
         result => result?,

@@ -1,4 +1,4 @@
-//! `stint keys`: creates, lists and revokes API keys.
+//! `stint keys`: creates, lists, rotates and revokes API keys.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -23,8 +23,10 @@ pub(super) async fn run(
     let client = connection.client(BRIEF)?;
     match command {
         KeysCommand::Create(args) => {
-            let request =
-                json!({ "name": args.name, "owner": args.owner, "scopes": args.scopes, "namespaces": args.namespaces });
+            let request = json!({
+                "name": args.name, "owner": args.owner, "scopes": args.scopes, "namespaces": args.namespaces,
+                "expires_at": args.expires_at,
+            });
             // Don't send an idempotency key. To repeat its response, the server would have to store the new API key as
             // plain text.
             let new: Record = client.json(&Call::post("/api/v1/keys", &request, None)).await?;
@@ -48,6 +50,18 @@ pub(super) async fn run(
             }
             console.print_lines(layout(&keys).lines())
         }
+        KeysCommand::Rotate(args) => {
+            let request = json!({ "grace_s": args.grace.get().as_secs(), "expires_at": args.expires_at });
+            let new: Record =
+                client.json(&Call::post(&format!("/api/v1/keys/{}/rotate", args.id), &request, None)).await?;
+            console.note(format_args!(
+                "created API key {}; save it now, because it can't be shown again; key {} expires within {}",
+                new.text("id"),
+                args.id,
+                args.grace
+            ));
+            console.print(new.text("key"))
+        }
         KeysCommand::Revoke(args) => {
             client.send(&Call::delete(format!("/api/v1/keys/{}", args.id)), Answer::success).await?;
             console.note(format_args!("key {} is revoked", args.id));
@@ -65,13 +79,15 @@ fn layout(keys: &[Record]) -> Table {
         ("SCOPES", left),
         ("NAMESPACES", left),
         ("CREATED", left),
+        ("LAST USED", left),
+        ("EXPIRES", left),
         ("REVOKED", left),
     ];
     let mut table = Table::new(columns);
     for key in keys {
-        table.row(
-            &["id", "name", "owner", "scopes", "namespaces", "created_at", "revoked_at"].map(|field| key.text(field)),
-        );
+        let fields =
+            ["id", "name", "owner", "scopes", "namespaces", "created_at", "last_used_at", "expires_at", "revoked_at"];
+        table.row(&fields.map(|field| key.text(field)));
     }
     table
 }
@@ -90,8 +106,8 @@ mod tests {
         assert_eq!(
             layout(&page.keys).lines(),
             [
-                "ID  NAME    OWNER  SCOPES          NAMESPACES  CREATED               REVOKED",
-                "12  laptop  me     links:read,ids  a.*         2026-01-01T00:00:00Z  -"
+                "ID  NAME    OWNER  SCOPES          NAMESPACES  CREATED               LAST USED  EXPIRES  REVOKED",
+                "12  laptop  me     links:read,ids  a.*         2026-01-01T00:00:00Z  -          -        -"
             ]
         );
     }

@@ -1,8 +1,9 @@
 //! `stint links create`, `show`, `list` and `delete`, and the pages of a list of links.
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::json;
+use url::Url;
 use url::form_urlencoded::Serializer;
 
 use super::error::ClientError;
@@ -62,7 +63,7 @@ pub(super) async fn show(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
-    let (client, path) = (connection.client(BRIEF)?, path_of(&args.link));
+    let (client, path) = (connection.client(BRIEF)?, path_of(&args.link, connection.url.as_str()));
     let mut link: Record = client.json(&Call::get(&*path)).await?;
     let mut statistics: Record = client.json(&Call::get(format!("{path}/stats"))).await?;
     for field in ["clicks", "days"] {
@@ -114,15 +115,22 @@ pub(super) async fn delete(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
-    connection.client(BRIEF)?.send(&Call::delete(path_of(&args.link)), Answer::success).await?;
-    console.note("the link is deleted; its code will never be used again");
+    connection
+        .client(BRIEF)?
+        .send(&Call::delete(path_of(&args.link, connection.url.as_str())), Answer::success)
+        .await?;
+    console.note("the link is deleted; no other link will ever get its code");
     Ok(())
 }
 
 /// The API's path of a link, which is given as a code, an alias or a short URL.
-fn path_of(link: &str) -> String {
-    let code = link.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
-    format!("/api/v1/links/{}", utf8_percent_encode(code, NON_ALPHANUMERIC))
+/// An alias can have slashes, so only the path of the `server`'s own URL is removed from a short URL.
+fn path_of(link: &str, server: &str) -> String {
+    let path = |url| Url::parse(url).ok().map(|url| url.path().trim_end_matches('/').to_owned());
+    let base = format!("{}/", path(server).unwrap_or_default());
+    let in_url = path(link);
+    let code = in_url.as_ref().map_or(link, |path| path.strip_prefix(&base).unwrap_or(path)).trim_matches('/');
+    format!("/api/v1/links/{}", utf8_percent_encode(&percent_decode_str(code).decode_utf8_lossy(), NON_ALPHANUMERIC))
 }
 
 #[cfg(test)]
@@ -144,7 +152,10 @@ mod tests {
     #[test]
     fn a_link_can_be_named_by_its_code_or_its_short_url() {
         for name in ["my-link", "http://127.0.0.1:8080/my-link", "https://example.com/s/my-link/"] {
-            assert_eq!(path_of(name), "/api/v1/links/my%2Dlink");
+            assert_eq!(path_of(name, "https://example.com/s"), "/api/v1/links/my%2Dlink");
+        }
+        for name in ["2023/é", "https://sho.rt/2023/é"] {
+            assert_eq!(path_of(name, "http://127.0.0.1:8080"), "/api/v1/links/2023%2F%C3%A9");
         }
     }
 }

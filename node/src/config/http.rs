@@ -20,6 +20,9 @@ pub struct HttpConfig {
     /// The networks of proxies whose forwarding headers are used.
     #[serde(with = "text::list")]
     pub trusted_proxies: Vec<Network>,
+    /// The origins of sites whose scripts may call the API.
+    #[serde(with = "text::list")]
+    pub cors_origins: Vec<String>,
     /// The HTTP status of redirects.
     pub redirect_status: RedirectStatus,
     /// Whether visitors must confirm before they follow a link with a visit limit.

@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use url::{Position, Url};
+
 use super::Config;
 
 /// hyper doesn't accept a smaller buffer.
@@ -28,6 +30,14 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("http.request_timeout", http.request_timeout.get() > MAX_REQUEST_TIMEOUT, &"must be at most 50s");
     check("http.header_timeout", http.header_timeout.get().is_zero(), &"must not be zero");
     check("http.max_body_size", http.max_body_size.bytes() == 0, &"must not be zero");
+    for wrong in http.cors_origins.iter().filter(|origin| *origin != "*" && !is_origin(origin)) {
+        check(
+            "http.cors_origins",
+            true,
+            &format_args!("contains {wrong:?}; write it as https://app.example.com, without a path"),
+        );
+    }
+    check("links.schemes", config.links.schemes.is_empty(), &"must not be empty");
     check("http.max_connections", http.max_connections == 0, &"must not be zero");
     check("http.max_header_size", http.max_header_size.bytes() < MIN_HEADER_SIZE, &"must be at least 8KiB");
     check(
@@ -93,4 +103,10 @@ fn secrets(config: &Config) -> Vec<(&'static str, String)> {
 
 fn is_hex_128(text: &str) -> bool {
     text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Whether a browser could send this text in the header `Origin`.
+fn is_origin(text: &str) -> bool {
+    !text.contains(['*', '@'])
+        && Url::parse(text).is_ok_and(|url| url.has_host() && url[..Position::BeforePath] == *text)
 }

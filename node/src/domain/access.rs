@@ -23,6 +23,8 @@ pub enum Scope {
     LinksRead,
     /// Create, change and delete the owner's links.
     LinksWrite,
+    /// Only shorten URLs with `GET /api/v1/shorten`.
+    LinksShorten,
     /// Draw IDs.
     Ids,
     /// Everything, for all owners. This includes API keys, namespaces and the cluster.
@@ -30,13 +32,14 @@ pub enum Scope {
 }
 
 impl Scope {
-    const ALL: [Self; 4] = [Self::LinksRead, Self::LinksWrite, Self::Ids, Self::Admin];
+    const ALL: [Self; 5] = [Self::LinksRead, Self::LinksWrite, Self::LinksShorten, Self::Ids, Self::Admin];
 
     /// The scope's name in requests.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::LinksRead => "links:read",
             Self::LinksWrite => "links:write",
+            Self::LinksShorten => "links:shorten",
             Self::Ids => "ids",
             Self::Admin => "admin",
         }
@@ -48,13 +51,14 @@ impl Scope {
             Self::LinksWrite => 2,
             Self::Ids => 4,
             Self::Admin => 8,
+            Self::LinksShorten => 16,
         }
     }
 }
 
 /// A text that isn't the name of a scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("use one of links:read, links:write, ids, admin")]
+#[error("use one of links:read, links:write, links:shorten, ids, admin")]
 pub struct UnknownScope;
 
 impl FromStr for Scope {
@@ -65,7 +69,7 @@ impl FromStr for Scope {
     }
 }
 
-/// A set of scopes, stored as bits: `links:read` 1, `links:write` 2, `ids` 4, `admin` 8.
+/// A set of scopes, stored as bits: `links:read` 1, `links:write` 2, `ids` 4, `admin` 8, `links:shorten` 16.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scopes(u8);
 
@@ -92,7 +96,7 @@ impl Scopes {
 
     /// The set with these stored bits. Unknown bits are ignored.
     pub const fn from_bits(bits: u8) -> Self {
-        Self(bits & 15)
+        Self(bits & 31)
     }
 
     /// The scopes in the set.

@@ -1,20 +1,32 @@
 //! Custom aliases, and the words that are reserved for Stint's own pages.
 
-use std::borrow::Borrow;
+use std::borrow::{Borrow, Cow};
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
+use unicode_security::{GeneralSecurityProfile as _, skeleton};
+
 /// The longest alias, in characters.
 pub const MAX_ALIAS_LENGTH: usize = 64;
+/// The maximum number of parts between slashes. It limits the lookups for a path that is longer than its link's name.
+pub const MAX_SEGMENTS: usize = 4;
 
 /// Words that can't be aliases, in upper or lower case, because Stint's own pages have these paths. Some are for future
 /// pages.
 pub const RESERVED_WORDS: [&str; 12] =
     ["api", "docs", "health", "rest", "ui", "static", "admin", "login", "logout", "metrics", "livez", "readyz"];
 
-/// A custom name for a link: 1 to 64 characters of `A-Za-z0-9_-`, except reserved words.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Alias(String);
+/// Files that browsers and crawlers request by themselves, and one of Stint's own.
+const RESERVED_FILES: [&str; 4] = ["favicon.ico", "robots.txt", "sitemap.xml", "openapi.json"];
+/// What ends up behind a link that is part of a sentence. No alias ends with one of these.
+const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{200b}";
+
+/// A custom name for a link, such as `spring-sale`, `2023/review`, `v1.2` or `весна`. See [`is_well_formed`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Alias(Box<str>);
 
 /// Why a text can't be an alias.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,9 +37,12 @@ pub enum AliasError {
     /// The text is longer than [`MAX_ALIAS_LENGTH`].
     #[error("use at most {MAX_ALIAS_LENGTH} characters")]
     TooLong,
-    /// The text contains a character outside `A-Za-z0-9_-`.
-    #[error("use only the characters A-Z, a-z, 0-9, `_` and `-`")]
+    /// The text contains a character that isn't allowed.
+    #[error("use only letters, digits, `_`, `-`, `.` and `/`")]
     BadCharacter,
+    /// A slash or dot is in a place where browsers or mail programs would remove it, or there are too many slashes.
+    #[error("use `/` and `.` only between other characters, and at most {} slashes", MAX_SEGMENTS - 1)]
+    BadSeparator,
     /// The text is a reserved word, or starts with `_`.
     #[error("this name is reserved for Stint's own pages; choose another one")]
     Reserved,
@@ -35,24 +50,71 @@ pub enum AliasError {
 
 /// Whether a code or alias is reserved for Stint's own pages.
 pub fn is_reserved(name: &str) -> bool {
-    name.starts_with('_') || RESERVED_WORDS.iter().any(|word| word.eq_ignore_ascii_case(name))
+    let first = first_segment(name);
+    name.starts_with('_')
+        || name.starts_with("apple-touch-icon")
+        || RESERVED_WORDS.iter().chain(&RESERVED_FILES).any(|word| word.eq_ignore_ascii_case(first))
 }
 
-/// Whether `name` has the length and characters of an alias. Every code has them too.
+/// Whether `name` has 1 to 64 characters: letters and digits of any modern script, `_` and `-`, with `.` and `/` between
+/// them. This is true for every code, too.
 pub fn is_well_formed(name: &str) -> bool {
-    (1..=MAX_ALIAS_LENGTH).contains(&name.len())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-')
+    check(name).is_ok()
+}
+
+/// Composes accents with their letters, as they are in aliases.
+pub fn compose(name: &str) -> Cow<'_, str> {
+    if name.is_ascii() { name.into() } else { name.nfc().collect() }
+}
+
+/// Removes punctuation and spaces that were copied together with a link.
+pub fn trim_punctuation(name: &str) -> &str {
+    name.trim_end_matches(|last: char| last.is_whitespace() || PUNCTUATION.contains(last))
+}
+
+fn first_segment(name: &str) -> &str {
+    name.split_once('/').map_or(name, |(first, _)| first)
+}
+
+fn check(name: &str) -> Result<(), AliasError> {
+    // Unicode's profile for identifiers (UTS #39) has no invisible, obsolete or decorative letters.
+    let is_letter = |c: char| (c.is_alphanumeric() || is_combining_mark(c)) && c.identifier_allowed();
+    let is_bad_segment = |segment: &str| segment.is_empty() || segment.starts_with('.') || segment.ends_with('.');
+    if name.is_empty() {
+        Err(AliasError::Empty)
+    } else if name.chars().count() > MAX_ALIAS_LENGTH {
+        Err(AliasError::TooLong)
+    } else if !name.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c) || is_letter(c)) {
+        Err(AliasError::BadCharacter)
+    } else if name.split('/').count() > MAX_SEGMENTS || name.split('/').any(is_bad_segment) {
+        Err(AliasError::BadSeparator)
+    } else {
+        Ok(())
+    }
 }
 
 impl Alias {
     /// Creates an alias from a stored value, which was validated before.
-    pub const fn from_stored(alias: String) -> Self {
-        Self(alias)
+    pub fn from_stored(alias: String) -> Self {
+        Self(alias.into())
     }
 
     /// The alias as given.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// A name that is equal for all aliases that look alike, such as `paypal` and `paypa1` (the skeleton of UTS #39). It
+    /// is stored like an alias. Because of its space, it can't be requested as one.
+    #[must_use]
+    pub fn look_alike_form(&self) -> Self {
+        Self("look ".chars().chain(skeleton(&self.0)).collect())
+    }
+
+    /// The same for all aliases that differ only in case.
+    #[must_use]
+    pub fn caseless_form(&self) -> Self {
+        Self(format!("case {}", self.0.to_lowercase()).into())
     }
 }
 
@@ -60,19 +122,13 @@ impl FromStr for Alias {
     type Err = AliasError;
 
     fn from_str(text: &str) -> Result<Self, AliasError> {
-        if text.is_empty() {
-            return Err(AliasError::Empty);
-        }
-        if text.chars().count() > MAX_ALIAS_LENGTH {
-            return Err(AliasError::TooLong);
-        }
-        if !is_well_formed(text) {
-            return Err(AliasError::BadCharacter);
-        }
-        if is_reserved(text) {
+        let text = compose(text);
+        check(&text)?;
+        let imitates = |word: &&str| skeleton(word).eq(skeleton(first_segment(&text)));
+        if is_reserved(&text) || (!text.is_ascii() && RESERVED_WORDS.iter().any(imitates)) {
             return Err(AliasError::Reserved);
         }
-        Ok(Self(text.to_owned()))
+        Ok(Self(text.into()))
     }
 }
 
@@ -94,14 +150,26 @@ mod tests {
 
     #[test]
     fn ordinary_aliases_are_kept_as_given() {
-        for text in ["a", "summer1", "my-link_2026", &"x".repeat(64), "-", "Api1"] {
+        for text in [
+            "a",
+            "summer1",
+            "my-link_2026",
+            &"x".repeat(64),
+            "-",
+            "Api1",
+            "2023/review",
+            "v1.2",
+            "весна",
+            "東京",
+            "हिन्दी",
+        ] {
             assert_eq!(text.parse::<Alias>().unwrap().as_str(), text);
         }
     }
 
     #[test]
     fn reserved_words_are_refused_in_any_case() {
-        for text in ["api", "API", "ReadyZ", "_x", "_", "metrics"] {
+        for text in ["api", "API", "ReadyZ", "_x", "_", "metrics", "ui/x", "robots.txt", "l\u{43e}gin"] {
             assert_eq!(text.parse::<Alias>(), Err(AliasError::Reserved), "{text}");
         }
     }
@@ -110,7 +178,10 @@ mod tests {
     fn invalid_characters_and_lengths_are_refused() {
         assert_eq!("".parse::<Alias>(), Err(AliasError::Empty));
         assert_eq!("x".repeat(65).parse::<Alias>(), Err(AliasError::TooLong));
-        for text in ["a b", "a+", "a/b", "ä", "a.b", "a\0"] {
+        for text in ["/a", "a/", "a//b", "a/../b", ".a", "a.", "a/b/c/d/e"] {
+            assert_eq!(text.parse::<Alias>(), Err(AliasError::BadSeparator), "{text}");
+        }
+        for text in ["a b", "a+", "a%", "a?", "a\\b", "a\0", "a\u{200d}", "a\u{202e}", "a\u{3164}", "ａ"] {
             assert_eq!(text.parse::<Alias>(), Err(AliasError::BadCharacter), "{text}");
         }
     }

@@ -9,7 +9,7 @@ const MAX_REASON_LENGTH: usize = 300;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disabled {
     is_legal: bool,
-    reason: Option<String>,
+    reason: Option<Box<str>>,
 }
 
 impl Disabled {
@@ -22,7 +22,7 @@ impl Disabled {
         if let Some(reason) = &reason {
             check(reason, MAX_REASON_LENGTH)?;
         }
-        Ok(Self { is_legal, reason })
+        Ok(Self { is_legal, reason: reason.map(Into::into) })
     }
 
     /// Whether the link is disabled for legal reasons. Then only an admin can enable it.
@@ -49,7 +49,7 @@ impl Disabled {
             "451" => true,
             _ => return None,
         };
-        Some(Self { is_legal, reason: reason.map(str::to_owned) })
+        Some(Self { is_legal, reason: reason.map(Into::into) })
     }
 }
 

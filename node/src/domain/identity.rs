@@ -12,6 +12,8 @@ const MAX_PATTERNS: usize = 100;
 /// The sender of a valid API key.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Identity {
+    /// The number of the key, if it is in the database.
+    pub key_id: Option<i64>,
     /// The name of the key.
     pub name: Title,
     /// Its owner and scopes.
@@ -47,6 +49,7 @@ impl Identity {
     /// The sender of the admin key.
     pub fn admin() -> Self {
         Self {
+            key_id: None,
             name: Title::from_stored("admin".to_owned()),
             caller: Caller::BOOTSTRAP,
             namespaces: Namespaces::default(),

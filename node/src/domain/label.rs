@@ -12,7 +12,7 @@ pub const MAX_TAGS: usize = 20;
 
 /// A link's title: 1 to 300 characters, without control characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Title(String);
+pub struct Title(Box<str>);
 
 /// A tag: 1 to 64 characters, without control characters and commas.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +20,7 @@ pub struct Tag(String);
 
 /// A link's tags: at most 20, sorted, without duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tags(Vec<Tag>);
+pub struct Tags(Box<[Tag]>);
 
 /// Why a text can't be a title or tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,8 +60,8 @@ pub(super) fn check(text: &str, max: usize) -> Result<(), LabelError> {
 
 impl Title {
     /// Creates a title from a stored value, which was validated before.
-    pub const fn from_stored(title: String) -> Self {
-        Self(title)
+    pub fn from_stored(title: String) -> Self {
+        Self(title.into())
     }
 
     /// The title as given.
@@ -86,7 +86,7 @@ impl Tags {
         let mut tags = texts.iter().map(|text| text.as_ref().parse()).collect::<Result<Vec<Tag>, _>>()?;
         tags.sort_unstable();
         tags.dedup();
-        if tags.len() > MAX_TAGS { Err(LabelError::TooMany) } else { Ok(Self(tags)) }
+        if tags.len() > MAX_TAGS { Err(LabelError::TooMany) } else { Ok(Self(tags.into())) }
     }
 
     /// Creates tags from stored values, which were validated before.
@@ -110,7 +110,7 @@ impl FromStr for Title {
 
     fn from_str(text: &str) -> Result<Self, LabelError> {
         check(text, MAX_TITLE_LENGTH)?;
-        Ok(Self(text.to_owned()))
+        Ok(Self(text.into()))
     }
 }
 

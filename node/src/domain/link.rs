@@ -1,12 +1,15 @@
 //! A link. After it is deleted, a tombstone remains, so that its key is never used again.
 
+use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
 
 use super::access::OwnerId;
 use super::alias::Alias;
 use super::disabled::Disabled;
 use super::label::{Tags, Title};
-use super::target_url::TargetUrl;
+use super::redirect::RedirectOptions;
+use super::sparse::{Fields, Sparse};
+use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
 
 /// A stored link. Every change increases `version`.
@@ -14,7 +17,7 @@ use super::timestamp::UnixMs;
 pub struct Link {
     /// The primary key, from which the link's code is computed.
     pub key: Key,
-    /// The alias, if the link has one that isn't a valid code.
+    /// The link's name, unless that is the code of its key.
     pub alias: Option<Alias>,
     /// The link's owner.
     pub owner: OwnerId,
@@ -24,6 +27,23 @@ pub struct Link {
     pub created_at: UnixMs,
     /// The link's content. `None` means that the link was deleted, and only its tombstone remains.
     pub content: Option<LinkContent>,
+    /// What renaming or deleting has left behind.
+    pub naming: Sparse<Naming>,
+}
+
+/// What renaming or deleting a link leaves behind.
+///
+/// A renamed link keeps its key. Its new name gets a *pointer*: a tombstone that refers to the link. So the name is
+/// reserved in the same way as any other, and all names of a link keep leading to it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Naming {
+    /// The earlier names of a renamed link, oldest first.
+    pub former_codes: Vec<Alias>,
+    /// For a pointer: the link to which its name leads.
+    pub points_to: Option<Key>,
+    /// For a deleted link: until this time, its owner can give it a target again.
+    pub reclaim_until: Option<UnixMs>,
 }
 
 /// The content of a link. Deleting the link erases all of it.
@@ -41,6 +61,8 @@ pub struct LinkContent {
     pub tags: Tags,
     /// Why visitors can't follow the link. `None` if they can.
     pub disabled: Option<Disabled>,
+    /// How the link treats different visitors.
+    pub options: Sparse<RedirectOptions>,
 }
 
 /// A limit on visits. Only links with a limit have an exact count of their visits.
@@ -61,10 +83,16 @@ pub enum LinkState<'a> {
     Limited(&'a TargetUrl),
     /// The link is disabled.
     Disabled(&'a Disabled),
+    /// The link begins to redirect at this time.
+    Scheduled(UnixMs),
     /// The link expired at this time.
     Expired(UnixMs),
     /// The link was deleted.
     Deleted,
+}
+
+impl Fields for Naming {
+    const EMPTY: &'static Self = &Self { former_codes: Vec::new(), points_to: None, reclaim_until: None };
 }
 
 impl Link {
@@ -74,30 +102,38 @@ impl Link {
             None => LinkState::Deleted,
             Some(LinkContent { disabled: Some(disabled), .. }) => LinkState::Disabled(disabled),
             Some(LinkContent { expires_at: Some(expiry), .. }) if *expiry <= now => LinkState::Expired(*expiry),
-            Some(content) if content.limit.is_some() => LinkState::Limited(&content.url),
-            Some(content) => LinkState::Live(&content.url),
+            Some(content) => match content.options.valid_from {
+                Some(start) if now < start => LinkState::Scheduled(start),
+                _ if content.limit.is_some() => LinkState::Limited(&content.url),
+                _ => LinkState::Live(&content.url),
+            },
         }
     }
 
-    /// Whether the target of the earlier version `before` can still be reused with this version: the link is live in
-    /// both, and its URL, expiry and limit are the same, and it wasn't disabled or enabled.
-    pub fn keeps_target_of(&self, before: &Self) -> bool {
-        match (&self.content, &before.content) {
-            (Some(now), Some(then)) => {
-                now.url == then.url
-                    && now.expires_at == then.expires_at
-                    && now.limit.map(|limit| limit.max) == then.limit.map(|limit| limit.max)
-                    && now.disabled == then.disabled
-            }
-            _ => false,
-        }
+    /// The link's options. A deleted link has none.
+    pub fn options(&self) -> &RedirectOptions {
+        self.content.as_ref().map_or(RedirectOptions::EMPTY, |content| &content.options)
+    }
+
+    /// The hashes under which the earlier version `before` may have been reused, and this one can't be.
+    pub fn lost_hashes(&self, before: &Self) -> Vec<UrlHash> {
+        let Some(then) = &before.content else { return Vec::new() };
+        let now = self.content.as_ref().filter(|now| now.is_plain() && now.url == then.url);
+        let has_lost_tags = !then.tags.is_empty() && now.is_none_or(|now| now.tags != then.tags);
+        let untagged = now.is_none().then(|| then.url.hash(&Tags::default()));
+        untagged.into_iter().chain(has_lost_tags.then(|| then.url.hash(&then.tags))).collect()
     }
 }
 
 impl LinkContent {
-    /// Whether the link has no expiry and no limit, and isn't disabled. Only then can it be reused when its owner
+    /// Whether the link has no expiry, limit or options, and isn't disabled. Only then can it be reused when its owner
     /// shortens the same URL again.
     pub const fn is_plain(&self) -> bool {
-        self.expires_at.is_none() && self.limit.is_none() && self.disabled.is_none()
+        self.expires_at.is_none() && self.limit.is_none() && self.disabled.is_none() && self.options.is_empty()
+    }
+
+    /// The target, and those of the rules.
+    pub fn targets(&self) -> impl Iterator<Item = &TargetUrl> {
+        std::iter::once(&self.url).chain(self.options.rules.iter().map(|rule| &rule.url))
     }
 }

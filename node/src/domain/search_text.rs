@@ -9,12 +9,15 @@ use super::target_url::readable;
 
 /// Shorter texts in ASCII are parts of too many links. They find only whole fields.
 const SHORTEST_PART: usize = 3;
+/// How many bytes of a target are searched. Longer ones contain data, which would make the index large and slow.
+const SEARCHED_BYTES: usize = 8192;
 
 /// The text of a link with this code: a line each for its code, alias, target, title and tags, between line breaks.
 /// The target is there as it is stored, and also in readable form if that differs. `None` if the link was deleted.
 pub fn search_text(link: &Link, code: &str) -> Option<String> {
     let content = link.content.as_ref()?;
     let url = content.url.as_str();
+    let url = url.get(..SEARCHED_BYTES).unwrap_or(url);
     let mut fields = vec![code.to_lowercase(), url.to_lowercase(), normalize(readable(url))];
     fields.extend(link.alias.as_ref().map(Alias::as_str).map(str::to_lowercase));
     fields.extend(content.title.as_ref().map(Title::as_str).map(str::to_lowercase).map(normalize));
@@ -62,6 +65,7 @@ mod tests {
     use crate::domain::access::OwnerId;
     use crate::domain::label::Tags;
     use crate::domain::link::LinkContent;
+    use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
 
     fn text(url: &str, title: &str) -> String {
@@ -72,6 +76,7 @@ mod tests {
             title: Some(title.parse().unwrap()),
             tags: Tags::parse(&["News", "a b"]).unwrap(),
             disabled: None,
+            options: Sparse::default(),
         };
         let link = Link {
             key: Key::new(1).unwrap(),
@@ -80,6 +85,7 @@ mod tests {
             version: 1,
             created_at: UnixMs::MAX,
             content: Some(content),
+            naming: Sparse::default(),
         };
         search_text(&link, "4nBv2Kq").unwrap()
     }

@@ -1,28 +1,37 @@
-//! The URL that a link leads to. It is validated, but stored as given.
+//! The URL that a link leads to. A valid URL is stored as given. Typical mistakes in a pasted one are corrected.
 
 mod parts;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::fmt::{self, Write as _};
 use std::str::FromStr;
+use std::sync::Arc;
 
 use idna::punycode;
 use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use url::Url;
 
-use self::parts::Parts;
+use self::parts::{Parts, encode, split_scheme};
+use super::hosts::canonical;
+use super::label::Tags;
 
 /// The maximum length of a target in bytes, both as given and as stored.
-pub const MAX_TARGET_LENGTH: usize = 8192;
+pub const MAX_TARGET_LENGTH: usize = 65_536;
+/// Schemes whose URLs must have a host.
+const WEB_SCHEMES: [&str; 3] = ["http", "https", "ftp"];
+/// Schemes that run code or read files in the visitor's browser. No setting allows them.
+pub const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
 
-/// A target URL: `http`, `https` or `ftp`, with a host, at most 8,192 printable ASCII bytes.
+/// A target URL: at most 65,536 printable ASCII bytes. Clones share the text.
 ///
-/// It is stored and returned as given, with two exceptions that a `Location` header requires: a non-ASCII host is
-/// converted to Punycode, and other non-ASCII characters are percent-encoded.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct TargetUrl(String);
+/// It is stored and returned as given, except for what a `Location` header requires: a non-ASCII host is converted to
+/// Punycode, spaces and other non-ASCII characters are percent-encoded, and a missing scheme becomes `https://`.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct TargetUrl(Arc<str>);
 
 /// The first 128 bits of the SHA-256 of a target. Links are looked up by it, and then their targets are compared too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -40,15 +49,21 @@ pub enum TargetUrlError {
         /// Its length in bytes, after encoding.
         length: usize,
     },
-    /// The text contains white space or a control character. A line break would split the response's header.
-    #[error("the URL contains white space or a control character at byte {at}; percent-encode it (a space is %20)")]
+    /// The text contains a control character. A line break would split the response's header.
+    #[error("the URL contains a line break or another control character at byte {at}; remove it, or percent-encode it")]
     Unprintable {
         /// The position in the text.
         at: usize,
     },
-    /// There is no scheme, or an unsupported one.
-    #[error("the URL must begin with http://, https:// or ftp://")]
+    /// The text begins with neither a scheme nor a domain.
+    #[error("this isn't a URL; write it as https://example.com/page")]
     Scheme,
+    /// The scheme is one of [`UNSAFE_SCHEMES`].
+    #[error("a link can't lead to `{0}:`, which is unsafe; use a URL such as https://example.com/page")]
+    UnsafeScheme(&'static str),
+    /// A URL for an Android app has an unusual form.
+    #[error("write the URL as intent://host/path#Intent;…;end, with at most one web page as its fallback")]
+    Intent,
     /// There is no host.
     #[error("the URL has no host; write it as https://host/path")]
     NoHost,
@@ -65,8 +80,8 @@ pub enum TargetUrlError {
 
 impl TargetUrl {
     /// Creates a target from a stored value, which was validated before.
-    pub const fn from_stored(url: String) -> Self {
-        Self(url)
+    pub fn from_stored(url: &str) -> Self {
+        Self(url.into())
     }
 
     /// The URL, in printable ASCII.
@@ -74,9 +89,40 @@ impl TargetUrl {
         &self.0
     }
 
-    /// The hash for looking up links with the same target.
-    pub fn hash(&self) -> UrlHash {
-        let digest: [u8; 32] = Sha256::digest(self.0.as_bytes()).into();
+    /// The scheme as it is written, without the colon.
+    pub fn scheme(&self) -> &str {
+        self.0.split_once(':').map_or("", |(scheme, _)| scheme)
+    }
+
+    /// Whether the scheme is `http`, `https` or `ftp`.
+    pub fn is_web(&self) -> bool {
+        is_web(self.scheme())
+    }
+
+    /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a second
+    /// one, for visitors without the app.
+    pub fn hosts(&self) -> impl Iterator<Item = Cow<'_, str>> {
+        let parameters = if self.scheme().eq_ignore_ascii_case("intent") { &self.0 } else { "" };
+        let fallbacks = parameters.split_terminator(';').filter_map(|parameter| {
+            let parameter = percent_decode_str(parameter).decode_utf8_lossy();
+            parse_host(parameter.strip_prefix("S.browser_fallback_url=")?).map(Cow::Owned)
+        });
+        self.host().into_iter().chain(fallbacks)
+    }
+
+    /// Redirects need the host, so this doesn't parse the whole URL.
+    fn host(&self) -> Option<Cow<'_, str>> {
+        let host = Parts::split(&self.0)?.host;
+        let is_canonical = host.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+            && host.rsplit('.').next()?.starts_with(|first: char| first.is_ascii_lowercase());
+        let parsed = || parse_host(&format!("http://{host}")).unwrap_or_else(|| canonical(host));
+        Some(if is_canonical { host.into() } else { parsed().into() })
+    }
+
+    /// The hash for looking up links with the same target and these tags.
+    pub fn hash(&self, tags: &Tags) -> UrlHash {
+        let start = Sha256::new_with_prefix(self.0.as_bytes());
+        let digest = tags.iter().fold(start, |hash, tag| hash.chain_update("\n").chain_update(tag)).finalize();
         let mut short = [0; 16];
         short.copy_from_slice(&digest[..16]);
         UrlHash(short)
@@ -88,10 +134,10 @@ impl TargetUrl {
     /// The host is the one that a browser would use. For example, `0x7f.1` becomes `127.0.0.1`.
     pub fn authority(&self) -> Option<(String, u16)> {
         if let Ok(parsed) = Url::parse(&self.0) {
-            return Some((normalize_host(parsed.host_str()?), parsed.port_or_known_default()?));
+            return Some((canonical(parsed.host_str()?), parsed.port_or_known_default()?));
         }
         let parts = Parts::split(&self.0)?;
-        Some((normalize_host(parts.host), parts.port?.parse().ok()?))
+        Some((canonical(parts.host), parts.port?.parse().ok()?))
     }
 
     /// The path as browsers interpret it, or `/` if there is none.
@@ -139,26 +185,67 @@ pub fn readable(text: &str) -> String {
     decoded.split_inclusive(ends_label).map(read).collect()
 }
 
-fn normalize_host(host: &str) -> String {
-    host.trim_end_matches('.').to_ascii_lowercase()
+fn is_web(scheme: &str) -> bool {
+    WEB_SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(scheme))
+}
+
+/// In other forms, Android could find a host that lists of domains don't see.
+fn is_usual_intent(url: &TargetUrl) -> bool {
+    let text = readable(url.as_str());
+    let mut fallbacks = text.split("browser_fallback_url=").skip(1);
+    (text.starts_with("intent:#") || url.host().is_some_and(|host| !host.is_empty()))
+        && fallbacks.next().is_none_or(|fallback| fallback.starts_with("http"))
+        && fallbacks.next().is_none()
+}
+
+fn parse_host(url: &str) -> Option<String> {
+    Url::parse(url).ok()?.host_str().map(canonical)
+}
+
+/// Puts `https://` before a text that begins with a domain, such as `example.com/page` or `localhost:3000`.
+fn with_scheme(text: &str) -> Cow<'_, str> {
+    let bare = text.strip_prefix("//").unwrap_or(text);
+    let authority = bare.split(['/', '?', '#']).next().unwrap_or_default();
+    let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
+    let is_domain = (host.trim_end_matches('.').contains('.') || host == "localhost")
+        && !host.starts_with('.')
+        && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c) || !c.is_ascii());
+    if is_domain && port.parse::<u16>().is_ok() { format!("https://{bare}").into() } else { text.into() }
 }
 
 impl FromStr for TargetUrl {
     type Err = TargetUrlError;
 
     fn from_str(text: &str) -> Result<Self, TargetUrlError> {
+        let text = text.trim();
         if text.is_empty() {
             return Err(TargetUrlError::Empty);
         }
         check_length(text)?;
-        if let Some((at, _)) = text.char_indices().find(|(_, c)| c.is_control() || c.is_whitespace()) {
+        if let Some((at, _)) = text.char_indices().find(|(_, c)| c.is_control()) {
             return Err(TargetUrlError::Unprintable { at });
         }
-        let parts = Parts::split(text).ok_or(TargetUrlError::Scheme)?;
-        parts.check()?;
-        let stored = if text.is_ascii() { text.to_owned() } else { parts.to_ascii()? };
+        let text = with_scheme(text);
+        let (scheme, rest) = split_scheme(&text).ok_or(TargetUrlError::Scheme)?;
+        if let Some(scheme) = UNSAFE_SCHEMES.into_iter().find(|known| known.eq_ignore_ascii_case(scheme)) {
+            return Err(TargetUrlError::UnsafeScheme(scheme));
+        }
+        let stored: Arc<str> = if is_web(scheme) {
+            let parts = Parts::split(&text).ok_or(TargetUrlError::NoHost)?;
+            parts.check()?;
+            if text.is_ascii() && !text.contains(' ') { text.as_ref().into() } else { parts.to_ascii()?.into() }
+        } else if rest.is_empty() {
+            return Err(TargetUrlError::Scheme);
+        } else {
+            encode(&text).to_string().into()
+        };
         check_length(&stored)?;
-        Ok(Self(stored))
+        let url = Self(stored);
+        if scheme.eq_ignore_ascii_case("intent") && !is_usual_intent(&url) {
+            Err(TargetUrlError::Intent)
+        } else {
+            Ok(url)
+        }
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 use jiff::fmt::temporal::Pieces;
+use serde::{Deserialize, Serialize};
 
 /// The code uses civil time, because jiff's timestamps end a day before the year 9999 does.
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
@@ -13,7 +15,7 @@ const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 /// A point in time, in Unix milliseconds, from 1970-01-01T00:00:00Z to 9999-12-31T23:59:59.999Z.
 ///
 /// It is displayed as RFC 3339 in UTC with milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct UnixMs(i64);
 
 /// Why a text or number isn't a valid time.
@@ -42,6 +44,13 @@ impl UnixMs {
     /// Converts a clock's time. Values above [`UnixMs::MAX`] become [`UnixMs::MAX`].
     pub fn from_clock(unix_ms: u64) -> Self {
         i64::try_from(unix_ms).map_or(Self::MAX, |ms| Self(ms.min(Self::MAX.0)))
+    }
+
+    /// The time that is `duration` later, at most [`UnixMs::MAX`].
+    #[must_use]
+    pub fn plus(self, duration: Duration) -> Self {
+        let ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+        Self::from_clock(self.0.unsigned_abs().saturating_add(ms))
     }
 
     /// Milliseconds since the Unix epoch.

@@ -23,6 +23,8 @@ const MAX_PER_CLIENT: usize = 4;
 const MAX_STREAMS: usize = 1000;
 /// The maximum for one client.
 const MAX_STREAMS_PER_CLIENT: usize = 32;
+/// The maximum number of passwords that wait to be checked. That takes about two seconds.
+const MAX_PASSWORD_CHECKS: usize = 64;
 /// Bytes of a row per permit.
 const ROW_BYTES_PER_PERMIT: usize = 8 << 10;
 /// This equals the number of rows that may wait to be written. If each row uses a whole permit, they take 32 MiB.
@@ -109,6 +111,11 @@ impl Places {
     /// Places for responses that stay open.
     pub fn for_streams() -> Self {
         Self::new("streams", MAX_STREAMS, MAX_STREAMS_PER_CLIENT)
+    }
+
+    /// Places for visitors who send the password of a link.
+    pub fn for_passwords() -> Self {
+        Self::new("password checks", MAX_PASSWORD_CHECKS, MAX_PER_CLIENT)
     }
 
     fn new(name: &'static str, total: usize, per_client: usize) -> Self {

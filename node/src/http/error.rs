@@ -154,6 +154,9 @@ impl IntoResponse for Problem {
         if self.kind == ProblemKind::Unauthorized {
             headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"stint\""));
         }
+        if matches!(self.kind, ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong) {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Link-Password"));
+        }
         response.extensions_mut().insert(self);
         response
     }

@@ -1,5 +1,7 @@
 //! Reads the parts of a request that handlers need. Each rejection is a problem that says what to change.
 
+use std::fmt::Display;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -136,6 +138,27 @@ pub(super) fn namespace_name(field: &str, text: String) -> Result<NamespaceName,
     NamespaceName::try_from(text).map_err(|error| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
 }
 
+/// Parses the text in `field` of a request.
+pub(super) fn parse_field<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T, Problem> {
+    text.parse().map_err(|error: T::Err| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
+}
+
+/// The same for a field that can be missing.
+pub(super) fn parse_optional<T: FromStr<Err: Display>>(
+    field: &str,
+    text: Option<String>,
+) -> Result<Option<T>, Problem> {
+    text.map(|text| parse_field(field, &text)).transpose()
+}
+
+/// The parameter `limit` of a list: 1 to 1,000, and 100 by default.
+pub(super) fn page_size(limit: Option<usize>) -> Result<usize, Problem> {
+    match limit.unwrap_or(100) {
+        limit @ 1..=1000 => Ok(limit),
+        _ => Err(Problem::new(ProblemKind::InvalidQuery, "use a `limit` of 1 to 1000")),
+    }
+}
+
 /// Query parameters.
 pub(super) struct Query<T>(pub(super) T);
 
@@ -167,12 +190,8 @@ impl FromRequestParts<Arc<Api>> for Name {
         } else {
             parts.uri.path().rsplit('/').next().map(str::to_owned)
         };
-        name.map(Self).ok_or_else(|| {
-            Problem::new(
-                ProblemKind::LinkNotFound,
-                "no link has this code; codes contain only A-Z, a-z, 0-9, `_` and `-`",
-            )
-        })
+        name.map(Self)
+            .ok_or_else(|| Problem::new(ProblemKind::LinkNotFound, "no link has this code; encode it as UTF-8"))
     }
 }
 
@@ -190,7 +209,12 @@ impl Authenticated {
 
     /// The sender, if its key has the scope `ids`. It may still be limited to some namespaces.
     pub(super) fn for_ids(self) -> Result<Arc<Identity>, Problem> {
-        allowed(self.identity.caller, Scope::Ids).map(|_| self.identity)
+        self.with_scope(Scope::Ids)
+    }
+
+    /// The sender, if its key has this scope.
+    pub(super) fn with_scope(self, scope: Scope) -> Result<Arc<Identity>, Problem> {
+        allowed(self.identity.caller, scope).map(|_| self.identity)
     }
 }
 
@@ -223,12 +247,15 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Authent
             return Ok(session.map(|(identity, ticket)| Self { identity, key: ticket.key }));
         };
         let key = ApiKeyHash::of(key);
-        let identity = identify(parts, api, key).await?.ok_or_else(|| {
-            let detail = "the API key is unknown or revoked; check it, or ask for a new one";
-            Problem::new(ProblemKind::Unauthorized, detail).guessed()
-        })?;
+        let identity = identify(parts, api, key).await?.ok_or_else(unknown_key)?;
         Ok(Some(Self { identity, key }))
     }
+}
+
+/// The error for an API key that doesn't work.
+pub(super) fn unknown_key() -> Problem {
+    let detail = "the API key is unknown, expired or revoked; check it, or ask for a new one";
+    Problem::new(ProblemKind::Unauthorized, detail).guessed()
 }
 
 /// Finds the session of the browser that sent the request, and who signed in. Other sites must not change anything on
@@ -280,6 +307,16 @@ pub(super) struct Creator {
 }
 
 impl Creator {
+    /// The caller with this API key. Its scopes must have been checked.
+    pub(super) fn with_key(api: &Api, caller: Caller, key: &ApiKeyHash) -> Self {
+        let is_admin = caller.scopes.allow(Scope::Admin);
+        let is_limited = api.clients.limits.is_set(Policy::Create) && !is_admin;
+        Self {
+            author: Author { owner: caller.owner, is_admin },
+            limited: is_limited.then(|| (Policy::Create, Client::of_key(key))),
+        }
+    }
+
     /// Whether there is a rate limit.
     pub(super) const fn is_limited(&self) -> bool {
         self.limited.is_some()
@@ -291,7 +328,8 @@ impl Creator {
         api.clients.limits.take(policy, client, wanted).await
     }
 
-    async fn take_one(&self, api: &Api) -> Result<Option<Allowance>, Excess> {
+    /// Takes one link from the client's allowance.
+    pub(super) async fn take_one(&self, api: &Api) -> Result<Option<Allowance>, Excess> {
         match self.limited {
             Some((policy, client)) => api.clients.limits.take_one(policy, client).await,
             None => Ok(None),
@@ -304,13 +342,8 @@ impl FromRequestParts<Arc<Api>> for Creator {
 
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
         match <Authenticated as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await? {
-            Some(authenticated) => {
-                let client = Client::of_key(&authenticated.key);
-                let caller = authenticated.allowed(Scope::LinksWrite)?;
-                let is_limited = api.clients.limits.is_set(Policy::Create) && !caller.scopes.allow(Scope::Admin);
-                let limited = is_limited.then_some((Policy::Create, client));
-                let author = Author { owner: caller.owner, is_admin: caller.scopes.allow(Scope::Admin) };
-                Ok(Self { author, limited })
+            Some(Authenticated { identity, key }) => {
+                Ok(Self::with_key(api, allowed(identity.caller, Scope::LinksWrite)?, &key))
             }
             None if api.settings.anonymous_create => {
                 let is_limited = api.clients.limits.is_set(Policy::Anonymous);
@@ -344,7 +377,8 @@ impl FromRequestParts<Arc<Api>> for SingleLinkCreator {
     }
 }
 
-fn presented_key(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
+/// The API key in the headers, if there is one.
+pub(super) fn presented_key(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
     let malformed = || {
         Problem::new(ProblemKind::Unauthorized, "send the API key as `Authorization: Bearer KEY` or `X-Api-Key: KEY`")
     };

@@ -14,7 +14,9 @@ use super::limits::Sender;
 use super::state::{IdApi, RequestId};
 use super::ui::message;
 use super::ui::session::KnownSession;
-use super::visitors::wants_html;
+use super::visitors::{wants_html, wants_json};
+use crate::domain::alias::is_reserved;
+use crate::domain::target_url::TargetUrl;
 use crate::metrics;
 use crate::ports::trace::TraceContext;
 use crate::telemetry::traces::RequestSpan;
@@ -22,9 +24,12 @@ use crate::telemetry::traces::RequestSpan;
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The longest request ID that is accepted from a client or proxy.
 const MAX_REQUEST_ID: usize = 64;
-/// The route for following a link, without and with a trailing slash.
+/// The route for following a link.
 pub(super) const FOLLOW: &str = "/{code}";
-const FOLLOW_SLASH: &str = "/{code}/";
+/// The same with a trailing slash.
+pub(super) const FOLLOW_SLASH: &str = "/{code}/";
+/// The same for aliases with slashes, and for paths that are passed on.
+pub(super) const FOLLOW_LONGER: &str = "/{code}/{*path}";
 /// Errors under this path are never HTML: many HTTP libraries accept HTML by default, but programs can't use it.
 const API: &str = "/api/";
 /// The route for creating a link.
@@ -83,10 +88,16 @@ impl<'a> Exchange<'a> {
 pub(super) async fn handle_request(State(api): State<Arc<IdApi>>, request: Request, next: Next) -> Response {
     let matched = request.extensions().get::<MatchedPath>().cloned();
     let route = match matched.as_ref().map_or("", MatchedPath::as_str) {
-        FOLLOW_SLASH => FOLLOW,
+        FOLLOW_LONGER if is_own_path(request.uri()) => "",
+        FOLLOW_SLASH | FOLLOW_LONGER => FOLLOW,
         route => route,
     };
     handle_route(&api, route, request, |request| next.run(request)).await
+}
+
+/// Whether the path is reserved for Stint's own pages.
+pub(super) fn is_own_path(uri: &Uri) -> bool {
+    is_reserved(uri.path().trim_start_matches('/'))
 }
 
 /// Wraps the handler of one route.
@@ -99,6 +110,7 @@ pub(super) async fn handle_route<F: Future<Output = Response>>(
     let exchange = Exchange::begin(api, route, &request, api.clock.monotonic());
     let is_page = !request.uri().path().starts_with(API) && wants_html(request.headers());
     let address = is_page.then(|| request.uri().clone());
+    let is_visit = route == FOLLOW && !wants_json(request.headers()) && !is_own_path(request.uri());
     let session = KnownSession::attach(&mut request);
     if route == BULK {
         request.extensions_mut().insert(RequestId(exchange.id().to_owned()));
@@ -128,10 +140,22 @@ pub(super) async fn handle_route<F: Future<Output = Response>>(
             api.clients.count(excess);
         }
         api.failures.note(&problem, exchange.id(), exchange.span.context());
-        write_body(&mut response, &problem, api, exchange.id(), address.as_ref(), session.as_ref());
+        match elsewhere(api, problem.kind()).filter(|_| is_visit) {
+            Some(url) => response = message::send_to(url),
+            None => write_body(&mut response, &problem, api, exchange.id(), address.as_ref(), session.as_ref()),
+        }
     }
     exchange.end(&mut response);
     response
+}
+
+/// Where the operator sends visitors instead of showing this error.
+const fn elsewhere(api: &IdApi, kind: ProblemKind) -> Option<&TargetUrl> {
+    match kind {
+        ProblemKind::LinkNotFound => api.settings.unknown_url.as_ref(),
+        ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => api.settings.expired_url.as_ref(),
+        _ => None,
+    }
 }
 
 /// How long a request may take until its response begins. Adding a member to the cluster may take longer, because the
@@ -163,6 +187,7 @@ fn method_label(method: &Method) -> metrics::Method {
         Method::GET => "GET",
         Method::HEAD => "HEAD",
         Method::POST => "POST",
+        Method::PUT => "PUT",
         Method::PATCH => "PATCH",
         Method::DELETE => "DELETE",
         _ => "other",

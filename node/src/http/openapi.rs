@@ -20,13 +20,14 @@ use utoipa::{Modify, OpenApi as Derive};
         (name = "Following", description = "Redirects and previews for visitors"),
         (name = "Ids", description = "Unique IDs for your own applications"),
         (name = "Keys", description = "API keys and what they allow"),
+        (name = "Abuse", description = "Blocked domains, visitors' reports, and the audit log"),
         (name = "Operation", description = "The service's health, and the allocator cluster")
     ),
     modifiers(&KeyHeaders)
 )]
 struct Document;
 
-/// The two headers that carry an API key.
+/// The places where a request can have its API key.
 struct KeyHeaders;
 
 impl Modify for KeyHeaders {
@@ -35,6 +36,8 @@ impl Modify for KeyHeaders {
         components.add_security_scheme("bearer", SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
         components
             .add_security_scheme("api_key", SecurityScheme::ApiKey(ApiKey::Header(ApiKeyValue::new("X-Api-Key"))));
+        let in_query = ApiKeyValue::with_description("key", "Only for keys whose only scope is `links:shorten`");
+        components.add_security_scheme("query_key", SecurityScheme::ApiKey(ApiKey::Query(in_query)));
     }
 }
 

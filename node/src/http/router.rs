@@ -1,13 +1,16 @@
 //! All routes of the public port. Nodes that serve only IDs have no database, so they have only some of the routes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Bytes;
-use axum::extract::State;
-use axum::http::{HeaderValue, Uri, header};
-use axum::response::IntoResponse;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, Uri, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use axum::{Router, middleware};
+use tower_http::cors::{AllowHeaders, AllowOrigin, Any, CorsLayer};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -15,7 +18,9 @@ use super::error::{Problem, ProblemKind};
 use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
-use super::routes::{cluster, docs, follow, health, ids, keys, links, namespaces, problems, stats, workers};
+use super::routes::{
+    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, problems, reports, stats, workers,
+};
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
 use super::ui;
@@ -40,7 +45,7 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
 /// The documented routes that need a database.
 fn link_routes() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::default()
-        .routes(routes!(links::create_link, links::list_links))
+        .routes(routes!(links::create_link, links::list::list_links))
         .routes(routes!(links::bulk::create_links))
         .routes(routes!(links::get_link, links::update_link, links::delete_link))
         .routes(routes!(links::stats::link_stats))
@@ -51,7 +56,14 @@ fn link_routes() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(links::qr::qr_code))
         .routes(routes!(keys::create_key, keys::list_keys))
         .routes(routes!(keys::revoke_key))
-        .routes(routes!(follow::follow))
+        .routes(routes!(keys::rotate_key))
+        .routes(routes!(links::shorten::shorten))
+        .routes(routes!(domains::list_domains))
+        .routes(routes!(domains::put_domain, domains::remove_domain))
+        .routes(routes!(reports::report_link, reports::dismiss_reports))
+        .routes(routes!(reports::list_reports))
+        .routes(routes!(audit::read_audit_log))
+        .routes(routes!(follow::follow, follow::unlock))
 }
 
 /// The OpenAPI document as JSON. `docs/openapi.json` is its committed copy; a test compares them.
@@ -68,11 +80,16 @@ fn document_under(base: &str) -> String {
 pub fn router(api: Arc<Api>) -> Routes {
     let common = Arc::clone(&api.common);
     let (documented, _) = link_routes().split_for_parts();
+    let following = get(follow::follow).post(follow::unlock).fallback(method_not_allowed);
     let routes = documented
         // A link may also have the alias `bulk`.
         .route("/api/v1/links/bulk", get(links::get_link).patch(links::update_link).delete(links::delete_link))
         // People copy a trailing slash by mistake, and mail programs add one.
-        .route("/{code}/", get(follow::follow))
+        .route(layers::FOLLOW_SLASH, following.clone())
+        .route(
+            layers::FOLLOW_LONGER,
+            following.layer(middleware::from_fn_with_state(Arc::clone(&common), refuse_reserved)),
+        )
         .merge(ui::routes())
         .with_state(Arc::clone(&api));
     Routes { links: Some(api), ..complete(routes, common) }
@@ -100,7 +117,25 @@ fn complete(own: Router<Arc<IdApi>>, api: Arc<IdApi>) -> Routes {
         .method_not_allowed_fallback(method_not_allowed)
         .layer(middleware::from_fn_with_state(Arc::clone(&api), layers::handle_request))
         .with_state(Arc::clone(&api));
+    let origins = &api.settings.cors_origins;
+    let router = if origins.is_empty() { router } else { router.layer(cors(origins)) };
     Routes { router, ids: Some(api), links: None }
+}
+
+/// Cookies are never allowed, so other sites need their own API key.
+fn cors(origins: &[String]) -> CorsLayer {
+    let listed = || AllowOrigin::list(origins.iter().filter_map(|origin| origin.parse().ok()));
+    CorsLayer::new()
+        .allow_origin(if origins.iter().any(|origin| origin == "*") { AllowOrigin::any() } else { listed() })
+        .allow_methods([Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
+        .allow_headers(AllowHeaders::mirror_request())
+        .expose_headers(Any)
+        .max_age(Duration::from_hours(1))
+}
+
+/// An unknown path below one of Stint's own, such as `/api/v2/links`, is no link.
+async fn refuse_reserved(api: State<Arc<IdApi>>, uri: Uri, request: Request, next: Next) -> Response {
+    if layers::is_own_path(&uri) { not_found(api, uri).await.into_response() } else { next.run(request).await }
 }
 
 fn openapi(document: Bytes) -> impl IntoResponse {

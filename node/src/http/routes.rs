@@ -1,7 +1,9 @@
 //! One module per resource.
 
+pub(super) mod audit;
 pub(super) mod cluster;
 pub(super) mod docs;
+pub(super) mod domains;
 pub(super) mod follow;
 pub(super) mod health;
 pub(super) mod ids;
@@ -9,5 +11,6 @@ pub(super) mod keys;
 pub(super) mod links;
 pub(super) mod namespaces;
 pub(super) mod problems;
+pub(super) mod reports;
 pub(super) mod stats;
 pub(super) mod workers;

@@ -8,7 +8,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::handler::Handler as _;
-use axum::http::{Method, Request};
+use axum::http::{Method, Request, header};
 use axum::response::Response;
 use hyper::body::Incoming;
 use tower::ServiceExt as _;
@@ -55,6 +55,8 @@ impl Routes {
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
         if let Some(api) = self.ids.as_ref().filter(|_| request.method() == Method::POST && request.uri().path() == IDS)
+// The router adds the headers for CORS.
+&& !request.headers().contains_key(header::ORIGIN)
         {
             return handle_route(api, IDS, request, |request| ids::issue_ids.call(request, Arc::clone(api))).await;
         }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::http::{HeaderValue, StatusCode};
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use stint_idgen::{Key, KeyCodec};
 use tokio_util::sync::CancellationToken;
 
@@ -15,23 +16,29 @@ use super::cursor::Cursors;
 use super::failures::Failures;
 use super::limits::LimitedClients;
 use super::sessions::Sessions;
-use crate::clicks::Collector;
+use crate::clicks::{Collector, Countries};
 use crate::domain::alias::Alias;
 use crate::domain::link::Link;
+use crate::domain::target_url::TargetUrl;
 use crate::metrics::{HttpMetrics, LinkMetrics};
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Allocator;
+use crate::service::audit::AuditLog;
 use crate::service::cluster::InspectCluster;
 use crate::service::create::CreateLinks;
 use crate::service::decode_ids::DecodeIds;
+use crate::service::domains::ManageDomains;
 use crate::service::health::Health;
 use crate::service::issue_ids::IssueIds;
 use crate::service::keys::{IdentifyCallers, ManageKeys};
 use crate::service::links::ManageLinks;
 use crate::service::lists::ListLinks;
 use crate::service::namespaces::ManageNamespaces;
+use crate::service::passwords::Passwords;
+use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
 use crate::service::stats::LinkStats;
+use crate::service::targets::TargetPolicy;
 use crate::service::workers::LeaseWorkers;
 use crate::telemetry::traces::Traces;
 
@@ -50,6 +57,8 @@ pub struct IdApi {
     pub callers: IdentifyCallers,
     /// The sessions of browsers. A node that serves only IDs has none.
     pub sessions: Option<Sessions>,
+    /// Records administrative changes.
+    pub audit: AuditLog,
     /// The allocator, to show its state and audit, and to change its members.
     pub allocator: Arc<dyn Allocator>,
     /// The health of the node.
@@ -84,13 +93,25 @@ pub struct Api {
     /// What nodes without links have too.
     pub common: Arc<IdApi>,
     /// Creating links.
-    pub create: CreateLinks,
+    pub create: Arc<CreateLinks>,
     /// Managing links.
     pub links: ManageLinks,
     /// Listing and searching links.
     pub lists: Arc<ListLinks>,
     /// Following links.
     pub resolve: Arc<ResolveLinks>,
+    /// Where links may lead.
+    pub targets: Arc<TargetPolicy>,
+    /// Checks the passwords of links.
+    pub passwords: Passwords,
+    /// Limits how many passwords of one client can wait.
+    pub password_checks: Places,
+    /// Finds the countries of visitors, for rules.
+    pub countries: Option<Arc<Countries>>,
+    /// Blocked and allowed domains.
+    pub domains: Arc<ManageDomains>,
+    /// Visitors' reports.
+    pub reports: ManageReports,
     /// Records clicks.
     pub clicks: Arc<Collector>,
     /// Showing how often links were followed.
@@ -118,6 +139,14 @@ pub struct HttpSettings {
     pub redirect_status: StatusCode,
     /// Whether visitors must confirm before they follow a link with a visit limit.
     pub confirm_limited: bool,
+    /// The origins of sites whose scripts may call the API. `*` stands for all.
+    pub cors_origins: Vec<String>,
+    /// Where visitors of the front page are sent.
+    pub home_url: Option<TargetUrl>,
+    /// Where visitors of unknown codes are sent.
+    pub unknown_url: Option<TargetUrl>,
+    /// Where visitors of expired and used-up links are sent.
+    pub expired_url: Option<TargetUrl>,
     /// Whether links may be created without a key.
     pub anonymous_create: bool,
     /// The largest body, in bytes.
@@ -206,7 +235,20 @@ impl Api {
         }
     }
 
-    /// The short URL of a code.
+    /// A name of the link for the addresses of pages. It needs no percent-encoding, which some proxies would undo.
+    pub fn path_name(&self, link: &Link) -> String {
+        self.code_of(
+            link.key,
+            link.alias.as_ref().filter(|alias| alias.as_str().is_ascii() && !alias.as_str().contains('/')),
+        )
+    }
+
+    /// The short URL of a code in ASCII, for headers and QR codes.
+    pub fn encoded_short_url(&self, code: &str) -> String {
+        format!("{}/{}", self.settings.public_url, utf8_percent_encode(code, CONTROLS))
+    }
+
+    /// The short URL of a code, as people read it.
     pub fn short_url(&self, code: &str) -> String {
         format!("{}/{code}", self.settings.public_url)
     }

@@ -1,6 +1,7 @@
 //! The pages for people. Templates are in `node/templates`, and the files that pages load in `node/static`. A page
 //! calls the same use cases as the API, with the same checks. Everything but copying works without JavaScript.
 
+mod abuse;
 mod cluster;
 mod format;
 mod home;
@@ -10,6 +11,7 @@ mod link;
 mod links;
 mod login;
 pub(super) mod message;
+mod report;
 pub(super) mod session;
 pub(super) mod static_files;
 mod statistics;
@@ -28,5 +30,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .merge(link::routes())
         .merge(ids::routes())
         .merge(cluster::routes())
+        .merge(report::routes())
+        .merge(abuse::routes())
         .merge(statistics::routes())
 }

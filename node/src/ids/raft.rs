@@ -89,17 +89,16 @@ enum Source {
 
 impl RaftIds {
     /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
-    /// exist, and the lane must have been checked ([`crate::service::fence`]).
+    /// exist, and the lane must have been checked ([`crate::service::fence`]). Without `fence`, there are no link keys.
     pub fn start(
         allocator: Arc<dyn Allocator>,
-        fence: Arc<dyn FenceStore>,
+        fence: Option<Arc<dyn FenceStore>>,
         options: RaftIdOptions,
         metrics: IdMetrics,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn Entropy>,
         spawn: Arc<dyn Spawn>,
     ) -> Self {
-        let fence = Some(fence);
         let context = Arc::new(Context {
             allocator,
             fence,
@@ -110,30 +109,8 @@ impl RaftIds {
             spawn,
             breaker: Breaker::default(),
         });
-        let links = Some(start_supply(NamespaceName::links(), links_spec(), &context));
+        let links = context.fence.is_some().then(|| start_supply(NamespaceName::links(), links_spec(), &context));
         Self { context, links, others: RwLock::default() }
-    }
-
-    /// Gets IDs from `allocator`, but no link keys: without a database, their blocks can't be recorded.
-    pub fn without_links(
-        allocator: Arc<dyn Allocator>,
-        options: RaftIdOptions,
-        metrics: IdMetrics,
-        clock: Arc<dyn Clock>,
-        entropy: Arc<dyn Entropy>,
-        spawn: Arc<dyn Spawn>,
-    ) -> Self {
-        let context = Arc::new(Context {
-            allocator,
-            fence: None,
-            options,
-            metrics,
-            clock,
-            entropy,
-            spawn,
-            breaker: Breaker::default(),
-        });
-        Self { context, links: None, others: RwLock::default() }
     }
 
     /// Whether IDs of at least one namespace can be drawn without the allocators. Exhausted namespaces don't count: no

@@ -1,6 +1,6 @@
 //! Links: created and followed.
 
-use metrics::{Counter, Histogram, Unit};
+use metrics::{Counter, Gauge, Histogram, Unit};
 
 use super::Registry;
 
@@ -19,8 +19,12 @@ pub struct LinkMetrics {
     pub found_in_store: Counter,
     /// `stint_redirects_total{tier="", outcome="missing"}`
     pub missing: Counter,
-    /// `stint_redirects_total{tier="", outcome="gone"}`: deleted, expired or used up.
+    /// `stint_redirects_total{tier="", outcome="gone"}`: deleted, disabled, expired, not active yet or used up.
     pub gone: Counter,
+    /// `stint_redirects_total{tier="", outcome="blocked"}`: the target's domain is blocked.
+    pub blocked: Counter,
+    /// `stint_redirects_total{tier="", outcome="locked"}`: the password is missing or wrong.
+    pub locked: Counter,
     /// `stint_redirects_total{tier="", outcome="failed"}`
     pub failed: Counter,
     /// `stint_links_created_total{outcome="created"}`
@@ -33,6 +37,10 @@ pub struct LinkMetrics {
     pub create_failed: Counter,
     /// `stint_write_batch_links`
     pub batch_size: Histogram,
+    /// `stint_link_reports_total`
+    pub reports: Counter,
+    /// `stint_domain_lists_broken`
+    pub broken_lists: Gauge,
 }
 
 impl LinkMetrics {
@@ -45,6 +53,8 @@ impl LinkMetrics {
         );
         registry.describe_counter("stint_links_created_total", Unit::Count, "Requests to create a link, by outcome.");
         registry.describe_histogram("stint_write_batch_links", Unit::Count, "Links written in one transaction.");
+        registry.describe_counter("stint_link_reports_total", Unit::Count, "Reports of abusive links by visitors.");
+        let broken = "Files with domains that can't be used, so that the node keeps what it read before.";
         let redirects =
             |tier, outcome| registry.counter("stint_redirects_total", &[("tier", tier), ("outcome", outcome)]);
         let created = |outcome| registry.counter("stint_links_created_total", &[("outcome", outcome)]);
@@ -56,12 +66,16 @@ impl LinkMetrics {
             found_in_store: redirects("store", "found"),
             missing: redirects("", "missing"),
             gone: redirects("", "gone"),
+            blocked: redirects("", "blocked"),
+            locked: redirects("", "locked"),
             failed: redirects("", "failed"),
             created: created("created"),
             reused: created("reused"),
             refused: created("refused"),
             create_failed: created("failed"),
             batch_size: registry.histogram("stint_write_batch_links", &[]),
+            reports: registry.counter("stint_link_reports_total", &[]),
+            broken_lists: registry.plain_gauge("stint_domain_lists_broken", Unit::Count, broken),
         }
     }
 }

@@ -27,6 +27,10 @@ pub struct KeyRecord {
     pub created_at: UnixMs,
     /// When it was revoked, if it was.
     pub revoked_at: Option<UnixMs>,
+    /// From this time on, it doesn't work any more.
+    pub expires_at: Option<UnixMs>,
+    /// When it was last used, to the minute.
+    pub last_used_at: Option<UnixMs>,
 }
 
 /// A new API key to store.
@@ -40,6 +44,8 @@ pub struct NewKey {
     pub scopes: Scopes,
     /// The namespaces to which it is limited.
     pub namespaces: Namespaces,
+    /// From this time on, it doesn't work any more.
+    pub expires_at: Option<UnixMs>,
     /// The key's hash.
     pub hash: ApiKeyHash,
     /// When it was created.
@@ -47,8 +53,8 @@ pub struct NewKey {
 }
 
 impl From<KeyRecord> for Identity {
-    fn from(KeyRecord { name, owner, scopes, namespaces, .. }: KeyRecord) -> Self {
-        Self { name, caller: Caller { owner, scopes }, namespaces }
+    fn from(KeyRecord { id, name, owner, scopes, namespaces, .. }: KeyRecord) -> Self {
+        Self { key_id: Some(id), name, caller: Caller { owner, scopes }, namespaces }
     }
 }
 
@@ -63,6 +69,12 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Returns the keys above the number `after`, including revoked ones: at most `limit`, sorted by number.
     async fn list_keys(&self, after: i64, limit: usize) -> Result<Vec<KeyRecord>, StoreError>;
+
+    /// Lets a key expire at this time, unless it expires earlier.
+    async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError>;
+
+    /// Records that a key was used at this time.
+    async fn note_key_use(&self, id: i64, at: UnixMs) -> Result<(), StoreError>;
 
     /// Revokes a key. `None` if there is no such key. Revoking it again changes nothing.
     async fn revoke_key(&self, id: i64, at: UnixMs) -> Result<Option<KeyRecord>, StoreError>;

@@ -10,8 +10,10 @@ use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::target_url::TargetUrl;
+use crate::domain::link::{Link, LinkContent, Naming, VisitLimit};
+use crate::domain::redirect::{RedirectOptions, Rule};
+use crate::domain::sparse::Sparse;
+use crate::domain::target_url::{TargetUrl, UrlHash};
 use crate::domain::timestamp::UnixMs;
 
 /// Why a store gave no result. It can be cloned, because the error of a batch goes to every request in it.
@@ -49,13 +51,17 @@ pub struct NewLink {
     pub key: Key,
     /// The alias, if it isn't a valid code.
     pub alias: Option<Alias>,
+    /// The forms that its alias shares with similar ones.
+    pub forms: Vec<AliasForm>,
+    /// Its former names, or the link to which it points.
+    pub naming: Sparse<Naming>,
     /// A random number for links with an alias. If it is unknown whether a commit succeeded, it shows whether the
     /// stored link comes from this request. Links with a generated code don't need it, because their key was issued
     /// only once.
     pub nonce: Option<i32>,
     /// The owner.
     pub owner: OwnerId,
-    /// The target. It is `None` if a deleted link is restored so that its code and alias stay reserved.
+    /// The target. It is `None` for a pointer, and if a deleted link is restored so that its name stays reserved.
     pub url: Option<TargetUrl>,
     /// When the link was created. For restored links, this is in the past.
     pub created_at: UnixMs,
@@ -73,17 +79,38 @@ pub struct NewLink {
     pub tags: Tags,
     /// Why visitors can't follow it. `None` if they can.
     pub disabled: Option<Disabled>,
+    /// How it treats different visitors.
+    pub options: Sparse<RedirectOptions>,
     /// Whether the owner's existing link with the same target can be used instead. Only true if the request contains
-    /// nothing but a URL.
+    /// nothing but a URL and tags.
     pub reuse: bool,
     /// Recognises a repeated request.
     pub idempotency: Option<Idempotency>,
 }
 
+/// A form that similar aliases share, such as [`Alias::caseless_form`]. It leads to the first link that had it.
+#[derive(Clone, Debug)]
+pub struct AliasForm {
+    /// The form.
+    pub name: Alias,
+    /// Whether the new link is refused if another one has this form.
+    pub must_be_free: bool,
+}
+
 impl NewLink {
-    /// The target, if the owner's existing link can be used instead.
-    pub fn reusable_target(&self) -> Option<&TargetUrl> {
-        self.url.as_ref().filter(|_| self.reuse)
+    /// The hash under which the link can be reused, if it can. A link with tags has one even without `reuse`, because a
+    /// later request may ask for it.
+    pub fn reusable_hash(&self) -> Option<UrlHash> {
+        let is_plain = || self.nonce.is_none() && self.link().content.is_some_and(|content| content.is_plain());
+        self.url
+            .as_ref()
+            .filter(|_| self.reuse || (!self.tags.is_empty() && is_plain()))
+            .map(|url| url.hash(&self.tags))
+    }
+
+    /// The alias and its forms: everything that the link wants in the table of aliases.
+    pub fn names(&self) -> impl Iterator<Item = &Alias> {
+        self.alias.iter().chain(self.forms.iter().map(|form| &form.name))
     }
 
     /// The link that is created from this.
@@ -95,9 +122,10 @@ impl NewLink {
             title: self.title.clone(),
             tags: self.tags.clone(),
             disabled: self.disabled.clone(),
+            options: self.options.clone(),
         });
         let (alias, created_at) = (self.alias.clone(), self.created_at);
-        Link { key: self.key, alias, owner: self.owner, version: 1, created_at, content }
+        Link { key: self.key, alias, owner: self.owner, version: 1, created_at, content, naming: self.naming.clone() }
     }
 }
 
@@ -131,6 +159,8 @@ pub enum CreateOutcome {
     KeyTaken,
     /// The alias is taken.
     AliasTaken,
+    /// Another link has a similar alias.
+    SimilarAliasTaken,
 }
 
 /// An earlier request with an idempotency key, and its result.
@@ -142,6 +172,36 @@ pub struct EarlierRequest {
     pub link: Key,
     /// Whether the request created the link. Otherwise, it reused one.
     pub created: bool,
+}
+
+/// What can be done with an existing link.
+#[derive(Clone, Debug)]
+pub enum Edit {
+    /// Changes a live link.
+    Change(LinkChange),
+    /// Erases the content of a live link, and leaves its tombstone. It can also make an earlier deletion final.
+    Delete {
+        /// Until when the owner can reclaim it. This is ignored if the link is disabled for legal reasons.
+        reclaim_until: Option<UnixMs>,
+    },
+    /// Gives a deleted link new content, if it can still be reclaimed.
+    Reclaim {
+        /// The new content.
+        content: LinkContent,
+        /// Which of its names it gets.
+        rename: Rename,
+        /// The current time.
+        now: UnixMs,
+    },
+}
+
+/// Makes another name the one that is shown. The name must already lead to the link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rename {
+    /// The new name.
+    pub to: Alias,
+    /// The code of the link's key, which is its name while it has no alias.
+    pub code: Alias,
 }
 
 /// A change of a link. Fields with an outer `None` stay as they are.
@@ -159,8 +219,60 @@ pub struct LinkChange {
     pub tags: Option<Tags>,
     /// Why to disable the link. An inner `None` enables it.
     pub disabled: Option<Option<Disabled>>,
+    /// The new start. An inner `None` removes it.
+    pub valid_from: Option<Option<UnixMs>>,
+    /// The hash of the new password. An inner `None` removes it.
+    pub password_hash: Option<Option<String>>,
+    /// Whether to pass on the query.
+    pub forward_query: Option<bool>,
+    /// Whether to pass on a longer path.
+    pub forward_path: Option<bool>,
+    /// The new rules, which replace all old ones.
+    pub rules: Option<Vec<Rule>>,
+    /// The new name.
+    pub rename: Option<Rename>,
     /// Whether an admin makes the change.
     pub by_admin: bool,
+}
+
+impl Edit {
+    /// The next version of the link. `None` if the edit doesn't apply to it.
+    pub fn apply(self, before: &Link) -> Option<Link> {
+        let mut link = Link { version: before.version + 1, ..before.clone() };
+        match self {
+            Self::Change(mut change) => {
+                if let Some(rename) = change.rename.take() {
+                    rename.apply(&mut link);
+                }
+                change.apply(link.content.as_mut()?);
+            }
+            Self::Delete { reclaim_until: None } if link.naming.reclaim_until.is_some() => {
+                link.naming.update(|naming| naming.reclaim_until = None);
+            }
+            Self::Delete { reclaim_until } => {
+                let is_blocked = link.content.take()?.disabled.as_ref().is_some_and(Disabled::is_legal);
+                link.naming.update(|naming| naming.reclaim_until = reclaim_until.filter(|_| !is_blocked));
+            }
+            Self::Reclaim { content, rename, now } => {
+                link.naming.reclaim_until.filter(|until| now < *until)?;
+                link.naming.update(|naming| naming.reclaim_until = None);
+                link.content = Some(content);
+                rename.apply(&mut link);
+            }
+        }
+        Some(link)
+    }
+}
+
+impl Rename {
+    fn apply(self, link: &mut Link) {
+        let former = link.alias.take().unwrap_or_else(|| self.code.clone());
+        link.naming.update(|naming| {
+            naming.former_codes.push(former);
+            naming.former_codes.retain(|name| *name != self.to);
+        });
+        link.alias = (self.to != self.code).then_some(self.to);
+    }
 }
 
 impl LinkChange {
@@ -174,25 +286,26 @@ impl LinkChange {
     /// may have disabled it after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
         let may_enable = self.is_allowed(content);
-        if let Some(disabled) = self.disabled.filter(|_| may_enable) {
-            content.disabled = disabled;
-        }
-        if let Some(url) = self.url {
-            content.url = url;
-        }
-        if let Some(expires_at) = self.expires_at {
-            content.expires_at = expires_at;
-        }
-        if let Some(max_visits) = self.max_visits {
-            let visits = content.limit.map_or(0, |limit| limit.visits);
-            content.limit = max_visits.map(|max| VisitLimit { max, visits });
-        }
-        if let Some(title) = self.title {
-            content.title = title;
-        }
-        if let Some(tags) = self.tags {
-            content.tags = tags;
-        }
+        set(&mut content.disabled, self.disabled.filter(|_| may_enable));
+        set(&mut content.url, self.url);
+        set(&mut content.expires_at, self.expires_at);
+        let visits = content.limit.map_or(0, |limit| limit.visits);
+        set(&mut content.limit, self.max_visits.map(|limit| limit.map(|max| VisitLimit { max, visits })));
+        set(&mut content.title, self.title);
+        set(&mut content.tags, self.tags);
+        content.options.update(|options| {
+            set(&mut options.valid_from, self.valid_from);
+            set(&mut options.password_hash, self.password_hash);
+            set(&mut options.forward_query, self.forward_query);
+            set(&mut options.forward_path, self.forward_path);
+            set(&mut options.rules, self.rules);
+        });
+    }
+}
+
+fn set<T>(field: &mut T, new: Option<T>) {
+    if let Some(new) = new {
+        *field = new;
     }
 }
 
@@ -258,14 +371,16 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     /// The key of an alias that isn't a valid code.
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError>;
 
+    /// Whether a replica answers that it has no link with this name. `key` is set if the name is a valid code.
+    async fn replica_lacks(&self, _name: &Alias, _key: Option<Key>) -> bool {
+        false
+    }
+
     /// One page of a list.
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError>;
 
-    /// Changes a live link. `None` if there is none, or if it was deleted.
-    async fn update(&self, key: Key, change: LinkChange) -> Result<Option<Link>, StoreError>;
-
-    /// Deletes a live link and leaves its tombstone. `None` if there is none, or if it was already deleted.
-    async fn delete(&self, key: Key) -> Result<Option<Link>, StoreError>;
+    /// Edits a link, and returns its new version. `None` if there is no such link, or if the edit doesn't apply to it.
+    async fn edit(&self, key: Key, edit: Edit) -> Result<Option<Link>, StoreError>;
 
     /// Counts visits of links with a limit, in one transaction. Returns one result for each, in the same order.
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError>;

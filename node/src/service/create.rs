@@ -1,29 +1,38 @@
 //! Creates links: checks the request, draws a key, and sends the link to the store, together with all others that wait.
 //! The store also decides whether an existing link is returned instead.
 
+mod names;
+
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use stint_idgen::{AliasPlace, Key, KeyCodec};
 
-use super::own_host::OwnHost;
+use super::edits::Edited;
+use super::passwords::{Password, Passwords, PasswordsBusy};
+use super::resolve::ResolveLinks;
+use super::targets::{TargetPolicy, TargetRefusal};
 use super::tiers::Tiers;
 use crate::batch::{BatchError, Batcher};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::{Alias, is_reserved};
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
-use crate::domain::link::Link;
+use crate::domain::link::{Link, Naming};
+use crate::domain::redirect::{RedirectOptions, Rule};
+use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::clock::Clock;
 use crate::ports::entropy::Entropy;
 use crate::ports::id_source::{IdError, KeySource};
-use crate::ports::link_store::{CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
+use crate::ports::link_store::{CreateOutcome, Edit, Idempotency, LinkStore, NewLink, StoreError};
 
 /// How often to try to create a link. Two keys in a row are never taken by chance, but they can be after an import into
 /// an emptied deployment. That may take millions of keys, so each retry skips twice as many.
 const TRIES: u32 = 24;
+/// How many former names a link can have. Without a limit, renaming could reserve names beyond any rate limit.
+const MAX_FORMER_CODES: usize = 10;
 
 /// A request to create a link.
 #[derive(Clone, Debug)]
@@ -44,6 +53,10 @@ pub struct CreateRequest {
     pub tags: Tags,
     /// Why visitors can't follow it. `None` if they can.
     pub disabled: Option<Disabled>,
+    /// How it treats different visitors.
+    pub options: Sparse<RedirectOptions>,
+    /// The password that visitors need.
+    pub password: Option<Password>,
     /// The history of the link, if it is restored.
     pub restored: Option<Restored>,
     /// Whether an existing link can be used instead. By default, this is allowed if the request contains nothing but a
@@ -65,21 +78,47 @@ pub struct Restored {
     pub visits: i64,
     /// The code that was generated for it, if it also has an alias.
     pub drawn_code: Option<Alias>,
+    /// Its earlier names, if it was renamed.
+    pub former_codes: Vec<Alias>,
+    /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody could
+    /// take the link's code. A link to a blocked domain still doesn't redirect.
+    pub by_admin: bool,
 }
 
 impl CreateRequest {
+    /// A request with nothing but an owner and a target.
+    pub fn new(owner: OwnerId, url: Option<TargetUrl>) -> Self {
+        Self {
+            owner,
+            url,
+            alias: None,
+            expires_at: None,
+            max_visits: None,
+            title: None,
+            tags: Tags::default(),
+            disabled: None,
+            options: Sparse::default(),
+            password: None,
+            restored: None,
+            reuse: None,
+            idempotency: None,
+            is_bulk: false,
+        }
+    }
+
     /// Whether an existing link can be used instead.
     fn allows_reuse(&self) -> Result<bool, CreateError> {
         let is_plain = self.alias.is_none()
             && self.expires_at.is_none()
             && self.max_visits.is_none()
             && self.title.is_none()
-            && self.tags.is_empty()
+            && self.options.is_empty()
+            && self.password.is_none()
             && self.disabled.is_none()
             && self.restored.is_none();
         match self.reuse {
-            Some(true) if !is_plain => Err(CreateError::ReuseNotPlain),
-            reuse => Ok(is_plain && reuse.unwrap_or(true)),
+            Some(true) if !is_plain && self.alias.is_none() => Err(CreateError::ReuseNotPlain),
+            reuse => Ok(is_plain && reuse.unwrap_or(self.tags.is_empty())),
         }
     }
 }
@@ -99,14 +138,32 @@ pub enum CreateError {
     /// Another link has this alias.
     #[error("the alias `{0}` is taken")]
     AliasTaken(Alias),
-    /// The target is Stint itself. Contains the target's host.
-    #[error("the URL leads to Stint's own host `{0}`")]
-    LeadsBack(String),
+    /// Another link has a name that can be mistaken for this alias.
+    #[error("another link has a name that looks like `{0}`")]
+    SimilarAlias(Alias),
+    /// The part before a slash is the name of another owner's link.
+    #[error("`{0}` is a path below another link")]
+    BelowOtherLink(Alias),
+    /// The link has been renamed too often.
+    #[error("a link can have at most {MAX_FORMER_CODES} former names")]
+    TooManyNames,
+    /// A target isn't allowed: that of the rule with this index, or the link's own.
+    #[error("a target is not allowed")]
+    Target(Option<usize>, #[source] TargetRefusal),
+    /// The rule with this index needs the visitor's country, which this node can't find.
+    #[error("this service doesn't know the countries of visitors")]
+    NoCountries(usize),
+    /// The link would expire before it begins to redirect.
+    #[error("the link would never work")]
+    EmptyPeriod,
+    /// The password couldn't be hashed or checked.
+    #[error("the password was not processed")]
+    Password(#[from] PasswordsBusy),
     /// The expiry is in the past.
     #[error("the expiry {0} has passed")]
     ExpiryPassed(UnixMs),
     /// The request allows reuse, but has settings that an existing link doesn't have.
-    #[error("a link can be reused only if the request contains nothing but a URL")]
+    #[error("a link can be reused only if the request contains nothing but a URL and tags")]
     ReuseNotPlain,
     /// The same idempotency key was used before, for another request.
     #[error("the idempotency key was used for another request")]
@@ -119,6 +176,13 @@ pub enum CreateError {
     Store(#[source] BatchError),
 }
 
+impl CreateError {
+    /// Checks that a link with this start and expiry works at some time.
+    pub(super) fn check_period(start: Option<UnixMs>, expiry: Option<UnixMs>) -> Result<(), Self> {
+        if start.zip(expiry).is_some_and(|(start, expiry)| expiry <= start) { Err(Self::EmptyPeriod) } else { Ok(()) }
+    }
+}
+
 impl From<StoreError> for CreateError {
     fn from(error: StoreError) -> Self {
         Self::Store(BatchError::Store(error))
@@ -128,32 +192,33 @@ impl From<StoreError> for CreateError {
 /// Creates links.
 #[derive(Debug)]
 pub struct CreateLinks {
-    keys: Arc<dyn KeySource>,
-    store: Arc<dyn LinkStore>,
-    writes: Batcher<NewLink, CreateOutcome>,
-    tiers: Tiers,
-    codec: Arc<KeyCodec>,
-    own_host: Arc<OwnHost>,
-    clock: Arc<dyn Clock>,
-    entropy: Arc<dyn Entropy>,
+    /// The source of link keys.
+    pub keys: Arc<dyn KeySource>,
+    /// The store, for reading.
+    pub store: Arc<dyn LinkStore>,
+    /// Sends new links to the store.
+    pub writes: Batcher<NewLink, CreateOutcome>,
+    /// Sends edits to the store. Its worker is [`super::edits::make_edits`].
+    pub edits: Batcher<(Key, Edit), Edited>,
+    /// The caches.
+    pub tiers: Tiers,
+    /// Finds existing links.
+    pub resolve: Arc<ResolveLinks>,
+    /// Converts keys to codes and back.
+    pub codec: Arc<KeyCodec>,
+    /// Where links may lead.
+    pub targets: Arc<TargetPolicy>,
+    /// Whether rules can depend on the visitor's country.
+    pub knows_countries: bool,
+    /// Hashes passwords.
+    pub passwords: Passwords,
+    /// The clock.
+    pub clock: Arc<dyn Clock>,
+    /// The source of nonces.
+    pub entropy: Arc<dyn Entropy>,
 }
 
 impl CreateLinks {
-    #[expect(clippy::too_many_arguments, reason = "each dependency has its own type, so they can't be mixed up")]
-    /// Creates links with keys from `keys`, and stores them through `writes`.
-    pub fn new(
-        keys: Arc<dyn KeySource>,
-        store: Arc<dyn LinkStore>,
-        writes: Batcher<NewLink, CreateOutcome>,
-        tiers: Tiers,
-        codec: Arc<KeyCodec>,
-        own_host: Arc<OwnHost>,
-        clock: Arc<dyn Clock>,
-        entropy: Arc<dyn Entropy>,
-    ) -> Self {
-        Self { keys, store, writes, tiers, codec, own_host, clock, entropy }
-    }
-
     /// Creates a link, or returns an existing one that can be used instead. The link is durable when this returns.
     ///
     /// # Errors
@@ -163,18 +228,24 @@ impl CreateLinks {
         // Requests with an idempotency key always go to the store, which saves the key together with the result.
         if reuse
             && request.idempotency.is_none()
+            && request.tags.is_empty()
             && let Some(link) = request.url.as_ref().and_then(|url| self.tiers.reusable(request.owner, url))
+            && !self.targets.blocks(&link)
         {
             return Ok(CreatedLink { link, created: false });
         }
-        let (owner, idempotency, is_bulk) = (request.owner, request.idempotency.clone(), request.is_bulk);
-        let refused = match self.complete(request, reuse).await {
-            Ok(new) => return self.insert(new, is_bulk).await,
+        // The rare cases are boxed, because a bulk request has a thousand of these futures at a time.
+        let refused = match self.complete(request.clone(), reuse).await {
+            Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
+            Ok(new) => return self.insert(new, request.is_bulk).await,
+            Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_))) if reuse && request.tags.is_empty() => {
+                return Box::pin(self.find_shortened(&request)).await?.ok_or(error);
+            }
             Err(error) => error,
         };
         // The same request may have succeeded before, when its expiry was in the future or keys were available.
-        match idempotency {
-            Some(idempotency) => self.find_replay(owner, &idempotency).await?.ok_or(refused),
+        match request.idempotency {
+            Some(idempotency) => self.find_replay(request.owner, &idempotency).await?.ok_or(refused),
             None => Err(refused),
         }
     }
@@ -196,14 +267,45 @@ impl CreateLinks {
         Ok(link.map(|link| CreatedLink { link: Arc::new(link), created: earlier.created }))
     }
 
-    /// Checks the request, and gives the link its key.
-    async fn complete(&self, request: CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
-        if let Some(host) = request.url.as_ref().and_then(|url| self.own_host.matching_host(url)) {
-            return Err(CreateError::LeadsBack(host));
+    /// Checks new targets. See [`Restored::by_admin`] for `is_lenient`.
+    pub(super) fn check_targets(
+        &self,
+        url: Option<&TargetUrl>,
+        rules: &[Rule],
+        is_lenient: bool,
+    ) -> Result<(), CreateError> {
+        let check = |rule, url| match self.targets.check(url) {
+            Err(TargetRefusal::Blocked(_) | TargetRefusal::Shortener(_) | TargetRefusal::Private(_)) if is_lenient => {
+                Ok(())
+            }
+            outcome => outcome.map_err(|refusal| CreateError::Target(rule, refusal)),
+        };
+        url.map_or(Ok(()), |url| check(None, url))?;
+        for (index, rule) in rules.iter().enumerate() {
+            check(Some(index), &rule.url)?;
+            if !(rule.countries.is_empty() || self.knows_countries || is_lenient) {
+                return Err(CreateError::NoCountries(index));
+            }
         }
-        let now = UnixMs::from_clock(self.clock.unix_ms());
+        Ok(())
+    }
+
+    pub(super) fn now(&self) -> UnixMs {
+        UnixMs::from_clock(self.clock.unix_ms())
+    }
+
+    /// Checks the request, and gives the link its key.
+    async fn complete(&self, mut request: CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
+        let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
+        self.check_targets(request.url.as_ref(), &request.options.rules, restored_by_admin)?;
+        CreateError::check_period(request.options.valid_from, request.expires_at)?;
+        let now = self.now();
         if let Some(expiry) = request.expires_at.filter(|expiry| *expiry <= now && request.restored.is_none()) {
             return Err(CreateError::ExpiryPassed(expiry));
+        }
+        if let Some(password) = request.password {
+            let hash = Box::pin(self.passwords.hash(password)).await?;
+            request.options.update(|options| options.password_hash = Some(hash));
         }
         let key_of = |name: &Alias| match self.codec.place_alias(name.as_str()) {
             AliasPlace::Key(key) => Some(key),
@@ -211,15 +313,22 @@ impl CreateLinks {
         };
         let named_key = request.alias.as_ref().and_then(key_of);
         let restored = request.restored.unwrap_or_default();
+        if let Some(alias) = request.alias.as_ref().filter(|alias| alias.as_str().contains('/') && !restored.by_admin) {
+            Box::pin(self.check_parents(alias, request.owner)).await?;
+        }
         // If a restored link has an alias, its generated code can be replaced, because users only know the alias. If
         // the code is taken, another key is drawn.
         let key = match named_key.or_else(|| restored.drawn_code.as_ref().and_then(key_of)) {
             Some(key) => key,
             None => self.draw().await?,
         };
+        // Only an admin is believed that a code was generated.
+        let chosen = request.alias.iter().chain(restored.drawn_code.iter().filter(|_| !restored.by_admin));
         Ok(NewLink {
             key,
             nonce: request.alias.as_ref().map(|_| self.nonce()),
+            forms: chosen.flat_map(|name| self.forms(name, restored.by_admin)).collect(),
+            naming: Naming { former_codes: restored.former_codes, ..Naming::default() }.into(),
             alias: request.alias.filter(|_| named_key.is_none()),
             owner: request.owner,
             url: request.url,
@@ -231,6 +340,7 @@ impl CreateLinks {
             title: request.title,
             tags: request.tags,
             disabled: request.disabled,
+            options: request.options,
             reuse,
             idempotency: request.idempotency,
         })
@@ -248,6 +358,7 @@ impl CreateLinks {
                 CreateOutcome::Replayed { link, created } => (link, created, false),
                 CreateOutcome::IdempotencyMismatch => return Err(CreateError::IdempotencyMismatch),
                 CreateOutcome::AliasTaken => return Err(CreateError::AliasTaken(self.chosen_name(new))),
+                CreateOutcome::SimilarAliasTaken => return Err(CreateError::SimilarAlias(self.chosen_name(new))),
                 // The alias is a valid code.
                 CreateOutcome::KeyTaken if new.alias.is_none() && new.nonce.is_some() => {
                     return Err(CreateError::AliasTaken(self.chosen_name(new)));
@@ -266,7 +377,7 @@ impl CreateLinks {
                 if let Some(alias) = &link.alias {
                     self.tiers.remember_alias(alias, link.key, as_of);
                 }
-                if is_reusable {
+                if is_reusable && new.tags.is_empty() {
                     self.tiers.remember_reusable(&link);
                 }
             }
@@ -277,7 +388,11 @@ impl CreateLinks {
 
     /// The alias that was requested. If it is a valid code, the link has only its key.
     fn chosen_name(&self, new: NewLink) -> Alias {
-        new.alias.unwrap_or_else(|| Alias::from_stored(self.codec.code(new.key).as_str().to_owned()))
+        new.alias.unwrap_or_else(|| self.code(new.key))
+    }
+
+    fn code(&self, key: Key) -> Alias {
+        Alias::from_stored(self.codec.code(key).as_str().to_owned())
     }
 
     fn nonce(&self) -> i32 {

@@ -1,12 +1,14 @@
-//! Creates, lists and revokes API keys, and finds the caller with a key.
+//! Creates, lists, rotates and revokes API keys, and finds the caller with a key.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use quick_cache::sync::Cache;
 use subtle::ConstantTimeEq;
 
-use crate::domain::access::{ApiKey, ApiKeyHash, Scopes};
+use super::audit::AuditLog;
+use crate::domain::access::{ApiKey, ApiKeyHash, Scope, Scopes};
 use crate::domain::identity::{Identity, Namespaces};
 use crate::domain::label::Title;
 use crate::domain::timestamp::UnixMs;
@@ -20,6 +22,23 @@ use crate::ports::link_store::StoreError;
 const CACHED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of cached keys.
 const MAX_CACHED: usize = 10_000;
+/// How often the use of a key is written to the database.
+const USE_NOTED_EVERY: Duration = Duration::from_mins(1);
+
+/// The properties of a new key.
+#[derive(Clone, Debug)]
+pub struct KeySettings {
+    /// Its name.
+    pub name: Title,
+    /// The name of its owner.
+    pub owner_name: Title,
+    /// What it allows.
+    pub scopes: Scopes,
+    /// The namespaces to which it is limited.
+    pub namespaces: Namespaces,
+    /// From this time on, it doesn't work any more.
+    pub expires_at: Option<UnixMs>,
+}
 
 /// The API keys that work without a database.
 #[derive(Debug)]
@@ -43,6 +62,9 @@ pub struct IdentifyCallers {
 pub struct ManageKeys {
     store: Arc<dyn KeyStore>,
     known: Cache<ApiKeyHash, (Arc<Identity>, Duration)>,
+    /// Uses that aren't in the database yet, by the key's number.
+    used: Mutex<HashMap<i64, UnixMs>>,
+    audit: AuditLog,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
 }
@@ -53,7 +75,7 @@ impl IdentifyCallers {
         Self { configured, admin: Arc::new(Identity::admin()), keys }
     }
 
-    /// Finds the sender of this API key. `None` if the key is unknown or revoked.
+    /// Finds the sender of this API key. `None` if the key is unknown, expired or revoked.
     ///
     /// # Errors
     /// [`StoreError`] if the key is neither configured nor cached, and the store doesn't respond.
@@ -70,8 +92,8 @@ impl IdentifyCallers {
 
 impl ManageKeys {
     /// Manages the keys in `store`.
-    pub fn new(store: Arc<dyn KeyStore>, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
-        Self { store, known: Cache::new(MAX_CACHED), clock, entropy }
+    pub fn new(store: Arc<dyn KeyStore>, audit: AuditLog, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
+        Self { store, known: Cache::new(MAX_CACHED), used: Mutex::default(), audit, clock, entropy }
     }
 
     async fn find(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
@@ -79,7 +101,15 @@ impl ManageKeys {
         if let Some((identity, _)) = self.known.get(&hash).filter(|(_, until)| now < *until) {
             return Ok(Some(identity));
         }
-        let identity = self.store.find_key(hash).await?.map(|record| Arc::new(record.into()));
+        let at = self.now();
+        let record =
+            self.store.find_key(hash).await?.filter(|record| record.expires_at.is_none_or(|expiry| at < expiry));
+        if let Some(record) = &record
+            && record.last_used_at.is_none_or(|last| last.plus(USE_NOTED_EVERY) <= at)
+        {
+            self.used.lock().unwrap_or_else(PoisonError::into_inner).insert(record.id, at);
+        }
+        let identity = record.map(|record| Arc::new(record.into()));
         match &identity {
             Some(identity) => self.known.insert(hash, (Arc::clone(identity), now + CACHED_FOR)),
             None => drop(self.known.remove(&hash)),
@@ -91,18 +121,50 @@ impl ManageKeys {
     ///
     /// # Errors
     /// [`StoreError`].
-    pub async fn create(
+    pub async fn create(&self, by: &Identity, settings: KeySettings) -> Result<(ApiKey, KeyRecord), StoreError> {
+        let scopes: Vec<_> = settings.scopes.iter().map(Scope::as_str).collect();
+        let details =
+            format!("`{}` for the owner `{}`, with {}", settings.name, settings.owner_name, scopes.join(", "));
+        self.audit.record(by, "key.create", details, self.insert(settings)).await
+    }
+
+    /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest. `None` if
+    /// there is no such key, or if it is revoked.
+    ///
+    /// # Errors
+    /// [`StoreError`]. The old key expires only if the new one exists.
+    pub async fn rotate(
         &self,
-        name: Title,
-        owner_name: Title,
-        scopes: Scopes,
-        namespaces: Namespaces,
-    ) -> Result<(ApiKey, KeyRecord), StoreError> {
-        let key = ApiKey::from_random(random_128(&*self.entropy));
-        let created_at = UnixMs::from_clock(self.clock.unix_ms());
-        let hash = ApiKeyHash::of(key.expose());
-        let record = self.store.insert_key(NewKey { name, owner_name, scopes, namespaces, hash, created_at }).await?;
-        Ok((key, record))
+        by: &Identity,
+        id: i64,
+        grace: Duration,
+        expires_at: Option<UnixMs>,
+    ) -> Result<Option<(ApiKey, KeyRecord)>, StoreError> {
+        let Some(KeyRecord { name, owner_name, scopes, namespaces, revoked_at: None, .. }) =
+            self.find_by_id(id).await?
+        else {
+            return Ok(None);
+        };
+        let details = format!("key {id} `{name}`");
+        let rotating = async {
+            let new = self.insert(KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
+            self.store.expire_key(id, self.now().plus(grace)).await?;
+            self.known.clear();
+            Ok(Some(new))
+        };
+        self.audit.record(by, "key.rotate", details, rotating).await
+    }
+
+    /// Writes to the database which keys were used. Requests don't wait for this.
+    ///
+    /// # Errors
+    /// [`StoreError`]. The remaining keys are noted at their next use.
+    pub async fn save_uses(&self) -> Result<(), StoreError> {
+        let used = std::mem::take(&mut *self.used.lock().unwrap_or_else(PoisonError::into_inner));
+        for (id, at) in used {
+            self.store.note_key_use(id, at).await?;
+        }
+        Ok(())
     }
 
     /// Returns the keys above the number `after`, at most `limit`.
@@ -117,9 +179,27 @@ impl ManageKeys {
     ///
     /// # Errors
     /// [`StoreError`].
-    pub async fn revoke(&self, id: i64) -> Result<Option<KeyRecord>, StoreError> {
-        let record = self.store.revoke_key(id, UnixMs::from_clock(self.clock.unix_ms())).await?;
+    pub async fn revoke(&self, by: &Identity, id: i64) -> Result<Option<KeyRecord>, StoreError> {
+        let Some(key) = self.find_by_id(id).await? else { return Ok(None) };
+        let details = format!("key {id} `{}`", key.name);
+        let record = self.audit.record(by, "key.revoke", details, self.store.revoke_key(id, self.now())).await?;
         self.known.clear();
         Ok(record)
+    }
+
+    async fn find_by_id(&self, id: i64) -> Result<Option<KeyRecord>, StoreError> {
+        Ok(self.store.list_keys(id.saturating_sub(1), 1).await?.pop().filter(|key| key.id == id))
+    }
+
+    async fn insert(&self, settings: KeySettings) -> Result<(ApiKey, KeyRecord), StoreError> {
+        let KeySettings { name, owner_name, scopes, namespaces, expires_at } = settings;
+        let key = ApiKey::from_random(random_128(&*self.entropy));
+        let (hash, created_at) = (ApiKeyHash::of(key.expose()), self.now());
+        let new = NewKey { name, owner_name, scopes, namespaces, expires_at, hash, created_at };
+        Ok((key, self.store.insert_key(new).await?))
+    }
+
+    fn now(&self) -> UnixMs {
+        UnixMs::from_clock(self.clock.unix_ms())
     }
 }

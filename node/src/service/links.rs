@@ -1,19 +1,23 @@
 //! Shows, changes and deletes links.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use stint_idgen::Key;
+use tokio::sync::Mutex;
 
-use super::create::CreateError;
-use super::own_host::OwnHost;
-use super::resolve::ResolveLinks;
-use super::tiers::Tiers;
-use crate::batch::{BatchError, Batcher};
-use crate::domain::access::{Caller, Scope};
+use super::audit::AuditLog;
+use super::create::{CreateError, CreateLinks};
+use super::passwords::Password;
+use crate::batch::BatchError;
+use crate::domain::access::{Caller, OwnerId, Scope};
+use crate::domain::alias::Alias;
+use crate::domain::disabled::Disabled;
+use crate::domain::identity::Identity;
 use crate::domain::link::Link;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::clock::Clock;
-use crate::ports::link_store::{LinkChange, LinkStore, StoreError};
+use crate::ports::link_store::{Edit, LinkChange, StoreError};
+
+/// For how long an owner can reclaim a link after deleting it.
+const RECLAIM_WITHIN: Duration = Duration::from_hours(30 * 24);
 
 /// Why a link can't be shown or changed.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +36,7 @@ pub enum LinkError {
     Blocked,
     /// The change is invalid.
     #[error("the change is invalid")]
-    Refused(#[source] CreateError),
+    Refused(#[from] CreateError),
     /// The store didn't respond.
     #[error("the link store failed")]
     Store(#[from] StoreError),
@@ -41,90 +45,64 @@ pub enum LinkError {
     Edit(#[from] BatchError),
 }
 
-/// A change or deletion of a link.
+/// A request to change a link.
 #[derive(Clone, Debug)]
-pub enum Edit {
-    /// Change the link.
-    Change(LinkChange),
-    /// Delete the link.
-    Delete,
-}
-
-/// The result of an edit: the link's newest version, or `None` if there was no live link.
-pub type Edited = Result<Option<Arc<Link>>, StoreError>;
-
-/// Makes edits one after the other, and updates the caches after each. This runs in its own worker, so that the caches
-/// are updated even if the caller stops waiting after the commit.
-///
-/// # Errors
-/// Never for all edits together. Each edit has its own result.
-pub async fn make_edits(
-    store: &dyn LinkStore,
-    tiers: &Tiers,
-    edits: Vec<(Key, Edit)>,
-) -> Result<Vec<Edited>, StoreError> {
-    let as_of = tiers.position();
-    let mut outcomes = Vec::with_capacity(edits.len());
-    let mut noted = Vec::new();
-    for (key, edit) in edits {
-        let edited = match edit {
-            Edit::Change(change) => store.update(key, change).await,
-            Edit::Delete => store.delete(key).await,
-        };
-        // After an error, the edit may have been made or not. Read the link, so that the cache has the current version.
-        let newest = match &edited {
-            Ok(link) => link.clone(),
-            Err(_) => store.find(key).await.unwrap_or_default(),
-        };
-        let newest = newest.map(Arc::new);
-        if let Some(link) = &newest {
-            tiers.local().note_change(link);
-            noted.push(Arc::clone(link));
-        }
-        outcomes.push(edited.map(|_| newest));
-    }
-    tiers.note_changes(&noted, as_of).await;
-    Ok(outcomes)
+pub struct ChangeRequest {
+    /// The values that can be stored as they are.
+    pub change: LinkChange,
+    /// The new name.
+    pub alias: Option<Alias>,
+    /// The new password.
+    pub password: Option<Password>,
 }
 
 /// Manages existing links.
 #[derive(Debug)]
 pub struct ManageLinks {
-    store: Arc<dyn LinkStore>,
-    edits: Batcher<(Key, Edit), Edited>,
-    resolve: Arc<ResolveLinks>,
-    own_host: Arc<OwnHost>,
-    clock: Arc<dyn Clock>,
+    /// Checks new targets and reserves new names, in the same way as for new links.
+    pub create: Arc<CreateLinks>,
+    /// Records the changes that only an admin can make.
+    pub audit: AuditLog,
+    /// Held during a rename, so that parallel requests can't exceed the limit for former names.
+    pub renaming: Mutex<()>,
+}
+
+impl ChangeRequest {
+    /// The names of the fields that it sets. Their values stay out of the audit log, from which nothing can be erased.
+    fn fields(&self) -> Vec<&'static str> {
+        let Self { change, alias, .. } = self;
+        let fields = [
+            ("alias", alias.is_some()),
+            ("password", change.password_hash.is_some()),
+            ("url", change.url.is_some()),
+            ("expires_at", change.expires_at.is_some()),
+            ("max_visits", change.max_visits.is_some()),
+            ("title", change.title.is_some()),
+            ("tags", change.tags.is_some()),
+            ("disabled", change.disabled.is_some()),
+            ("valid_from", change.valid_from.is_some()),
+            ("forward_query", change.forward_query.is_some()),
+            ("forward_path", change.forward_path.is_some()),
+            ("rules", change.rules.is_some()),
+        ];
+        fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
+    }
 }
 
 impl ManageLinks {
-    /// Manages the links in `store`. Changes are sent to `edits`, whose worker is [`make_edits`].
-    pub fn new(
-        store: Arc<dyn LinkStore>,
-        edits: Batcher<(Key, Edit), Edited>,
-        resolve: Arc<ResolveLinks>,
-        own_host: Arc<OwnHost>,
-        clock: Arc<dyn Clock>,
-    ) -> Self {
-        Self { store, edits, resolve, own_host, clock }
-    }
-
     /// Reads the link with this code or alias from the store.
     ///
     /// # Errors
     /// [`LinkError`].
     pub async fn get(&self, name: &str, caller: Caller) -> Result<Link, LinkError> {
-        let key = self.resolve.key(name).await?.ok_or(LinkError::Missing)?;
-        let link = match self.store.find(key).await {
-            // A replica may have an older version, but can be read while there is no primary.
-            Err(error) if error.retryable() => self.store.find_on_replica(key).await?.ok_or(error)?,
-            found => found?.ok_or(LinkError::Missing)?,
-        };
+        Some(self.get_any(name, caller).await?).filter(|link| link.content.is_some()).ok_or(LinkError::Deleted)
+    }
+
+    /// The same, but the link may have been deleted.
+    async fn get_any(&self, name: &str, caller: Caller) -> Result<Link, LinkError> {
+        let link = self.create.resolve.find_latest(name).await?.ok_or(LinkError::Missing)?;
         if !caller.may_touch(link.owner) {
             return Err(LinkError::Foreign);
-        }
-        if link.content.is_none() {
-            return Err(LinkError::Deleted);
         }
         Ok(link)
     }
@@ -134,33 +112,70 @@ impl ManageLinks {
     ///
     /// # Errors
     /// [`LinkError`]. Nothing was changed, unless the store failed.
-    pub async fn update(&self, name: &str, mut change: LinkChange, caller: Caller) -> Result<Link, LinkError> {
-        let link = self.get(name, caller).await?;
-        change.by_admin = caller.scopes.allow(Scope::Admin);
-        if link.content.is_some_and(|content| !change.is_allowed(&content)) {
+    pub async fn update(&self, name: &str, request: ChangeRequest, by: &Identity) -> Result<Link, LinkError> {
+        let details = format!("{name}: {}", request.fields().join(", "));
+        let ChangeRequest { mut change, alias, password } = request;
+        let _turn = if alias.is_some() { Some(self.renaming.lock().await) } else { None };
+        let link = self.get(name, by.caller).await?;
+        let mut content = link.content.clone().ok_or(LinkError::Deleted)?;
+        change.by_admin = false;
+        let needs_admin = !change.is_allowed(&content);
+        change.by_admin = by.caller.scopes.allow(Scope::Admin);
+        if needs_admin && !change.by_admin {
             return Err(LinkError::Blocked);
         }
-        if let Some(host) = change.url.as_ref().and_then(|url| self.own_host.matching_host(url)) {
-            return Err(LinkError::Refused(CreateError::LeadsBack(host)));
+        self.create.check_targets(change.url.as_ref(), change.rules.as_deref().unwrap_or_default(), false)?;
+        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.create.now()) {
+            return Err(CreateError::ExpiryPassed(expiry).into());
         }
-        let now = UnixMs::from_clock(self.clock.unix_ms());
-        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= now) {
-            return Err(LinkError::Refused(CreateError::ExpiryPassed(expiry)));
+        change.clone().apply(&mut content);
+        CreateError::check_period(content.options.valid_from, content.expires_at)?;
+        let action = match change.disabled.as_ref().map(|new| new.as_ref().map(Disabled::is_legal)) {
+            Some(Some(true)) => "link.block",
+            Some(Some(false)) => "link.disable",
+            Some(None) => "link.enable",
+            None => "link.change",
+        };
+        let changing = async {
+            if let Some(password) = password {
+                change.password_hash =
+                    Some(Some(self.create.passwords.hash(password).await.map_err(CreateError::from)?));
+            }
+            if let Some(alias) = alias {
+                change.rename = Some(self.create.prepare_rename(&link, alias).await?);
+            }
+            self.edit(&link, Edit::Change(change)).await
+        };
+        let changing = Box::pin(changing);
+        if needs_admin || !is_own(&link, by) {
+            self.audit.record(by, action, details, changing).await
+        } else {
+            changing.await
         }
-        self.edit(link.key, Edit::Change(change)).await
     }
 
-    /// Deletes the link with this code or alias. Its key is never used again.
+    /// Deletes the link with this code or alias. No other link ever gets its names. If its owner deletes it, the owner can
+    /// reclaim it for 30 days, unless an admin deletes it too.
     ///
     /// # Errors
     /// [`LinkError`]. Nothing was deleted.
-    pub async fn delete(&self, name: &str, caller: Caller) -> Result<(), LinkError> {
-        let key = self.get(name, caller).await?.key;
-        self.edit(key, Edit::Delete).await.map(drop)
+    pub async fn delete(&self, name: &str, by: &Identity) -> Result<(), LinkError> {
+        let link = self.get_any(name, by.caller).await?;
+        let reclaim_until = is_own(&link, by).then(|| self.create.now().plus(RECLAIM_WITHIN));
+        let deleting = async { self.edit(&link, Edit::Delete { reclaim_until }).await.map(drop) };
+        if is_own(&link, by) {
+            deleting.await
+        } else {
+            self.audit.record(by, "link.delete", name.to_owned(), deleting).await
+        }
     }
 
-    async fn edit(&self, key: Key, edit: Edit) -> Result<Link, LinkError> {
-        let edited = self.edits.submit((key, edit)).await??;
+    async fn edit(&self, link: &Link, edit: Edit) -> Result<Link, LinkError> {
+        let edited = self.create.edits.submit((link.key, edit)).await??;
         edited.map(Arc::unwrap_or_clone).ok_or(LinkError::Deleted)
     }
+}
+
+fn is_own(link: &Link, by: &Identity) -> bool {
+    link.owner == by.caller.owner && link.owner != OwnerId::ANONYMOUS
 }

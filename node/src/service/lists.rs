@@ -50,9 +50,11 @@ impl ListLinks {
     pub async fn list(&self, query: ListQuery, search: Option<&str>) -> Result<ListPage, StoreError> {
         let limit = query.limit;
         let terms = search.map(search_terms).unwrap_or_default();
-        let links = if terms.is_empty() { self.store.list(query).await? } else { self.find(query, &terms).await? };
+        let mut links = if terms.is_empty() { self.store.list(query).await? } else { self.find(query, &terms).await? };
         let last = links.last().filter(|_| links.len() == limit);
         let next = last.map(|link| ListPosition { created_at: link.created_at, key: link.key });
+        // Their names are listed with the links to which they point.
+        links.retain(|link| link.naming.points_to.is_none());
         Ok(ListPage { links, next })
     }
 

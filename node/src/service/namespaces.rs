@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
 
+use super::audit::AuditLog;
 use crate::domain::identity::Identity;
 use crate::ids::raft::RaftIds;
 use crate::ports::coordination::{Allocator, CoordinationError, NamespaceStatus};
@@ -38,6 +39,7 @@ pub enum NamespaceError {
 pub struct ManageNamespaces {
     issuer: Arc<RaftIds>,
     allocator: Arc<dyn Allocator>,
+    audit: AuditLog,
 }
 
 /// Some namespaces, sorted by name.
@@ -51,8 +53,8 @@ pub struct NamespacePage {
 
 impl ManageNamespaces {
     /// Changes namespaces through `issuer`, which issues their IDs, and reads them from `allocator`.
-    pub const fn new(issuer: Arc<RaftIds>, allocator: Arc<dyn Allocator>) -> Self {
-        Self { issuer, allocator }
+    pub const fn new(issuer: Arc<RaftIds>, allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+        Self { issuer, allocator, audit }
     }
 
     /// Creates a namespace. The flag tells whether it is new.
@@ -61,27 +63,40 @@ impl ManageNamespaces {
     /// [`NamespaceError`]
     pub async fn create(
         &self,
+        by: &Identity,
         name: NamespaceName,
         settings: NamespaceSettings,
     ) -> Result<(NamespaceSpec, bool), NamespaceError> {
         refuse_own(&name)?;
         let spec = settings.spec()?;
-        if settings.ordered {
-            return Ok(self.issuer.create_ordered_namespace(name, spec).await?);
-        }
-        Ok(self.issuer.create_namespace(name, spec).await?)
+        let details = format!("`{name}`, starting at {}", spec.start);
+        let creating = async {
+            if settings.ordered {
+                self.issuer.create_ordered_namespace(name, spec).await
+            } else {
+                self.issuer.create_namespace(name, spec).await
+            }
+        };
+        Ok(self.audit.record_for_allocators(by, "namespace.create", details, creating).await?)
     }
 
     /// Sets or removes the quota, and returns the new settings.
     ///
     /// # Errors
     /// [`NamespaceError`]
-    pub async fn set_quota(&self, name: &NamespaceName, quota: Option<u64>) -> Result<NamespaceSpec, NamespaceError> {
+    pub async fn set_quota(
+        &self,
+        by: &Identity,
+        name: &NamespaceName,
+        quota: Option<u64>,
+    ) -> Result<NamespaceSpec, NamespaceError> {
         refuse_own(name)?;
         check_quota(quota)?;
         // No other request changes the block size, so the value that was just read is still valid.
         let max_block = self.get(name).await?.spec.max_block;
-        Ok(self.issuer.update_namespace(name, quota, max_block).await?)
+        let details = quota.map_or_else(|| format!("`{name}`: none"), |quota| format!("`{name}`: {quota}"));
+        let updating = self.issuer.update_namespace(name, quota, max_block);
+        Ok(self.audit.record_for_allocators(by, "namespace.quota", details, updating).await?)
     }
 
     /// From now on, nodes receive only IDs from `id` on. They keep those that they have reserved. A lower `id` than the
@@ -89,15 +104,23 @@ impl ManageNamespaces {
     ///
     /// # Errors
     /// [`NamespaceError`]
-    pub async fn raise_floor(&self, name: &NamespaceName, id: u64) -> Result<NamespaceStatus, NamespaceError> {
+    pub async fn raise_floor(
+        &self,
+        by: &Identity,
+        name: &NamespaceName,
+        id: u64,
+    ) -> Result<NamespaceStatus, NamespaceError> {
         refuse_own(name)?;
         let spec = self.get(name).await?.spec;
         let floor = spec.counter_from(id).ok_or(BadSetting::Floor { limit: spec.limit })?;
-        match self.allocator.submit(Command::RaiseFloor { namespace: name.clone(), floor }).await? {
-            Reply::Floor(floor) => Ok(NamespaceStatus { floor, ..self.get(name).await? }),
-            Reply::Refused(refusal) => Err(IdError::Refused(refusal).into()),
-            reply => unreachable!("unexpected reply to a change of a floor: {reply:?}"),
-        }
+        let raising = async {
+            match self.allocator.submit(Command::RaiseFloor { namespace: name.clone(), floor }).await? {
+                Reply::Floor(floor) => Ok(NamespaceStatus { floor, ..self.get(name).await? }),
+                Reply::Refused(refusal) => Err(IdError::Refused(refusal).into()),
+                reply => unreachable!("unexpected reply to a change of a floor: {reply:?}"),
+            }
+        };
+        self.audit.record_for_allocators(by, "namespace.floor", format!("`{name}`: {id}"), raising).await
     }
 
     /// The namespace with this name. It can be one of Stint's own.

@@ -43,6 +43,12 @@ impl OwnHost {
         (is_listener || self.is_public(target, &host, port)).then_some(name)
     }
 
+    /// The percent-encoded name in one of this service's short URLs.
+    pub fn name_in(&self, target: &TargetUrl) -> Option<String> {
+        self.matching_host(target)?;
+        Some(target.path().strip_prefix(&self.path)?.strip_prefix('/')?.to_owned())
+    }
+
     fn is_public(&self, target: &TargetUrl, host: &Host, port: u16) -> bool {
         let is_web = matches!(host, Host::Name(_)) && WEB_PORTS.contains(&port);
         let is_below = |path: &str| {

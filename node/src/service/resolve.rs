@@ -12,13 +12,14 @@ mod tests;
 
 use std::sync::Arc;
 
+use percent_encoding::percent_decode_str;
 use quick_cache::sync::Cache;
 use stint_idgen::{Key, KeyCodec};
 
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
 use crate::batch::{BatchError, Batcher};
-use crate::domain::alias::{Alias, is_reserved, is_well_formed};
+use crate::domain::alias::{Alias, MAX_SEGMENTS, compose, is_reserved, is_well_formed, trim_punctuation};
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkState};
 use crate::domain::timestamp::UnixMs;
@@ -47,12 +48,25 @@ pub enum Follow {
     Missing,
     /// The link is disabled.
     Disabled(Disabled),
+    /// The link begins to redirect at this time.
+    Scheduled(UnixMs),
     /// The link expired at this time.
     Expired(UnixMs),
     /// The link was deleted.
     Deleted,
     /// The link has no visits left.
     UsedUp,
+}
+
+/// The link that the path of a request names.
+#[derive(Clone, Debug)]
+pub struct Located {
+    /// The link.
+    pub link: Arc<Link>,
+    /// Where it was found.
+    pub tier: Tier,
+    /// If the path is longer than the link's name: the position of the slash after the name.
+    pub rest_at: Option<usize>,
 }
 
 /// Finds links by code or alias, for visitors and for the API.
@@ -65,6 +79,8 @@ pub struct ResolveLinks {
     decrypted: Cache<Box<str>, Key>,
     visits: Batcher<Key, VisitOutcome>,
     flights: SingleFlight,
+    /// Whether an alias is also found in another case.
+    pub(super) ignore_case: bool,
     clock: Arc<dyn Clock>,
 }
 
@@ -75,6 +91,7 @@ impl ResolveLinks {
         tiers: Tiers,
         codec: Arc<KeyCodec>,
         visits: Batcher<Key, VisitOutcome>,
+        ignore_case: bool,
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self {
@@ -84,21 +101,70 @@ impl ResolveLinks {
             decrypted: Cache::new(POPULAR_CODES),
             visits,
             flights: SingleFlight::default(),
+            ignore_case,
             clock,
         }
     }
 
-    /// Follows the link with this code or alias. With `count`, the visit is counted if the link has a visit limit.
+    /// Finds the link that a visitor means. `path` is percent-encoded, and has no slash at its beginning.
+    ///
+    /// Punctuation at the end is ignored. If no link has the name, this finds the link with the longest part of it that
+    /// passes on the rest.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the store is needed and doesn't respond.
+    pub async fn locate(&self, path: &str) -> Result<Option<Located>, StoreError> {
+        let mut unconfirmed = None;
+        let decode = |path| percent_decode_str(path).decode_utf8_lossy();
+        if let Some((link, tier)) = self.find_in_any_case(trim_punctuation(&decode(path)), &mut unconfirmed).await? {
+            return Ok(Some(Located { link, tier, rest_at: None }));
+        }
+        let slashes: Vec<usize> = path.match_indices('/').take(MAX_SEGMENTS).map(|(at, _)| at).collect();
+        for at in slashes.into_iter().rev() {
+            if let Some((link, tier)) = self.find_in_any_case(&decode(&path[..at]), &mut unconfirmed).await?
+                && link.options().forward_path
+            {
+                return Ok(Some(Located { link, tier, rest_at: Some(at) }));
+            }
+        }
+        unconfirmed.map_or(Ok(None), Err)
+    }
+
+    /// The exact name comes first, because generated codes and older aliases can differ only in case.
+    pub(super) async fn find_in_any_case(&self, name: &str, unconfirmed: &mut Option<StoreError>) -> Outcome {
+        let Some(name) = possible_name(name) else { return Ok(None) };
+        match self.find_candidate(&name, unconfirmed).await? {
+            None if self.ignore_case => self.find_candidate(&name.caseless_form(), unconfirmed).await,
+            found => Ok(found),
+        }
+    }
+
+    /// While the primary is down, a name that a replica doesn't have is skipped, so that the next one can redirect. That
+    /// isn't enough for a 404, so the error is kept in `unconfirmed`.
+    async fn find_candidate(&self, name: &Alias, unconfirmed: &mut Option<StoreError>) -> Outcome {
+        match self.find_named(name).await {
+            Err(error)
+                if error.retryable() && self.store.replica_lacks(name, self.key_of_code(name.as_str())).await =>
+            {
+                *unconfirmed = Some(error);
+                Ok(None)
+            }
+            found => found,
+        }
+    }
+
+    /// Follows a link that was found. With `count`, the visit is counted if the link has a visit limit.
     ///
     /// # Errors
     /// [`BatchError`] if the store is needed and doesn't respond.
-    pub async fn follow(&self, name: &str, count: bool) -> Result<Follow, BatchError> {
+    pub async fn follow(&self, mut found: Option<(Arc<Link>, Tier)>, count: bool) -> Result<Follow, BatchError> {
         for _ in 0..ATTEMPTS {
-            let Some((link, tier)) = self.find(name).await? else { return Ok(Follow::Missing) };
+            let Some((link, tier)) = found else { return Ok(Follow::Missing) };
             let limited = match link.state_at(UnixMs::from_clock(self.clock.unix_ms())) {
                 LinkState::Deleted => return Ok(Follow::Deleted),
                 LinkState::Disabled(disabled) => return Ok(Follow::Disabled(disabled.clone())),
                 LinkState::Expired(at) => return Ok(Follow::Expired(at)),
+                LinkState::Scheduled(at) => return Ok(Follow::Scheduled(at)),
                 LinkState::Live(_) => false,
                 LinkState::Limited(_) => true,
             };
@@ -110,17 +176,19 @@ impl ResolveLinks {
                 VisitOutcome::UsedUp => return Ok(Follow::UsedUp),
                 VisitOutcome::NotLimited => self.refresh(link.key).await?,
             }
+            found = self.find_key(link.key).await?;
         }
         Err(StoreError::Corrupt { what: "a link that changes with every read" }.into())
     }
 
-    /// The link with this code or alias, if it is in this node's memory and redirects at `now` without a visit limit.
+    /// The link with this code or alias, if it is in this node's memory and redirects all visitors alike at `now`.
     pub fn live_in_memory(&self, name: &str, now: UnixMs) -> Option<Arc<Link>> {
-        if !is_well_formed(name) || is_reserved(name) {
-            return None;
+        let memory = self.tiers.local();
+        let mut link = memory.link(self.key_of_code(name).or_else(|| memory.alias(name))?)?;
+        if let Some(key) = link.naming.points_to {
+            link = memory.link(key)?;
         }
-        let key = self.key_of_code(name).or_else(|| self.tiers.local().alias(name))?;
-        self.tiers.local().link(key).filter(|link| matches!(link.state_at(now), LinkState::Live(_)))
+        (link.content.as_ref()?.options.is_empty() && matches!(link.state_at(now), LinkState::Live(_))).then_some(link)
     }
 
     /// Finds the link with this code or alias. The result includes all changes made on this node. Changes on other
@@ -129,7 +197,40 @@ impl ResolveLinks {
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
     pub async fn find(&self, name: &str) -> Result<Option<(Arc<Link>, Tier)>, StoreError> {
+        let Some(name) = possible_name(name) else { return Ok(None) };
+        self.find_named(&name).await
+    }
+
+    /// Reads the link with this code or alias from the primary. While there is none, a replica may return an older version.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn find_latest(&self, name: &str) -> Result<Option<Link>, StoreError> {
         let Some(key) = self.key(name).await? else { return Ok(None) };
+        let found = self.read_latest(key).await?;
+        match found.as_ref().and_then(|link| link.naming.points_to) {
+            Some(key) => self.read_latest(key).await,
+            None => Ok(found),
+        }
+    }
+
+    async fn read_latest(&self, key: Key) -> Result<Option<Link>, StoreError> {
+        match self.store.find(key).await {
+            Err(error) if error.retryable() => self.store.find_on_replica(key).await?.ok_or(error).map(Some),
+            found => found,
+        }
+    }
+
+    async fn find_named(&self, name: &Alias) -> Outcome {
+        let Some(key) = self.look_up(name).await? else { return Ok(None) };
+        let found = self.find_key(key).await?;
+        match found.as_ref().and_then(|(link, _)| link.naming.points_to) {
+            Some(key) => self.find_key(key).await,
+            None => Ok(found),
+        }
+    }
+
+    async fn find_key(&self, key: Key) -> Outcome {
         if let Some(link) = self.tiers.local().link(key) {
             return Ok(Some((link, Tier::L1)));
         }
@@ -196,18 +297,10 @@ impl ResolveLinks {
         if self.tiers.has_other_nodes() { Tier::Primary } else { Tier::Store }
     }
 
-    /// The key of the link with this code or alias. `None` if no link can have this name.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the alias must be looked up and the store doesn't respond.
-    pub async fn key(&self, name: &str) -> Result<Option<Key>, StoreError> {
-        if !is_well_formed(name) {
-            return Ok(None);
-        }
-        match self.key_of_code(name) {
-            Some(key) => Ok(Some(key)),
-            None => self.look_up(&Alias::from_stored(name.to_owned())).await,
-        }
+    /// The key of the link or pointer with this code or alias. `None` if no link can have this name.
+    async fn key(&self, name: &str) -> Result<Option<Key>, StoreError> {
+        let Some(name) = possible_name(name) else { return Ok(None) };
+        self.look_up(&name).await
     }
 
     /// The key whose code is `name`. `None` if it isn't a valid code.
@@ -218,6 +311,9 @@ impl ResolveLinks {
     }
 
     async fn look_up(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
+        if let Some(key) = self.key_of_code(alias.as_str()) {
+            return Ok(Some(key));
+        }
         if let Some(key) = self.tiers.alias(alias).await {
             return Ok(Some(key));
         }
@@ -247,4 +343,10 @@ impl ResolveLinks {
         }
         Ok(())
     }
+}
+
+/// The name as it would be stored. `None` if no link can have it.
+fn possible_name(name: &str) -> Option<Alias> {
+    let name = compose(name);
+    (is_well_formed(&name) && !is_reserved(&name)).then(|| Alias::from_stored(name.into_owned()))
 }

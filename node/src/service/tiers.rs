@@ -11,6 +11,7 @@ use super::changes::FeedProgress;
 use crate::cache::memory::MemoryLinkCache;
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
+use crate::domain::label::Tags;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::target_url::TargetUrl;
 use crate::ports::change_feed::FeedPosition;
@@ -119,7 +120,7 @@ impl Tiers {
     /// The link with which the owner last shortened this URL, if this process's memory has it and it hasn't changed
     /// since.
     pub(super) fn reusable(&self, owner: OwnerId, url: &TargetUrl) -> Option<Arc<Link>> {
-        let (key, version) = self.local.target(owner, url.hash())?;
+        let (key, version) = self.local.target(owner, url.hash(&Tags::default()))?;
         let can_reuse = |content: &LinkContent| content.is_plain() && content.url == *url;
         self.local.link(key).filter(|link| link.version == version && link.content.as_ref().is_some_and(can_reuse))
     }
@@ -128,7 +129,7 @@ impl Tiers {
     /// because another node may change or delete the link at any moment.
     pub(super) fn remember_reusable(&self, link: &Link) {
         if let Some(content) = link.content.as_ref().filter(|_| !self.has_other_nodes()) {
-            self.local.remember_target(link.owner, content.url.hash(), link.key, link.version);
+            self.local.remember_target(link.owner, content.url.hash(&Tags::default()), link.key, link.version);
         }
     }
 

@@ -80,7 +80,7 @@ pub(super) struct Sums {
 }
 
 /// A row of the tables of days or quarter hours.
-#[derive(Clone, Debug, PartialEq, Eq, sqlx::FromRow)]
+#[derive(Clone, Debug, PartialEq, Eq, sqlx_macros::FromRow)]
 pub(super) struct TallyRow {
     pub(super) key: i64,
     pub(super) period: i32,

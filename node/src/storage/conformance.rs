@@ -21,14 +21,18 @@ use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::Tags;
 use crate::domain::link::{Link, LinkContent, VisitLimit};
+use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::key_store::KeyStore;
 use crate::ports::link_search::LinkSearch;
-use crate::ports::link_store::{CreateOutcome, FenceStore, Idempotency, LinkStore, NewLink};
+use crate::ports::link_store::{CreateOutcome, Edit, FenceStore, Idempotency, LinkStore, NewLink};
 
 /// 2026-01-01T00:00:00Z in Unix milliseconds.
 const START: i64 = 1_767_225_600_000;
+
+/// Deletes a link permanently.
+pub(super) const DELETE: Edit = Edit::Delete { reclaim_until: None };
 
 /// Everything that a database stores for Stint.
 pub(super) trait Store: LinkStore + LinkSearch + FenceStore + KeyStore {}
@@ -183,6 +187,9 @@ fn new(number: i64) -> NewLink {
         key: key(number),
         alias: None,
         nonce: None,
+        forms: Vec::new(),
+        naming: Sparse::default(),
+        options: Sparse::default(),
         owner: OwnerId(1),
         url: Some(url(&format!("https://example.com/{number}"))),
         created_at: at(number),
@@ -228,8 +235,17 @@ fn made(new: &NewLink) -> Link {
         title: new.title.clone(),
         tags: new.tags.clone(),
         disabled: new.disabled.clone(),
+        options: new.options.clone(),
     });
-    Link { key: new.key, alias: new.alias.clone(), owner: new.owner, version: 1, created_at: new.created_at, content }
+    Link {
+        key: new.key,
+        alias: new.alias.clone(),
+        owner: new.owner,
+        version: 1,
+        created_at: new.created_at,
+        content,
+        naming: new.naming.clone(),
+    }
 }
 
 /// Creates links that must all be new, each in a batch of its own.

@@ -2,7 +2,7 @@
 //!
 //! A store first reads what the new links may conflict with. Then it decides here, and inserts what is left.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use stint_idgen::Key;
 
@@ -20,7 +20,8 @@ const OWNER_FACTOR: i64 = 0x9E37_79B9_7F4A_7C15_u64.cast_signed();
 #[derive(Debug, Default)]
 pub(super) struct Existing {
     links: HashMap<Key, Link>,
-    aliases: HashSet<Alias>,
+    /// Aliases and their forms.
+    aliases: HashMap<Alias, Key>,
     /// The link that is reused for each target, by [`target_hash`].
     targets: HashMap<i64, Key>,
     requests: HashMap<(OwnerId, String), EarlierRequest>,
@@ -33,15 +34,21 @@ pub(super) struct Existing {
 pub(super) struct Inserts<'a> {
     /// New links. If there is a target hash, later requests for the same target will reuse the link.
     pub(super) links: Vec<(&'a NewLink, Option<i64>)>,
+    /// Their aliases, and the forms of these.
+    pub(super) aliases: Vec<(&'a Alias, Key)>,
     /// Requests with an idempotency key, the keys of their links, and whether they created them.
     pub(super) requests: Vec<(&'a NewLink, &'a Idempotency, Key, bool)>,
 }
 
 impl Existing {
-    /// Adds a link that the store has found. This takes its key and its alias.
+    /// Adds a link that the store has found. This takes its key.
     pub(super) fn add_link(&mut self, link: Link) {
-        self.aliases.extend(link.alias.clone());
         self.links.insert(link.key, link);
+    }
+
+    /// Adds an alias, or a form of one.
+    pub(super) fn add_alias(&mut self, alias: Alias, link: Key) {
+        self.aliases.insert(alias, link);
     }
 
     /// Adds the link that is reused for a target.
@@ -75,27 +82,45 @@ impl Existing {
             return outcome;
         }
         let hash = reusable_hash(new);
-        if let Some(link) = hash.and_then(|hash| self.links.get(self.targets.get(&hash)?))
+        if new.reuse
+            && let Some(link) = hash.and_then(|hash| self.links.get(self.targets.get(&hash)?))
             && link.owner == new.owner
             && link.content.as_ref().map(|content| &content.url) == new.url.as_ref()
+            && (new.tags.is_empty() || link.content.as_ref().is_some_and(|content| content.tags == new.tags))
         {
             let link = link.clone();
             self.note_request(new, link.key, false, inserts);
             return CreateOutcome::Reused(link);
         }
-        if new.alias.as_ref().is_some_and(|alias| self.aliases.contains(alias)) {
+        if new.alias.as_ref().is_some_and(|alias| self.aliases.contains_key(alias)) {
             return CreateOutcome::AliasTaken;
         }
         if self.links.contains_key(&new.key) {
             return CreateOutcome::KeyTaken;
         }
-        // If another target has the same hash, it keeps its entry, and this link is never reused.
+        if new.forms.iter().any(|form| form.must_be_free && self.belongs_to_another(&form.name, new)) {
+            return CreateOutcome::SimilarAliasTaken;
+        }
+        for name in new.names() {
+            self.aliases.entry(name.clone()).or_insert_with(|| {
+                inserts.aliases.push((name, new.key));
+                new.key
+            });
+        }
+        // If another link has the same hash, it keeps its entry, and this link is never reused.
         let hash = hash.filter(|hash| !self.targets.contains_key(hash));
         self.targets.extend(hash.map(|hash| (hash, new.key)));
         inserts.links.push((new, hash));
         self.note_request(new, new.key, true, inserts);
         self.add_link(new.link());
         CreateOutcome::Created(new.link())
+    }
+
+    /// Whether a form of an alias is taken. The new name of a link may be similar to its other names.
+    fn belongs_to_another(&self, form: &Alias, new: &NewLink) -> bool {
+        let Some(holder) = self.aliases.get(form) else { return false };
+        let link = self.links.get(holder).and_then(|link| link.naming.points_to).unwrap_or(*holder);
+        new.naming.points_to != Some(link)
     }
 
     /// The link that an earlier attempt created for `new`. It is returned only once, because two links of the batch may
@@ -124,9 +149,9 @@ impl Existing {
     }
 }
 
-/// The [`target_hash`] of a link, if the owner's existing link can be used instead.
+/// The [`target_hash`] of a link, if it can be reused.
 pub(super) fn reusable_hash(new: &NewLink) -> Option<i64> {
-    new.reusable_target().map(|url| target_hash(new.owner, url.hash()))
+    new.reusable_hash().map(|hash| target_hash(new.owner, hash))
 }
 
 /// The number under which an owner's link for a URL is found. It has 64 bits of the URL's hash, changed for each owner,

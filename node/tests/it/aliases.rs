@@ -112,14 +112,14 @@ async fn a_percent_encoded_alias_leads_to_the_same_link() {
 }
 
 #[tokio::test]
-async fn an_alias_of_a_deleted_link_is_never_given_again() {
+async fn an_alias_of_a_deleted_link_is_never_given_to_another_owner() {
     let node = TestNode::start().await;
     for alias in ["short", "one-in-the-table"] {
         node.client().create(&json!({ "url": "https://example.com/", "alias": alias })).await;
         assert_eq!(node.client().delete(&format!("/api/v1/links/{alias}")).await.status, 204);
         node.visitor().get(&format!("/{alias}")).await.problem(410, "link-deleted");
         let again =
-            node.client().post("/api/v1/links", &json!({ "url": "https://example.org/", "alias": alias })).await;
+            node.visitor().post("/api/v1/links", &json!({ "url": "https://example.org/", "alias": alias })).await;
         again.problem(409, "alias-taken");
     }
 }

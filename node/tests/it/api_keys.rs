@@ -1,8 +1,10 @@
 //! API keys and their scopes.
 
+use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::support::{TestNode, eventually};
+use crate::support::fleet::on_both_databases;
+use crate::support::{TestNode, eventually, run};
 
 #[tokio::test]
 async fn a_key_works_in_both_headers_until_it_is_revoked() {
@@ -83,4 +85,43 @@ async fn keys_that_make_no_sense_are_refused_and_lists_are_paged() {
     let rest = node.client().get(&format!("/api/v1/keys?limit=3&after={}", first["next_after"])).await.json();
     assert_eq!((rest["keys"].as_array().unwrap().len(), &rest["next_after"]), (2, &json!(null)));
     node.client().get("/api/v1/keys?limit=0").await.problem(400, "invalid-query");
+}
+
+#[tokio::test]
+async fn a_key_shows_its_last_use_can_be_rotated_and_expires() {
+    on_both_databases(async |admin| {
+        let old = admin.of_owner("shop", &["links:read", "links:write"]).await;
+        let listed = async |field: &str| admin.get("/api/v1/keys").await.json()["keys"][0][field].take();
+        assert!(listed("last_used_at").await.is_null());
+        old.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+        eventually("the use is recorded", || async { listed("last_used_at").await.is_string() }).await;
+
+        let rotated = admin.post("/api/v1/keys/1/rotate", &json!({})).await.json();
+        let new = admin.with_key(rotated["key"].as_str());
+        assert!(old.try_get("/api/v1/links/sale").await && new.try_get("/api/v1/links/sale").await);
+        new.post("/api/v1/keys/1/rotate", &json!({})).await.problem(403, "forbidden");
+        // A later rotation doesn't bring the key back.
+        for grace in [0, 3600] {
+            admin.post("/api/v1/keys/1/rotate", &json!({ "grace_s": grace })).await;
+            old.get("/api/v1/links").await.problem(401, "unauthorized");
+        }
+
+        let expiry = Timestamp::now() + SignedDuration::from_secs(5);
+        let request = json!({ "name": "brief", "scopes": ["links:read"], "expires_at": expiry.to_string() });
+        let brief = admin.with_key(admin.post("/api/v1/keys", &request).await.json()["key"].as_str());
+        eventually("the key expires", || async { brief.get("/api/v1/links").await.status == 401 }).await;
+        assert!(Timestamp::now().as_millisecond() >= expiry.as_millisecond());
+        admin.post("/api/v1/keys", &request).await.problem(422, "invalid-field");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_command_that_rotates_a_key_prints_only_the_new_one() {
+    let node = TestNode::start().await;
+    let old = node.client_of("shop", &["links:read"]).await;
+    let server = [("STINT_SERVER", node.node.public_url.as_str()), ("STINT_KEY", &node.key)];
+    let output = run(&["keys", "rotate", "1", "--grace", "0s"], &server).await;
+    let new = old.with_key(Some(String::from_utf8_lossy(&output.stdout).trim()));
+    assert!(new.try_get("/api/v1/links").await && !old.try_get("/api/v1/links").await, "{output:?}");
 }

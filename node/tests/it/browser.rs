@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Chromium, Client, Program, eventually};
+use crate::support::{Chromium, Client, Program, TestNode, eventually};
 
 /// Pastes what was copied (Ctrl+V).
 const PASTE: &str = "\u{e009}v";
@@ -44,6 +44,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(dir.path()).await;
     program.client().create(&json!({ "url": "https://example.com/" })).await;
+    program.client().put("/api/v1/domains/127.0.0.1", &json!({ "action": "allow" })).await;
     let browser = Chromium::start(&program.base).await;
     for has_scripts in [true, false] {
         browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
@@ -97,6 +98,44 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
     assert_eq!(browser.end(&["/favicon.ico"]).await, [""; 0], "only the link's target has no icon");
 }
 
+#[tokio::test]
+async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password() {
+    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.open("/login").await;
+    browser.fill("API key", &node.key).await;
+    browser.press("Sign in").await;
+    browser.fill("Your long link", "example.com/my page").await;
+    browser.press("Shorten").await;
+    let url = read_qr_code(&browser).await;
+    browser.open(&url.replace(&node.node.public_url, "/ui/links")).await;
+    browser.sees("https://example.com/my%20page").await;
+    browser.fill("Leads to", &format!("http://{}", node.node.admin_address)).await;
+    browser.fill("Name", "2026/é").await;
+    browser.fill("Password", "sesame").await;
+    browser.run("document.querySelector('[name=forward_path]').click()", &[]).await;
+    browser.press("Save").await;
+    browser.sees("Visitors need a password").await;
+    assert!(read_qr_code(&browser).await.ends_with("/2026/%C3%A9"));
+
+    browser.open("/2026/é/livez").await;
+    browser.fill("Password", "wrong").await;
+    browser.press("Open the link").await;
+    browser.sees("That password is wrong").await;
+    browser.fill("Password", "sesame").await;
+    browser.press("Open the link").await;
+    browser.find("//pre[contains(., 'ok')]").await;
+
+    browser.open("/ui/links/2026%2Fé").await;
+    browser.run("document.querySelector('#valid_from').value = '2999-01-31'", &[]).await;
+    browser.press("Save").await;
+    browser.sees("Scheduled").await;
+    browser.sees("Visitors need a password").await;
+    browser.open("/2026/é").await;
+    browser.sees("This link doesn’t work yet").await;
+    assert_eq!(browser.end(&["/favicon.ico", "/livez", "/%C3%A9"]).await, [""; 0]);
+}
+
 /// Creates links, of which one has the longest texts that are allowed, and a namespace.
 async fn fill_pages(client: &Client) -> String {
     let long = "x".repeat(64);
@@ -104,6 +143,12 @@ async fn fill_pages(client: &Client) -> String {
     let title = "קמפיין אביב ".repeat(20);
     client.create(&json!({ "url": url, "alias": long, "title": title, "tags": ["t".repeat(50), "ads"] })).await;
     client.create(&json!({ "url": url, "alias": "blocked" })).await;
+    client.create(&json!({ "url": url, "alias": "locked", "password": "sesame" })).await;
+    let rules = json!({ "rules": [{ "url": url, "devices": ["ios"] }] });
+    assert_eq!(client.patch(&format!("/api/v1/links/{long}"), &rules).await.status, 200);
+    let report = json!({ "reason": "spam", "comment": "W".repeat(300) });
+    assert_eq!(client.post(&format!("/api/v1/links/{long}/reports"), &report).await.status, 204);
+    assert_eq!(client.put(&format!("/api/v1/domains/{long}.example"), &json!({ "action": "block" })).await.status, 200);
     let disabled = json!({ "disabled": { "status": 451, "reason": "W".repeat(300) } });
     assert_eq!(client.patch("/api/v1/links/blocked", &disabled).await.status, 200);
     assert_eq!(client.post("/api/v1/namespaces", &json!({ "name": "orders", "quota": 1000 })).await.status, 201);
@@ -153,6 +198,8 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
         "/ui/statistics",
         "/ui/ids?quota=orders",
         "/ui/cluster",
+        "/ui/abuse",
+        "/ui/report",
         "/docs/database",
         "/docs/problems/alias-taken",
         &format!("/{long}+"),
@@ -164,7 +211,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     browser.press("Disable…").await;
     browser.sees("Visitors will see a page instead").await;
     inspect("the question before disabling").await;
-    let errors = ["/missing", "/blocked"];
+    let errors = ["/missing", "/blocked", "/locked"];
     for path in errors {
         browser.open(path).await;
         inspect(path).await;

@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use crate::support::{TestNode, eventually, in_parallel, run};
+use crate::support::{Browser, TestNode, eventually, in_parallel, run};
 
 const CODE_KEYS: [&str; 2] = ["000102030405060708090a0b0c0d0e0f", "0f0e0d0c0b0a09080706050403020100"];
 
@@ -131,4 +131,45 @@ async fn links_imported_with_new_codes_keep_their_remaining_visits() {
     left.sort_by_key(|link| link["max_visits"].as_i64());
     new.visitor().get(&format!("/{}", left[0]["code"].as_str().unwrap())).await.problem(410, "link-used-up");
     assert_eq!((&left[1]["max_visits"], &left[1]["visits"]), (&json!(3), &json!(1)));
+}
+
+#[tokio::test]
+async fn moved_links_keep_their_passwords_rules_and_former_names() {
+    let (old, new) = (start(CODE_KEYS[0]).await, start(CODE_KEYS[1]).await);
+    let rules = json!([{ "url": "https://example.com/de", "languages": ["de"] }]);
+    let body = json!({ "url": "bit.ly/x", "password": "sesame", "rules": rules, "forward_path": true });
+    old.client().put("/api/v1/domains/bit.ly", &json!({ "action": "allow" })).await;
+    let link = old.client().create(&body).await;
+    let names = [link["code"].as_str().unwrap(), "second-name", "third"];
+    old.client().create(&json!({ "url": "example.com", "alias": "gone" })).await;
+    for (from, to) in [(names[0], names[1]), (names[1], names[2]), ("gone", "gone-too")] {
+        old.client().patch(&format!("/api/v1/links/{from}"), &json!({ "alias": to })).await;
+    }
+    old.client().delete("/api/v1/links/gone").await;
+    let said = move_links(&old, &new, &old.dir.path().join("links.ndjson")).await;
+    assert!(said.contains("2 created, 0 reused, 0 refused"), "{said}");
+    for path in names.map(|name| format!("/{name}/x")) {
+        new.visitor().get(&path).await.problem(401, "password-needed");
+        let answer = new.visitor().get_with(&path, &[("x-link-password", "sesame"), ("accept-language", "de")]).await;
+        assert_eq!(answer.header("location"), "https://example.com/de/x");
+    }
+    let planted = json!({ "url": "example.com", "alias": "thief", "restore": { "former_codes": ["third"] } });
+    new.visitor().try_create(&planted).await.problem(403, "forbidden");
+    for path in ["/gone", "/gone-too"] {
+        new.visitor().get(path).await.problem(410, "link-deleted");
+    }
+}
+
+#[tokio::test]
+async fn a_table_keeps_slashes_in_names_and_never_opens_a_protected_link() {
+    let (old, new) = (start(CODE_KEYS[0]).await, start(CODE_KEYS[1]).await);
+    old.client().create(&json!({ "url": "example.com", "alias": "2023/review" })).await;
+    old.client().create(&json!({ "url": "example.com", "alias": "locked", "password": "sesame" })).await;
+    let file = old.dir.path().join("links.csv");
+    std::fs::write(&file, Browser::signed_in(&old.client(), &old.key).await.open("/ui/links.csv").await.body).unwrap();
+    let server = [("STINT_SERVER", new.node.public_url.as_str()), ("STINT_KEY", &new.key)];
+    let output = run(&["links", "import", file.to_str().unwrap()], &server).await;
+    assert!(format!("{output:?}").contains("would lose its password"), "{output:?}");
+    new.visitor().location("2023/review").await;
+    new.visitor().get("/locked").await.problem(404, "link-not-found");
 }

@@ -4,6 +4,7 @@
 mod browser;
 mod chromium;
 mod cluster;
+pub(crate) mod countries;
 pub(crate) mod fleet;
 mod http;
 mod nginx;

@@ -134,7 +134,7 @@ impl HolderHost {
         let metrics = IdMetrics::new(&registry(), "raft");
         let entropy = Arc::new(SeededEntropy::new(random.fork()));
         let (clock, spawn) = (Arc::clone(&self.clock) as _, Arc::clone(tasks) as _);
-        RaftIds::without_links(Arc::clone(allocator), options, metrics, clock, entropy, spawn)
+        RaftIds::start(Arc::clone(allocator), None, options, metrics, clock, entropy, spawn)
     }
 
     fn snowflake_ids(&self, allocator: Arc<dyn Allocator>, tasks: &HolderTasks, random: &mut Random) -> SnowflakeIds {

@@ -8,7 +8,7 @@ use crate::source::{Name, Source, crate_of};
 
 /// The modules of `node`, and which others each may use. If you add a module, add it here. `lib` and `app`, which
 /// connects the others, may use all of them.
-const LAYERS: [(&str, &[&str]); 24] = [
+const LAYERS: [(&str, &[&str]); 25] = [
     ("domain", &[]),
     ("ports", &["domain"]),
     ("batch", &["ports"]),
@@ -26,6 +26,7 @@ const LAYERS: [(&str, &[&str]); 24] = [
         ],
     ),
     ("keys_file", &["domain", "ports", "metrics"]),
+    ("hosts_file", &["domain", "ports", "metrics"]),
     ("redis_server", &["ports"]),
     ("storage", &["domain", "ports", "batch", "metrics"]),
     ("cache", &["domain", "ports", "metrics", "redis_server"]),
@@ -39,7 +40,9 @@ const LAYERS: [(&str, &[&str]); 24] = [
             "ports",
             "batch",
             "service",
+            "clicks::Agent",
             "clicks::Collector",
+            "clicks::Countries",
             "clicks::Profile",
             "clicks::Target",
             "clicks::Visit",
@@ -54,7 +57,7 @@ const LAYERS: [(&str, &[&str]); 24] = [
     ("client", &["cli", "config", "ports"]),
     ("metrics", &[]),
     ("lifecycle", &["ports"]),
-    ("config", &[]),
+    ("config", &["domain::target_url"]),
     ("telemetry", &["config", "ports"]),
     ("cli", &["config"]),
     ("data_dir", &["domain", "ports"]),
@@ -88,14 +91,17 @@ const HOMES: [(&str, &[&str]); 5] = [
 const ALLOWED_IN_APP: [&str; 1] = ["axum::http::StatusCode"];
 
 /// What `domain` may use besides the standard library: the rules of `idgen`, and pure parsers and hashes.
-const PARSERS: [&str; 9] = [
+const PARSERS: [&str; 12] = [
     "idna",
     "jiff",
     "percent_encoding",
+    "serde",
+    "serde_json",
     "sha2",
     "stint_idgen",
     "thiserror",
     "unicode_normalization",
+    "unicode_security",
     "url",
     "wildmatch",
 ];

@@ -13,6 +13,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use stint_idgen::allocator::Command;
+use stint_idgen::allocator::Reply;
 
 use super::super::codec::{decode_record, encode_record};
 use super::super::group::Group;
@@ -23,7 +24,9 @@ use super::super::rpc::{
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
+use crate::admin_log::is_administrative;
 use crate::ports::coordination::Allocator;
+use crate::ports::coordination::MemberChange;
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
 
@@ -162,16 +165,29 @@ async fn answer_client(group: &Group, path: &str, headers: &HeaderMap, body: &[u
         path::SUBMIT => {
             let command = Command::decode(body).map_err(Refusal::unreadable)?;
             group.await_leader(COMMAND_PATIENCE).await;
-            let reply = if was_passed_on { group.propose(command).await? } else { group.submit(command).await? };
+            let reply = if was_passed_on {
+                group.propose(command).await?
+            } else if is_administrative(&command) {
+                group.admin_log.record(&command, "requested").await;
+                let reply = group.submit(command.clone()).await;
+                let has_failed = matches!(reply, Err(_) | Ok(Reply::Refused(_)));
+                group.admin_log.record(&command, if has_failed { "failed" } else { "done" }).await;
+                reply?
+            } else {
+                group.submit(command).await?
+            };
             Ok(reply.encode().into())
         }
         path::MEMBERS => {
-            let change = serde_json::from_slice(body).map_err(Refusal::unreadable)?;
+            let change: MemberChange = serde_json::from_slice(body).map_err(Refusal::unreadable)?;
             group.await_leader(CHANGE_PATIENCE).await;
             if was_passed_on {
                 group.change_here(change).await?;
             } else {
-                group.change_members(change).await?;
+                group.admin_log.record(&change, "requested").await;
+                let changed = group.change_members(change.clone()).await;
+                group.admin_log.record(&change, if changed.is_ok() { "done" } else { "failed" }).await;
+                changed?;
             }
             Ok(Bytes::new())
         }

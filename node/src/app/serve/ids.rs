@@ -61,7 +61,7 @@ impl IdSources {
     fn raft(&self, config: &Config, runtime: &Runtime) -> RaftIds {
         RaftIds::start(
             Arc::clone(&self.allocator),
-            Arc::clone(&self.store) as _,
+            Some(Arc::clone(&self.store) as _),
             id_options(config, self.label.clone()),
             IdMetrics::new(&self.registry, "raft"),
             Arc::clone(&runtime.clock),
@@ -112,8 +112,9 @@ pub(super) fn start_namespaces(
     background: &Tasks,
     runtime: &Runtime,
 ) -> Arc<RaftIds> {
-    Arc::new(RaftIds::without_links(
+    Arc::new(RaftIds::start(
         Arc::clone(allocator),
+        None,
         id_options(config, label.to_owned()),
         IdMetrics::new(registry, "raft"),
         Arc::clone(&runtime.clock),

@@ -15,11 +15,10 @@ use super::health::{ServersOfNode, health};
 use super::ids::{IdSources, start_namespaces, start_snowflakes};
 use super::{Reserved, ServeNode, label};
 use crate::app::Runtime;
-use crate::app::api::{
-    IdParts, LinkParts, configured_keys, http_settings, link_api, local_cache, open_countries, own_host, start_clicks,
-};
+use crate::app::api::{IdParts, LinkParts, configured_keys, http_settings, link_api, local_cache, start_clicks};
 use crate::app::frontend::Ports;
 use crate::app::limits::rate_limits;
+use crate::app::link_settings::LinkSettings;
 use crate::cache::disabled::NoSharedCache;
 use crate::cache::redis::{RedisLinkCache, listen, prefix_of};
 use crate::config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
@@ -62,7 +61,7 @@ pub(super) async fn start_shortener(
     runtime: &Runtime,
 ) -> anyhow::Result<ServeNode> {
     let ports = Ports::bind(config)?;
-    let own_host = own_host(&ports.public_url, ports.address)?;
+    let settings = LinkSettings::read(config, ports.address)?;
     let code_key = configured_code_key(config)?;
     // The fingerprint isn't secret. All nodes of a deployment have the same one, and no other deployment has it.
     let deployment = code_key.fingerprint();
@@ -85,7 +84,7 @@ pub(super) async fn start_shortener(
     let keys = start_keys(sources, config, code_key.clone(), repair_ids, runtime).await?;
     let tiers = start_caches(config, &store, redis.clone(), &deployment, &registry, &background, runtime);
     start_cleanup(&store, &background, runtime);
-    let (countries, stream) = (open_countries(config)?, redis.clone());
+    let stream = redis.clone();
     let click_store: Arc<dyn ClickStore> = Arc::new(PgClickStore::new(Arc::clone(&servers)));
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
@@ -107,18 +106,16 @@ pub(super) async fn start_shortener(
     };
     let links = LinkParts {
         code_key: &code_key,
-        own_host,
-        store: Arc::clone(&store) as _,
-        search: Arc::clone(&store) as _,
-        api_keys: store,
+        database: store,
         link_keys: keys,
         tiers,
         write_batches: WRITE_BATCHES,
-        clicks: start_clicks(config, countries, stream, Arc::clone(&click_store), &registry, &background, runtime),
+        clicks: start_clicks(config, &settings, stream, Arc::clone(&click_store), &registry, &background, runtime),
+        settings,
         click_store,
         known: Arc::new(ServersOfNode { node: label, servers, redis, has_allocators, registry: registry.clone() }),
     };
-    let api = Arc::new(link_api(id_parts, links, runtime));
+    let api = Arc::new(link_api(id_parts, links, runtime).await);
     ServeNode::open(ports, http::router(Arc::clone(&api)), Arc::clone(&api.common), background, registry, runtime)
 }
 

@@ -12,6 +12,7 @@ use crate::cache::memory::MemoryLinkCache;
 use crate::domain::access::OwnerId;
 use crate::domain::label::Tags;
 use crate::domain::link::LinkContent;
+use crate::domain::sparse::Sparse;
 use crate::domain::timestamp::UnixMs;
 use crate::lifecycle::Tasks;
 use crate::metrics::Registry;
@@ -120,6 +121,7 @@ fn link(key: i64, version: i64) -> Arc<Link> {
         title: None,
         tags: Tags::default(),
         disabled: None,
+        options: Sparse::default(),
     };
     Arc::new(Link {
         key: Key::new(key).unwrap(),
@@ -128,6 +130,7 @@ fn link(key: i64, version: i64) -> Arc<Link> {
         version,
         created_at: UnixMs::new(1_767_225_600_000).unwrap(),
         content: Some(content),
+        naming: Sparse::default(),
     })
 }
 

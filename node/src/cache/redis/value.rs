@@ -14,13 +14,14 @@ use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
 use crate::domain::link::{Link, LinkContent, VisitLimit};
+use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::change_feed::FeedPosition;
 
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
 /// upgraded.
-pub(super) const FORMAT: u8 = 2;
+pub(super) const FORMAT: u8 = 3;
 const FLOOR: u8 = 0;
 const LINK: u8 = 1;
 const KEY: u8 = 2;
@@ -55,6 +56,7 @@ struct LinkBody<'a> {
     created_at: i64,
     #[serde(borrow)]
     content: Option<ContentBody<'a>>,
+    naming: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -68,6 +70,7 @@ struct ContentBody<'a> {
     /// Whether the link is disabled for legal reasons, and the reason for visitors.
     #[serde(borrow)]
     disabled: Option<(bool, Option<&'a str>)>,
+    options: Option<String>,
 }
 
 /// Encodes a link that is stored under `name`.
@@ -79,9 +82,16 @@ pub(super) fn encode_link(name: &[u8], link: &Link, as_of: FeedPosition) -> Vec<
         title: content.title.as_ref().map(Title::as_str),
         tags: content.tags.iter().collect(),
         disabled: content.disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
+        options: content.options.to_stored(),
     });
     let alias = link.alias.as_ref().map(Alias::as_str);
-    let body = LinkBody { alias, owner: link.owner.0, created_at: link.created_at.get(), content };
+    let body = LinkBody {
+        alias,
+        owner: link.owner.0,
+        created_at: link.created_at.get(),
+        content,
+        naming: link.naming.to_stored(),
+    };
     let start = header(LINK, Stamp { version: link.version, as_of });
     sealed(name, postcard::to_extend(&body, start).expect("a link in memory always has a postcard form"))
 }
@@ -123,7 +133,8 @@ fn read_link(key: Key, version: i64, body: &[u8]) -> Option<Link> {
     let content = match body.content {
         None => None,
         Some(content) => Some(LinkContent {
-            url: TargetUrl::from_stored(content.url.to_owned()),
+            url: TargetUrl::from_stored(content.url),
+            options: Sparse::from_stored(content.options.as_deref())?,
             expires_at: content.expires_at.map(UnixMs::new).transpose().ok()?,
             limit: content.limit.map(|(max, visits)| VisitLimit { max, visits }),
             title: content.title.map(|title| Title::from_stored(title.to_owned())),
@@ -141,6 +152,7 @@ fn read_link(key: Key, version: i64, body: &[u8]) -> Option<Link> {
         owner: OwnerId(body.owner),
         version,
         created_at: UnixMs::new(body.created_at).ok()?,
+        naming: Sparse::from_stored(body.naming.as_deref())?,
         content,
     })
 }
@@ -179,10 +191,12 @@ mod tests {
             alias: Some("our-summer-sale".parse().unwrap()),
             owner: OwnerId(9),
             version: 4,
+            naming: Sparse::from_stored(Some(r#"{"former_codes":["sale"]}"#)).unwrap(),
             created_at: UnixMs::new(12).unwrap(),
             content: Some(LinkContent {
                 url: "https://example.com/été?a=1#b".parse().unwrap(),
                 expires_at: Some(UnixMs::MAX),
+                options: Sparse::from_stored(Some(r#"{"password_hash":"x"}"#)).unwrap(),
                 limit: Some(VisitLimit { max: 5, visits: 2 }),
                 title: Some("Summer 🏖️".parse().unwrap()),
                 tags: Tags::parse(&["b", "a"]).unwrap(),

@@ -13,7 +13,7 @@ use crate::client::record::Record;
 /// unknown ones, so a misspelt field isn't silently dropped.
 const DEPLOYMENT_FIELDS: [&str; 4] = ["short_url", "owner_id", "version", "clicks"];
 /// Fields of an exported link that can only be set when a link is restored.
-const RESTORE_FIELDS: [&str; 4] = ["created_at", "visits", "deleted", "drawn_code"];
+const RESTORE_FIELDS: [&str; 6] = ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash"];
 
 /// A row of the input.
 #[derive(Debug)]
@@ -87,7 +87,16 @@ fn read_link(line: &Line, shape: &Shape, keep_codes: bool) -> Result<Option<Reco
             Err(refusal(422, "invalid-url", detail))
         }
         Shape::Urls { .. } => Ok(Some(Record::from_iter([("url", text.into())]))),
-        Shape::Ndjson => Ok(for_creation(read_object(text)?, keep_codes)),
+        Shape::Ndjson => {
+            let mut record = read_object(text)?;
+            if record.take("has_password") == Some(Value::Bool(true))
+                && record.get("password_hash").or(record.get("password")).is_none()
+            {
+                let detail = "the link would lose its password; export it with a key that has the scope `links:write`";
+                return Err(refusal(422, "invalid-field", detail));
+            }
+            Ok(for_creation(record, keep_codes))
+        }
         Shape::Table(table) => {
             let row = table.read(text).map_err(|detail| refusal(422, "invalid-field", detail))?;
             Ok(for_creation(row, true))
@@ -118,7 +127,7 @@ fn for_creation(mut record: Record, keep_codes: bool) -> Option<Record> {
         return None;
     }
     let is_limited = record.get("max_visits").is_some();
-    restore.retain(|field, _| if field == "visits" { is_limited } else { code.is_some() });
+    restore.retain(|field, _| if field == "visits" { is_limited } else { code.is_some() || field == "password_hash" });
     if code.is_some() || may_have_expired || !restore.is_empty() {
         record.push("restore", restore);
     }

@@ -7,7 +7,7 @@ use crate::client::record::Record;
 /// The fields that a table may contain, as an exported link names them, each with the column names that people and
 /// other shorteners use. The first name that matches an unassigned column wins: `url` is the target, unless there is
 /// also a `long_url`.
-const NAMES: [(&str, &str); 8] = [
+const NAMES: [(&str, &str); 9] = [
     ("url", "longurl destinationurl destination targeturl target originalurl original url link"),
     (
         "code",
@@ -20,6 +20,7 @@ const NAMES: [(&str, &str); 8] = [
     ("expires_at", "expiresat expires expirationdate expirydate validuntil"),
     ("max_visits", "maxvisits maxclicks visitlimit clicklimit"),
     ("visits", "visits clicks visitcount clickcount"),
+    ("has_options", "hasoptions"),
 ];
 /// Separators for the tags in a cell. The first one that occurs in the cell is used.
 const TAG_SEPARATORS: [char; 3] = [',', '|', ';'];
@@ -104,6 +105,11 @@ impl Table {
         for (column, cell) in self.columns.iter().zip(cells).filter(|(_, cell)| !cell.is_empty()) {
             match column {
                 Some("short_url") => short = Some(code_of(&cell).to_owned()),
+                Some("has_options") => {
+                    return Err(
+                        "the link would lose its password or other options; use `stint links export`".to_owned()
+                    );
+                }
                 Some(field) => record.push(field, value(field, cell)),
                 None => {}
             }

@@ -5,16 +5,15 @@
 
 use std::net::Ipv6Addr;
 
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, PercentEncode, utf8_percent_encode};
 use url::{Host, ParseError};
 
 use super::TargetUrlError;
 
-/// Encode only non-ASCII characters, which the percent-encoding crate always does. Control characters were refused
-/// before.
-const NON_ASCII: &AsciiSet = CONTROLS;
-/// ASCII characters that can't occur in a host. (Control characters and white space were refused before.)
-const NOT_IN_HOSTS: &str = "<>[]^|\"`{}";
+/// Besides these, the percent-encoding crate always encodes non-ASCII characters.
+const ENCODED: &AsciiSet = &CONTROLS.add(b' ');
+/// ASCII characters that can't occur in a host. (Control characters were refused before.)
+const NOT_IN_HOSTS: &str = "<>[]^|\"`{} ";
 
 /// `scheme` `userinfo` `host` `:port` `tail`. Joined, they are the original text.
 pub(super) struct Parts<'a> {
@@ -31,12 +30,9 @@ pub(super) struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    /// Splits a text that starts with a supported scheme.
+    /// Splits a text that starts with a scheme and `://`.
     pub(super) fn split(text: &'a str) -> Option<Self> {
-        let (name, _) = text.split_once("://")?;
-        if !["http", "https", "ftp"].iter().any(|known| known.eq_ignore_ascii_case(name)) {
-            return None;
-        }
+        let (name, _) = split_scheme(text).filter(|(_, rest)| rest.starts_with("//"))?;
         let (scheme, rest) = text.split_at(name.len() + "://".len());
         // Browsers treat a backslash as a slash.
         let (authority, tail) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
@@ -81,7 +77,20 @@ impl<'a> Parts<'a> {
             Host::parse(self.host).map_err(TargetUrlError::BadHost)?.to_string()
         };
         let port = self.port.map_or_else(String::new, |port| format!(":{port}"));
-        let [userinfo, tail] = [self.userinfo, self.tail].map(|part| utf8_percent_encode(part, NON_ASCII));
+        let [userinfo, tail] = [self.userinfo, self.tail].map(encode);
         Ok(format!("{}{userinfo}{host}{port}{tail}", self.scheme))
     }
+}
+
+/// The scheme of a URL, and the text after its colon.
+pub(super) fn split_scheme(text: &str) -> Option<(&str, &str)> {
+    text.split_once(':').filter(|(scheme, _)| {
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+            && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
+    })
+}
+
+/// Percent-encodes spaces and non-ASCII characters.
+pub(super) fn encode(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, ENCODED)
 }

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 
 fn parse(text: &str) -> Result<String, TargetUrlError> {
-    text.parse::<TargetUrl>().map(|url| url.0)
+    text.parse::<TargetUrl>().map(|url| url.0.to_string())
 }
 
 #[test]
@@ -50,11 +50,34 @@ fn the_host_is_found_behind_a_misleading_user_name() {
 }
 
 #[test]
-fn other_schemes_are_refused() {
-    for text in
-        ["javascript:alert(1)", "data:text/html,x", "file:///etc/passwd", "example.com", "//example.com", "mailto:a@b"]
+fn unsafe_schemes_and_other_texts_are_refused() {
+    for text in ["javascript:alert(1)", " JavaScript://a.example/%0Aalert(1)", "data:text/html,x", "file:///etc/passwd"]
+    {
+        assert!(matches!(parse(text), Err(TargetUrlError::UnsafeScheme(_))), "{text}");
+    }
+    for text in ["hello", "Hello.", "see a.example", "/page.html", "../a", "ann@example.com", "mailto:", "://a.example"]
     {
         assert_eq!(parse(text), Err(TargetUrlError::Scheme), "{text}");
+    }
+}
+
+#[test]
+fn hosts_are_the_same_however_they_are_written() {
+    for text in [
+        "https://evil.example",
+        "https://EVIL.example./",
+        "https://good.example@evil.example:444",
+        "https://evil.example\\@good.example",
+        "https://%65vil%2Eexample",
+        "https://ｅvil。example",
+        "intent://EVIL.example/#Intent;scheme=https;end",
+        "intent:#Intent;S.browser_fallback_url=https%3A%2F%2Fevil.example;end",
+    ] {
+        assert_eq!(text.parse::<TargetUrl>().unwrap().hosts().collect::<Vec<_>>(), ["evil.example"], "{text}");
+    }
+    assert!("http://[::ffff:cb00:7105]/".parse::<TargetUrl>().unwrap().hosts().eq(["203.0.113.5"]));
+    for text in ["intent:https://evil.example/#Intent;end", "intent:///evil.example#Intent;scheme=https;end"] {
+        assert_eq!(parse(text), Err(TargetUrlError::Intent));
     }
 }
 
@@ -86,14 +109,12 @@ fn unusual_spellings_of_an_ip_address_are_read_as_browsers_read_them() {
 }
 
 #[test]
-fn control_characters_and_white_space_are_refused() {
+fn control_characters_are_refused() {
     for text in [
         "https://a.example/\r\nSet-Cookie: x",
         "https://a.example/\0",
-        "https://a.example/a b",
-        " https://a.example",
-        "https://a.example/\u{a0}",
-        "https://a.example/\u{85}",
+        "java\tscript:alert(1)",
+        "https://a.example/\u{85}a",
     ] {
         assert!(matches!(parse(text), Err(TargetUrlError::Unprintable { .. })), "{text:?}");
     }
@@ -104,8 +125,8 @@ fn length_is_checked_before_and_after_encoding() {
     let fits = format!("https://a.example/{}", "x".repeat(MAX_TARGET_LENGTH - 18));
     assert_eq!(parse(&fits).unwrap().len(), MAX_TARGET_LENGTH);
     assert_eq!(parse(&format!("{fits}x")), Err(TargetUrlError::TooLong { length: MAX_TARGET_LENGTH + 1 }));
-    let grows = format!("https://a.example/{}", "ä".repeat(4000));
-    assert_eq!(parse(&grows), Err(TargetUrlError::TooLong { length: 18 + 4000 * 6 }));
+    let grows = format!("https://a.example/{}", "ä".repeat(12_000));
+    assert_eq!(parse(&grows), Err(TargetUrlError::TooLong { length: 18 + 12_000 * 6 }));
 }
 
 #[test]
@@ -137,7 +158,7 @@ proptest! {
         if let Ok(stored) = parse(&text) {
             prop_assert!(stored.bytes().all(|byte| (0x21..0x7f).contains(&byte)), "{stored:?}");
             prop_assert_eq!(parse(&stored), Ok(stored.clone()));
-            if text.is_ascii() {
+            if text.is_ascii() && !text.contains(' ') {
                 prop_assert_eq!(stored, text);
             }
         }

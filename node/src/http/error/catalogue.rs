@@ -45,8 +45,12 @@ problems! {
     /// `Idempotency-Key` must have 1 to 255 printable ASCII characters and appear only once.
     InvalidIdempotencyKey: "invalid-idempotency-key", BAD_REQUEST, "The idempotency key is invalid";
     /// The operation needs a valid API key, as `Authorization: Bearer KEY` or `X-Api-Key: KEY`. The key is missing,
-    /// unknown or revoked.
+    /// unknown, expired or revoked.
     Unauthorized: "unauthorized", UNAUTHORIZED, "A valid API key is needed";
+    /// The link has a password. Send it in the header `X-Link-Password`. Browsers get a form.
+    PasswordNeeded: "password-needed", UNAUTHORIZED, "The link needs a password";
+    /// The password for this link is wrong.
+    PasswordWrong: "password-wrong", UNAUTHORIZED, "The password is wrong";
     /// The API key is valid, but lacks the scope that the operation needs, or the link belongs to another owner, or the
     /// key may not use the namespace.
     Forbidden: "forbidden", FORBIDDEN, "The API key doesn't allow this";
@@ -60,6 +64,8 @@ problems! {
     NotFound: "not-found", NOT_FOUND, "Not found";
     /// No link has this code or alias. Codes are case-sensitive.
     LinkNotFound: "link-not-found", NOT_FOUND, "There is no such link";
+    /// The link begins to work at a later time.
+    LinkNotActive: "link-not-active", NOT_FOUND, "The link doesn't work yet";
     /// No namespace has this name. Create it with `POST /api/v1/namespaces`.
     NamespaceNotFound: "namespace-not-found", NOT_FOUND, "There is no such namespace";
     /// The namespace can't contain this ID: it is out of range, belongs to another `offset`, or isn't a valid ID.
@@ -72,7 +78,8 @@ problems! {
     MethodNotAllowed: "method-not-allowed", METHOD_NOT_ALLOWED, "The method is not allowed here";
     /// The body did not arrive in time.
     BodyTooSlow: "body-too-slow", REQUEST_TIMEOUT, "The body took too long";
-    /// Another link has this alias, or a deleted link had it. An alias never passes to another link.
+    /// Another link has this alias or one that looks like it, or a deleted link had it. An alias never passes to another
+    /// link.
     AliasTaken: "alias-taken", CONFLICT, "The alias is taken";
     /// The namespace already exists with other settings, which can't be changed.
     NamespaceDiffers: "namespace-differs", CONFLICT, "The namespace has other settings";
@@ -84,10 +91,12 @@ problems! {
     QuotaReached: "quota-reached", CONFLICT, "The namespace's quota is reached";
     /// This change to the allocators' members isn't possible. `detail` says why, and what to do. Nothing was changed.
     MemberChangeRefused: "member-change-refused", CONFLICT, "This change to the cluster's members isn't possible";
-    /// The link was deleted. Its code is never used again.
+    /// The link was deleted. No other link ever gets its code.
     LinkDeleted: "link-deleted", GONE, "The link was deleted";
     /// The link is disabled at the moment. Its owner can enable it again.
     LinkDisabled: "link-disabled", GONE, "The link is disabled";
+    /// The link leads to a domain that the operator of this service has blocked.
+    TargetBlocked: "target-blocked", GONE, "The link leads to a blocked site";
     /// The link's expiry date has passed.
     LinkExpired: "link-expired", GONE, "The link has expired";
     /// The link has reached its maximum number of visits.
@@ -98,12 +107,14 @@ problems! {
     UnsupportedMediaType: "unsupported-media-type", UNSUPPORTED_MEDIA_TYPE, "The body must be JSON";
     /// A field is unknown, missing, repeated, or has an invalid value. `field` names it.
     InvalidField: "invalid-field", UNPROCESSABLE_ENTITY, "A field is invalid";
-    /// The target must be an http, https or ftp URL with a host, at most 8,192 bytes, without spaces or control
-    /// characters.
+    /// The target must be a URL with an allowed scheme, at most 65,536 bytes, without control characters.
     InvalidUrl: "invalid-url", UNPROCESSABLE_ENTITY, "The URL can't be shortened";
+    /// The target's domain is blocked or belongs to another shortener, or its address is private. The operator can allow
+    /// it.
+    TargetRefused: "target-refused", UNPROCESSABLE_ENTITY, "Links to this site are not allowed";
     /// The target is on Stint's own host, so the link could lead to itself.
     LinkLoop: "link-loop", UNPROCESSABLE_ENTITY, "The URL leads back to this service";
-    /// An alias has 1 to 64 characters of A-Z, a-z, 0-9, `_` and `-`.
+    /// An alias has 1 to 64 characters: letters, digits, `_` and `-`, with `.` and up to three `/` between them.
     InvalidAlias: "invalid-alias", UNPROCESSABLE_ENTITY, "The alias is invalid";
     /// The alias is reserved for Stint's own pages. It begins with `_` or is a reserved word, in upper or lower case.
     AliasReserved: "alias-reserved", UNPROCESSABLE_ENTITY, "The alias is reserved";

@@ -8,7 +8,7 @@ use super::ProblemBody;
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
 pub(in crate::http) enum AccessProblems {
-    /// `unauthorized`: the API key is missing, unknown or revoked
+    /// `unauthorized`: the API key is missing, unknown, expired or revoked
     #[response(status = 401, content_type = "application/problem+json")]
     Unauthorized(ProblemBody),
     /// `forbidden`: the API key lacks the scope, or the link belongs to another owner
@@ -44,10 +44,11 @@ pub(in crate::http) enum BodyProblems {
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
 pub(in crate::http) enum LinkProblems {
-    /// `link-not-found`
+    /// `link-not-found`; for redirects and previews also `link-not-active`
     #[response(status = 404, content_type = "application/problem+json")]
     NotFound(ProblemBody),
-    /// `link-deleted`; for redirects, previews and QR codes also `link-disabled`, `link-expired` and `link-used-up`
+    /// `link-deleted`; for redirects, previews and QR codes also `link-disabled`, `link-expired`, `link-used-up` and
+    /// `target-blocked`
     #[response(status = 410, content_type = "application/problem+json")]
     Gone(ProblemBody),
 }
@@ -62,4 +63,16 @@ pub(in crate::http) enum ServerProblems {
     /// `unavailable`, `overloaded` or `timed-out`: try again after `Retry-After` seconds
     #[response(status = 503, content_type = "application/problem+json", headers(("Retry-After" = u32, description = "Seconds")))]
     Unavailable(ProblemBody),
+}
+
+/// The errors of operations for visitors of a link.
+#[derive(IntoResponses)]
+#[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
+pub(in crate::http) enum VisitorProblems {
+    /// `rate-limited`: try again after `Retry-After` seconds
+    #[response(status = 429, content_type = "application/problem+json", headers(("Retry-After" = u32, description = "Seconds")))]
+    Limited(ProblemBody),
+    /// `link-blocked`: the link is disabled for legal reasons
+    #[response(status = 451, content_type = "application/problem+json")]
+    Blocked(ProblemBody),
 }

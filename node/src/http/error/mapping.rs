@@ -18,6 +18,8 @@ use crate::service::issue_ids::{IssueError, MAX_COUNT_IN_RANGES};
 use crate::service::limits::Excess;
 use crate::service::links::LinkError;
 use crate::service::namespaces::{INT53_LIMIT, NamespaceError};
+use crate::service::passwords::PasswordsBusy;
+use crate::service::targets::TargetRefusal;
 
 impl From<TargetUrlError> for Problem {
     fn from(error: TargetUrlError) -> Self {
@@ -29,7 +31,9 @@ impl From<AliasError> for Problem {
     fn from(error: AliasError) -> Self {
         let kind = match error {
             AliasError::Reserved => ProblemKind::AliasReserved,
-            AliasError::Empty | AliasError::TooLong | AliasError::BadCharacter => ProblemKind::InvalidAlias,
+            AliasError::Empty | AliasError::TooLong | AliasError::BadCharacter | AliasError::BadSeparator => {
+                ProblemKind::InvalidAlias
+            }
         };
         Self::field(kind, "alias", error.to_string())
     }
@@ -224,11 +228,24 @@ impl From<CreateError> for Problem {
                 "alias",
                 format!("`{alias}` belongs to another link, or belonged to a deleted one; choose another alias"),
             ),
-            CreateError::LeadsBack(host) => Self::field(
-                ProblemKind::LinkLoop,
-                "url",
-                format!("`{host}` is this service itself; use the URL of the final target"),
+            CreateError::SimilarAlias(_) | CreateError::BelowOtherLink(_) => {
+                Self::field(ProblemKind::AliasTaken, "alias", format!("{error}; choose another alias"))
+            }
+            CreateError::TooManyNames => Self::field(
+                ProblemKind::InvalidAlias,
+                "alias",
+                format!("{error}; use one of them, or create a new link"),
             ),
+            CreateError::Target(rule, refusal) => refuse_target(rule, &refusal),
+            CreateError::NoCountries(rule) => Self::field(
+                ProblemKind::InvalidField,
+                format!("rules[{rule}].countries"),
+                format!("{error}; the operator must set clicks.country_database first"),
+            ),
+            CreateError::EmptyPeriod => {
+                Self::field(ProblemKind::InvalidField, "valid_from", "the link must start before it expires")
+            }
+            CreateError::Password(error) => error.into(),
             CreateError::ExpiryPassed(expiry) => Self::field(
                 ProblemKind::InvalidField,
                 "expires_at",
@@ -237,7 +254,7 @@ impl From<CreateError> for Problem {
             CreateError::ReuseNotPlain => Self::field(
                 ProblemKind::InvalidField,
                 "reuse",
-                "`reuse` can only be true if the request has no other field except `url`",
+                "`reuse` can only be true if the request has no other field except `url` and `tags`",
             ),
             CreateError::IdempotencyMismatch => Self::new(
                 ProblemKind::IdempotencyKeyReused,
@@ -253,6 +270,24 @@ impl From<CreateError> for Problem {
     }
 }
 
+fn refuse_target(rule: Option<usize>, refusal: &TargetRefusal) -> Problem {
+    let kind = match refusal {
+        TargetRefusal::Scheme(_) | TargetRefusal::LongHost => ProblemKind::InvalidUrl,
+        TargetRefusal::LeadsBack(_) => ProblemKind::LinkLoop,
+        TargetRefusal::Blocked(_) | TargetRefusal::Shortener(_) | TargetRefusal::Private(_) => {
+            ProblemKind::TargetRefused
+        }
+    };
+    let field = rule.map_or_else(|| "url".to_owned(), |rule| format!("rules[{rule}].url"));
+    Problem::field(kind, field, refusal.to_string())
+}
+
+impl From<PasswordsBusy> for Problem {
+    fn from(error: PasswordsBusy) -> Self {
+        Self::new(ProblemKind::Overloaded, error.to_string())
+    }
+}
+
 impl From<LinkError> for Problem {
     fn from(error: LinkError) -> Self {
         match error {
@@ -260,7 +295,7 @@ impl From<LinkError> for Problem {
                 Self::new(ProblemKind::LinkNotFound, "no link has this code; codes are case-sensitive")
             }
             LinkError::Deleted => {
-                Self::new(ProblemKind::LinkDeleted, "the link was deleted; its code is never used again")
+                Self::new(ProblemKind::LinkDeleted, "the link was deleted; no other link ever gets its code")
             }
             LinkError::Foreign => Self::new(
                 ProblemKind::Forbidden,

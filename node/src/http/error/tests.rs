@@ -19,6 +19,7 @@ use crate::service::decode_ids::DecodeError;
 use crate::service::issue_ids::IssueError;
 use crate::service::links::LinkError;
 use crate::service::namespaces::{BadSetting, NamespaceError};
+use crate::service::targets::TargetRefusal;
 
 const SECRET: &str = "password=hunter2";
 
@@ -76,7 +77,7 @@ fn every_error_has_its_status_and_type() {
         (MemberError::Coordination(no_answer()).into(), 503, "unavailable"),
         (MemberError::Coordination(unknown()).into(), 503, "unavailable"),
         (CreateError::AliasTaken(alias()).into(), 409, "alias-taken"),
-        (CreateError::LeadsBack("sho.rt".to_owned()).into(), 422, "link-loop"),
+        (CreateError::Target(None, TargetRefusal::LeadsBack("sho.rt".to_owned())).into(), 422, "link-loop"),
         (CreateError::ReuseNotPlain.into(), 422, "invalid-field"),
         (CreateError::IdempotencyMismatch.into(), 422, "idempotency-key-reused"),
         (CreateError::Store(BatchError::Overloaded).into(), 503, "overloaded"),

@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 
 use super::namespaces::NamespaceResponse;
 use crate::domain::access::Scope;
+use crate::domain::identity::Identity;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody};
@@ -167,7 +168,7 @@ pub(in crate::http) async fn add_member(
     authenticated: Authenticated,
     JsonBody(AddMemberRequest { node_id, address }): JsonBody<AddMemberRequest>,
 ) -> Result<StatusCode, Problem> {
-    authenticated.allowed(Scope::Admin)?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
     if node_id == 0 {
         return Err(Problem::field(ProblemKind::InvalidField, "node_id", "use a number from 1"));
     }
@@ -175,7 +176,7 @@ pub(in crate::http) async fn add_member(
         let detail = "use the host and port of the allocator's `cluster.listen`, such as allocator-4:7101";
         return Err(Problem::field(ProblemKind::InvalidField, "address", detail));
     }
-    change(&api, MemberChange::Add { node_id, address }).await
+    change(&api, &admin, MemberChange::Add { node_id, address }).await
 }
 
 /// Remove a member from the cluster
@@ -200,10 +201,10 @@ pub(in crate::http) async fn remove_member(
     authenticated: Authenticated,
     node_id: Result<Path<u64>, PathRejection>,
 ) -> Result<StatusCode, Problem> {
-    authenticated.allowed(Scope::Admin)?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
     let Path(node_id) =
         node_id.map_err(|_| Problem::new(ProblemKind::NotFound, "there is no such member; see GET /api/v1/cluster"))?;
-    change(&api, MemberChange::Remove { node_id }).await
+    change(&api, &admin, MemberChange::Remove { node_id }).await
 }
 
 /// Transfer leadership
@@ -229,12 +230,18 @@ pub(in crate::http) async fn transfer_leader(
     authenticated: Authenticated,
     JsonBody(TransferLeaderRequest { node_id: to }): JsonBody<TransferLeaderRequest>,
 ) -> Result<StatusCode, Problem> {
-    authenticated.allowed(Scope::Admin)?;
-    change(&api, MemberChange::Transfer { to }).await
+    let admin = authenticated.with_scope(Scope::Admin)?;
+    change(&api, &admin, MemberChange::Transfer { to }).await
 }
 
-async fn change(api: &IdApi, change: MemberChange) -> Result<StatusCode, Problem> {
-    api.allocator.change_members(change).await?;
+async fn change(api: &IdApi, admin: &Identity, change: MemberChange) -> Result<StatusCode, Problem> {
+    let (action, details) = match &change {
+        MemberChange::Add { node_id, address } => ("cluster.add", format!("allocator {node_id} at {address}")),
+        MemberChange::Remove { node_id } => ("cluster.remove", format!("allocator {node_id}")),
+        MemberChange::Transfer { to: Some(to) } => ("cluster.transfer", format!("to allocator {to}")),
+        MemberChange::Transfer { to: None } => ("cluster.transfer", "to any allocator".to_owned()),
+    };
+    api.audit.record_for_allocators(admin, action, details, api.allocator.change_members(change)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

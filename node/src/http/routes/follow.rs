@@ -1,29 +1,35 @@
 //! `GET /{code}` follows a link. `GET /{code}+` shows where it leads.
 
+mod options;
+
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, State};
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use futures_util::FutureExt as _;
 use percent_encoding::percent_decode_str;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use self::options::{check_password, destination};
 use crate::clicks::{Target, Visit};
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
+use crate::domain::alias::{Alias, trim_punctuation};
+use crate::domain::link::{Link, LinkState};
 use crate::domain::rate::{Client, Policy};
+use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
-use crate::http::error::documented::{LinkProblems, ServerProblems};
+use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::ui::message;
+use crate::http::ui::session::{parse_fields, read_fields};
 use crate::http::visitors::{is_prefetch, is_program, profile, wants_json};
-use crate::service::resolve::Follow;
+use crate::service::resolve::{Follow, Located};
 use crate::service::tiers::Tier;
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
@@ -35,12 +41,22 @@ const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 const EARLY_DATA: HeaderName = HeaderName::from_static("early-data");
 /// The query that the button on the page for a limited link adds to the URL.
 const CONTINUE: &str = "continue=1";
+/// The header in which programs send the password of a link.
+const PASSWORD: HeaderName = HeaderName::from_static("x-link-password");
 
 /// A redirect to the target of a link.
 pub(in crate::http) struct Redirect {
     status: StatusCode,
     location: HeaderValue,
-    is_limited: bool,
+    may_store: bool,
+}
+
+/// The form for a link with a password.
+#[derive(Deserialize, ToSchema)]
+pub(in crate::http) struct PasswordForm {
+    /// The password.
+    #[schema(format = Password)]
+    password: String,
 }
 
 /// The preview of a link.
@@ -63,7 +79,8 @@ pub(in crate::http) struct LinkPreview {
 
 /// Follow a link
 ///
-/// Redirects to the target exactly as it was given. The query string of the request isn't passed on.
+/// Redirects to the target exactly as it was given. The query and a longer path are passed on only if the link says so.
+/// Punctuation after the code is ignored.
 ///
 /// With a `+` after the code, the response shows where the link leads (HTML, or JSON with `Accept: application/json`).
 /// HEAD gets the same response as GET, but isn't counted as a click.
@@ -71,42 +88,71 @@ pub(in crate::http) struct LinkPreview {
     get,
     path = "/{code}",
     tag = "Following",
-    params(("code" = String, Path, description = "A code or alias; add `+` for a preview", example = "4nBv2Kq")),
+    params(("code" = String, Path, description = "A code or alias; add `+` for a preview", example = "4nBv2Kq"),
+           ("X-Link-Password" = Option<String>, Header, description = "The link's password, if it has one")),
     responses(
         (status = 302, description = "Redirects to the target (the status is a setting: 301, 302, 307 or 308)",
          headers(("Location" = String, description = "The target"), ("Cache-Control" = String))),
         (status = 200, description = "The preview, for a code with `+`. For a link with `max_visits`, programs that \
-         preview links get a page with a button instead of the redirect", body = LinkPreview),
+         preview links get a page with a button instead of the redirect", content((LinkPreview = "application/json"),
+         (String = "text/html"))),
+        (status = 401, description = "`password-needed`, `password-wrong`", body = ProblemBody,
+         content_type = "application/problem+json"),
         (status = 403, description = "`prefetch-refused`: the browser requested the link before a click",
          body = ProblemBody, content_type = "application/problem+json"),
         LinkProblems,
         (status = 425, description = "`too-early`: the request has `Early-Data: 1`, but this link's visits are limited. \
          Send the request again without that header", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 429, description = "`rate-limited`: try again after `Retry-After` seconds", body = ProblemBody,
-         content_type = "application/problem+json", headers(("Retry-After" = u32, description = "Seconds"))),
-        (status = 451, description = "`link-blocked`: the link is disabled for legal reasons", body = ProblemBody,
-         content_type = "application/problem+json"),
+        VisitorProblems,
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn follow(
-    State(api): State<Arc<Api>>,
-    method: Method,
-    headers: HeaderMap,
-    uri: Uri,
-    sender: Option<Extension<Sender>>,
-    peer: Option<Extension<ConnectInfo<SocketAddr>>>,
-) -> Result<Response, Problem> {
-    admit(&api, sender).await?;
-    let peer = peer.map(|Extension(ConnectInfo(peer))| peer.ip());
-    answer(&api, &method, &headers, &uri, peer).await
+pub(in crate::http) async fn follow(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
+    let (request, _) = request.into_parts();
+    let password = request.headers.get(PASSWORD).map(|value| String::from_utf8_lossy(value.as_bytes()));
+    answer(&api, &request, password.as_deref()).await
 }
 
-/// Follows a link without a visit limit, if it is in memory. `None` in all other cases, which [`follow`] handles.
+/// Follow a link with a password
+///
+/// The page that asks for a link's password sends it here. Programs can also use GET with `X-Link-Password`.
+#[utoipa::path(
+    post,
+    path = "/{code}",
+    tag = "Following",
+    params(("code" = String, Path, description = "A code or alias; add `+` for a preview", example = "4nBv2Kq")),
+    request_body(content = PasswordForm, content_type = "application/x-www-form-urlencoded"),
+    responses(
+        (status = 303, description = "Redirects to the target", headers(("Location" = String, description = "The target"))),
+        (status = 200, description = "The preview", content((LinkPreview = "application/json"), (String = "text/html"))),
+        (status = 401, description = "`password-wrong`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        BodyProblems,
+        LinkProblems,
+        VisitorProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
+    let (request, body) = request.into_parts();
+    let PasswordForm { password } = parse_fields(&read_fields(&api, &request.headers, body).await?)?;
+    let mut response = answer(&api, &request, Some(&password)).await?;
+    // With 307 or 308, the browser would send the password on to the target.
+    if response.status().is_redirection() {
+        *response.status_mut() = StatusCode::SEE_OTHER;
+    }
+    Ok(response)
+}
+
+/// Follows a link without a visit limit or options, if it is in memory. `None` in all other cases, which [`follow`]
+/// handles.
 pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let now = UnixMs::from_clock(api.clock.unix_ms());
-    let link = api.resolve.live_in_memory(uri.path().strip_prefix('/')?, now).filter(|_| !is_prefetch(headers))?;
-    let redirect = Redirect::new(api, &link, false).ok()?;
+    let link = api.resolve.live_in_memory(uri.path().strip_prefix('/')?, now)?;
+    if is_prefetch(headers) || api.targets.blocks(&link) {
+        return None;
+    }
+    let redirect = Redirect::new(api, &link.content.as_ref()?.url, true).ok()?;
     if api.clients.limits.depend_on_address() {
         // Each node counts visitors in its own memory, so this never has to wait.
         let sender = Sender(Client::at(api.clients.address(peer, headers)));
@@ -119,7 +165,7 @@ pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, pe
 }
 
 /// Rejects visitors that exceed a rate limit.
-pub(super) async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
+pub(in crate::http) async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
     if let Some(Extension(Sender(sender))) = sender {
         api.clients.limits.admit(sender)?;
         api.clients.limits.take_one(Policy::Follow, sender).await?;
@@ -127,61 +173,123 @@ pub(super) async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Resul
     Ok(())
 }
 
-/// Finds a link that a visitor could follow now. Counts nothing.
+/// Finds a link that a visitor could follow now, or once it has started. Counts nothing.
 pub(super) async fn look_up(api: &Api, code: &str) -> Result<Arc<Link>, Problem> {
-    match api.resolve.follow(code, false).await? {
-        Follow::To { link, .. } => Ok(link),
+    let (link, tier) = api.resolve.find(code).await?.ok_or_else(|| refuse(&Follow::Missing, code))?;
+    match api.resolve.follow(Some((Arc::clone(&link), tier)), false).await? {
+        Follow::To { .. } | Follow::Scheduled(_) if api.targets.blocks(&link) => {
+            Err(explained(ProblemKind::TargetBlocked))
+        }
+        Follow::To { .. } | Follow::Scheduled(_) => Ok(link),
         missed => Err(refuse(&missed, code)),
     }
 }
 
-async fn answer(
-    api: &Api,
-    method: &Method,
-    headers: &HeaderMap,
-    uri: &Uri,
-    peer: Option<IpAddr>,
-) -> Result<Response, Problem> {
-    let decoded = percent_decode_str(uri.path().trim_matches('/')).decode_utf8_lossy();
-    let path = decoded.as_ref();
-    if let Some(code) = path.strip_suffix('+') {
-        return preview(api, code, headers).await;
-    }
-    if is_prefetch(headers) {
+async fn answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Response, Problem> {
+    admit(api, request.extensions.get().copied().map(Extension)).await?;
+    let path = request.uri.path().trim_start_matches('/');
+    let bare = trim_punctuation(path);
+    let previewed = ["+", "%2B", "%2b"].iter().find_map(|plus| bare.strip_suffix(plus));
+    let name = previewed.unwrap_or(path);
+    let located = api.resolve.locate(name).await.inspect_err(|_| count(api, None))?;
+    let rest = located.as_ref().and_then(|located| located.rest_at).map_or("", |at| &path[at..]);
+    // In a path that is passed on, such as `/wiki/C++`, a plus has no meaning.
+    let is_preview = previewed.is_some() && rest.is_empty();
+    if !is_preview && is_prefetch(&request.headers) {
         return Err(explained(ProblemKind::PrefetchRefused));
     }
-    let confirmed = is_confirmed(uri);
-    let is_person = confirmed || !is_program(headers);
-    // Programs don't get the redirect of a limited link, because they would follow it.
-    let may_use_up = confirmed || (is_person && !api.settings.confirm_limited);
-    let counts = *method != Method::HEAD;
-    let repeatable = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
-    let follow = api.resolve.follow(path, counts && may_use_up && !repeatable).await;
-    if counts && may_use_up && repeatable && matches!(follow, Ok(Follow::To { limited: true, .. })) {
-        return Err(Problem::new(
-            ProblemKind::TooEarly,
-            "each visit of this link counts; send the request again without `Early-Data`",
-        ));
-    }
-    count(api, follow.as_ref().ok());
-    let record = |target| {
-        let (at, is_person) = (UnixMs::from_clock(api.clock.unix_ms()), counts && is_person);
-        record(api, Visit { at, target, is_person, profile: None }, headers, uri, peer);
+    let now = UnixMs::from_clock(api.clock.unix_ms());
+    let name = percent_decode_str(name).decode_utf8_lossy();
+    let visit = Attempt { api, request, name: trim_punctuation(&name), is_preview, now };
+    let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
+    let (LinkState::Live(url) | LinkState::Limited(url)) = link.state_at(now) else {
+        return Err(visit.miss(&api.resolve.follow(Some((link, tier)), false).await?));
     };
-    match follow? {
-        Follow::To { limited: true, .. } if !may_use_up => Ok(message::confirm(api, uri.query())),
-        Follow::To { link, limited, .. } => {
-            let redirected = Redirect::new(api, &link, limited)?.into_response(HeaderMap::new());
-            record(Target::Link(link));
-            Ok(redirected)
-        }
-        missed => {
-            if missed == Follow::Missing && path.parse::<Alias>().is_ok() {
-                record(Target::Missing(path.into()));
-            }
-            Err(refuse(&missed, path))
-        }
+    if api.targets.blocks(&link) {
+        api.link_metrics.blocked.increment(1);
+        return Err(explained(ProblemKind::TargetBlocked));
     }
+    check_password(api, request, link.options(), password).await?;
+    let url = destination(api, request, url, link.options(), rest, now).ok_or_else(|| visit.miss(&Follow::Missing))?;
+    if is_preview { visit.preview(link, tier, &url).await } else { visit.redirect(link, tier, &url).await }
+}
+
+/// A request to follow or preview a link.
+struct Attempt<'a> {
+    api: &'a Api,
+    request: &'a Parts,
+    /// The requested name, decoded.
+    name: &'a str,
+    is_preview: bool,
+    now: UnixMs,
+}
+
+impl Attempt<'_> {
+    /// Counts the visit, and redirects to `url`.
+    async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Response, Problem> {
+        let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
+        // Programs don't get the redirect of a limited link, because they would follow it.
+        let may_use_up = is_confirmed(uri)
+            || link.options().password_hash.is_some()
+            || (!is_program(headers) && !api.settings.confirm_limited);
+        let uses_up = may_use_up && *method != Method::HEAD;
+        let repeatable = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
+        let follow = api.resolve.follow(Some((link, tier)), uses_up && !repeatable).await;
+        let follow = follow.inspect_err(|_| count(api, None))?;
+        let Follow::To { link, limited, .. } = follow.clone() else { return Err(self.miss(&follow)) };
+        if limited && uses_up && repeatable {
+            let detail = "each visit of this link counts; send the request again without `Early-Data`";
+            return Err(Problem::new(ProblemKind::TooEarly, detail));
+        }
+        count(api, Some(&follow));
+        if limited && !may_use_up {
+            return Ok(message::confirm(api, uri.query(), link.options().forward_query));
+        }
+        let redirect = Redirect::new(api, url, !limited && link.options().password_hash.is_none())?;
+        self.record(Target::Link(link));
+        Ok(redirect.into_response(HeaderMap::new()))
+    }
+
+    /// Shows that the link leads to `url`.
+    async fn preview(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Response, Problem> {
+        let link = match self.api.resolve.follow(Some((link, tier)), false).await? {
+            Follow::To { link, .. } => link,
+            missed => return Err(self.miss(&missed)),
+        };
+        if !wants_json(&self.request.headers) {
+            return Ok(message::preview(self.api, &link, url));
+        }
+        let preview = LinkPreview {
+            code: self.name.to_owned(),
+            url: url.to_string(),
+            host: url.readable_host(),
+            created_at: link.created_at.to_string(),
+            expires_at: link.content.as_ref().and_then(|content| content.expires_at).map(|expiry| expiry.to_string()),
+        };
+        Ok(([(header::CACHE_CONTROL, NO_STORE)], Json(preview)).into_response())
+    }
+
+    /// Counts a link that can't be followed, and says why.
+    fn miss(&self, missed: &Follow) -> Problem {
+        if !self.is_preview {
+            count(self.api, Some(missed));
+            // Scanners request names such as `wp-login.php` all day, which would displace people's typing errors.
+            if *missed == Follow::Missing && !self.name.contains(['.', '/']) && self.name.parse::<Alias>().is_ok() {
+                self.record(Target::Missing(self.name.into()));
+            }
+        }
+        refuse(missed, self.name)
+    }
+
+    fn record(&self, target: Target) {
+        let Parts { method, uri, headers, .. } = self.request;
+        let is_person = *method != Method::HEAD && (is_confirmed(uri) || !is_program(headers));
+        record(self.api, Visit { at: self.now, target, is_person, profile: None }, headers, uri, peer(self.request));
+    }
+}
+
+fn peer(request: &Parts) -> Option<IpAddr> {
+    request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip())
 }
 
 /// Whether the visitor has pressed the button on the page for a limited link.
@@ -197,18 +305,17 @@ fn record(api: &Api, visit: Visit<'_>, headers: &HeaderMap, uri: &Uri, peer: Opt
 }
 
 impl Redirect {
-    fn new(api: &Api, link: &Link, is_limited: bool) -> Result<Self, Problem> {
-        let content = link.content.as_ref().ok_or_else(|| explained(ProblemKind::LinkDeleted))?;
-        let location = HeaderValue::from_str(content.url.as_str())
+    fn new(api: &Api, url: &TargetUrl, may_store: bool) -> Result<Self, Problem> {
+        let location = HeaderValue::from_str(url.as_str())
             .map_err(|error| Problem::new(ProblemKind::Internal, "the stored target can't be sent").caused_by(error))?;
-        Ok(Self { status: api.settings.redirect_status, location, is_limited })
+        Ok(Self { status: api.settings.redirect_status, location, may_store })
     }
 
     /// The response. It reuses the memory of `headers`, but none of their content.
     pub(in crate::http) fn into_response(self, mut headers: HeaderMap) -> Response {
         headers.clear();
         headers.insert(header::LOCATION, self.location);
-        headers.insert(header::CACHE_CONTROL, if self.is_limited { NO_STORE } else { REVALIDATE });
+        headers.insert(header::CACHE_CONTROL, if self.may_store { REVALIDATE } else { NO_STORE });
         let mut response = self.status.into_response();
         *response.headers_mut() = headers;
         response
@@ -224,7 +331,9 @@ fn count(api: &Api, follow: Option<&Follow>) {
         Some(Follow::To { tier: Tier::Primary, .. }) => &metrics.found_on_primary,
         Some(Follow::To { tier: Tier::Store, .. }) => &metrics.found_in_store,
         Some(Follow::Missing) => &metrics.missing,
-        Some(Follow::Disabled(_) | Follow::Expired(_) | Follow::Deleted | Follow::UsedUp) => &metrics.gone,
+        Some(Follow::Disabled(_) | Follow::Scheduled(_) | Follow::Expired(_) | Follow::Deleted | Follow::UsedUp) => {
+            &metrics.gone
+        }
         None => &metrics.failed,
     }
     .increment(1);
@@ -238,13 +347,15 @@ fn refuse(missed: &Follow, path: &str) -> Problem {
             disabled.reason().map_or_else(|| explained(kind), |reason| Problem::new(kind, reason))
         }
         Follow::Expired(at) => Problem::new(ProblemKind::LinkExpired, message::expired(*at)),
+        Follow::Scheduled(at) => Problem::new(ProblemKind::LinkNotActive, message::scheduled(*at)),
         Follow::UsedUp => explained(ProblemKind::LinkUsedUp),
         Follow::To { .. } | Follow::Missing => {
             let shown: String = path.chars().take(64).collect();
             let detail = format!("no link has the code `{shown}`; codes are case-sensitive");
             let problem = Problem::new(ProblemKind::LinkNotFound, detail);
             // A name that no link can have, such as favicon.ico, is not a guess.
-            if path.parse::<Alias>().is_ok() { problem.guessed() } else { problem }
+            let first = path.split('/').next().unwrap_or_default();
+            if first.parse::<Alias>().is_ok() { problem.guessed() } else { problem }
         }
     }
 }
@@ -252,20 +363,4 @@ fn refuse(missed: &Follow, path: &str) -> Problem {
 /// A problem whose detail is its general explanation.
 fn explained(kind: ProblemKind) -> Problem {
     Problem::new(kind, kind.explanation().trim())
-}
-
-async fn preview(api: &Api, code: &str, headers: &HeaderMap) -> Result<Response, Problem> {
-    let link = look_up(api, code).await?;
-    let content = link.content.as_ref().ok_or_else(|| explained(ProblemKind::LinkDeleted))?;
-    if !wants_json(headers) {
-        return Ok(message::preview(api, link.created_at, content));
-    }
-    let preview = LinkPreview {
-        code: code.to_owned(),
-        url: content.url.as_str().to_owned(),
-        host: content.url.readable_host(),
-        created_at: link.created_at.to_string(),
-        expires_at: content.expires_at.map(|expiry| expiry.to_string()),
-    };
-    Ok(([(header::CACHE_CONTROL, NO_STORE)], Json(preview)).into_response())
 }

@@ -1,6 +1,7 @@
 //! `/api/v1/keys`: API keys.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -9,17 +10,19 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::domain::access::{Scope, Scopes};
+use crate::domain::access::{ApiKey, Scope, Scopes};
 use crate::domain::identity::Namespaces;
 use crate::domain::label::Title;
+use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Authenticated, JsonBody, Query};
+use crate::http::extract::{Authenticated, JsonBody, Query, page_size, parse_field, parse_optional};
 use crate::http::state::Api;
 use crate::ports::key_store::KeyRecord;
+use crate::service::keys::KeySettings;
 
-const DEFAULT_LIMIT: usize = 100;
-const MAX_LIMIT: usize = 1000;
+/// For how many seconds a rotated key keeps working by default.
+const DEFAULT_GRACE_S: u32 = 86_400;
 /// Owners that exist from the start. A key belongs to one of them only if the request names it as the owner, not
 /// because the key has the same name.
 const BUILT_IN_OWNERS: [&str; 2] = ["anonymous", "admin"];
@@ -35,12 +38,27 @@ pub(in crate::http) struct CreateKeyRequest {
     /// owner has the same name as the key.
     #[schema(example = "marketing")]
     owner: Option<String>,
-    /// What the key allows: `links:read`, `links:write`, `ids`, `admin`.
+    /// What the key allows: `links:read`, `links:write`, `links:shorten`, `ids`, `admin`.
     #[schema(example = json!(["links:read", "links:write"]))]
     scopes: Vec<String>,
     /// The only namespaces that the key may use. `*` stands for any text, as in `orders.*`. By default, it may use all.
     #[schema(example = json!(null))]
     namespaces: Option<Vec<String>>,
+    /// When the key expires, RFC 3339 with a time zone. By default, it never does.
+    #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
+    expires_at: Option<String>,
+}
+
+/// A request to replace an API key.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct RotateKeyRequest {
+    /// For how many seconds the old key keeps working. The default is a day.
+    #[schema(example = 86_400)]
+    grace_s: Option<u32>,
+    /// When the new key expires, RFC 3339 with a time zone. By default, it never does.
+    #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
+    expires_at: Option<String>,
 }
 
 /// An API key, without the key itself.
@@ -62,6 +80,10 @@ pub(in crate::http) struct KeyResponse {
     created_at: String,
     /// When it was revoked, RFC 3339.
     revoked_at: Option<String>,
+    /// When it expires, RFC 3339.
+    expires_at: Option<String>,
+    /// When it was last used, RFC 3339. Later uses within a minute aren't recorded.
+    last_used_at: Option<String>,
 }
 
 /// A new API key.
@@ -91,6 +113,7 @@ pub(in crate::http) struct ListKeysParams {
     /// Only keys with a higher number than this.
     after: Option<i64>,
     /// The maximum number of keys, 1 to 1,000. The default is 100.
+    #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
 }
 
@@ -105,6 +128,8 @@ impl From<KeyRecord> for KeyResponse {
             namespaces: record.namespaces.patterns(),
             created_at: record.created_at.to_string(),
             revoked_at: record.revoked_at.map(|moment| moment.to_string()),
+            expires_at: record.expires_at.map(|moment| moment.to_string()),
+            last_used_at: record.last_used_at.map(|moment| moment.to_string()),
         }
     }
 }
@@ -129,9 +154,9 @@ pub(in crate::http) async fn create_key(
     authenticated: Authenticated,
     JsonBody(request): JsonBody<CreateKeyRequest>,
 ) -> Result<(StatusCode, Json<CreateKeyResponse>), Problem> {
-    authenticated.allowed(Scope::Admin)?;
-    let name = parse_title("name", &request.name)?;
-    let owner = parse_title("owner", request.owner.as_deref().unwrap_or(&request.name))?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
+    let name = parse_field("name", &request.name)?;
+    let owner: Title = parse_field("owner", request.owner.as_deref().unwrap_or(&request.name))?;
     if request.owner.is_none() && BUILT_IN_OWNERS.contains(&owner.as_str()) {
         return Err(Problem::field(
             ProblemKind::InvalidField,
@@ -142,13 +167,60 @@ pub(in crate::http) async fn create_key(
     let scopes = parse_scopes(&request.scopes)?;
     let namespaces = Namespaces::parse(request.namespaces.as_deref(), scopes)
         .map_err(|error| Problem::field(ProblemKind::InvalidField, "namespaces", error.to_string()))?;
-    let (key, record) = api.keys.create(name, owner, scopes, namespaces).await?;
-    let body = CreateKeyResponse { key: key.expose().to_owned(), record: record.into() };
-    Ok((StatusCode::CREATED, Json(body)))
+    let settings = KeySettings {
+        name,
+        owner_name: owner,
+        scopes,
+        namespaces,
+        expires_at: parse_expiry(&api, request.expires_at)?,
+    };
+    Ok(created(api.keys.create(&admin, settings).await?))
 }
 
-fn parse_title(field: &str, text: &str) -> Result<Title, Problem> {
-    text.parse().map_err(|error| Problem::field(ProblemKind::InvalidField, field, format!("{error}")))
+/// Rotate an API key
+///
+/// Creates a key with the same name, owner and rights. The old key expires after `grace_s`, so clients can switch
+/// without downtime.
+#[utoipa::path(
+    post,
+    path = "/api/v1/keys/{id}/rotate",
+    tag = "Keys",
+    params(("id" = i64, Path, description = "The old key's number")),
+    request_body = RotateKeyRequest,
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 201, description = "The new key, which can't be shown again", body = CreateKeyResponse),
+        (status = 404, description = "`key-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn rotate_key(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    id: Result<Path<i64>, PathRejection>,
+    JsonBody(request): JsonBody<RotateKeyRequest>,
+) -> Result<(StatusCode, Json<CreateKeyResponse>), Problem> {
+    let admin = authenticated.with_scope(Scope::Admin)?;
+    let missing = || Problem::new(ProblemKind::KeyNotFound, "no API key has this number, or it is revoked");
+    let Path(id) = id.map_err(|_| missing())?;
+    let grace = Duration::from_secs(request.grace_s.unwrap_or(DEFAULT_GRACE_S).into());
+    api.keys.rotate(&admin, id, grace, parse_expiry(&api, request.expires_at)?).await?.map(created).ok_or_else(missing)
+}
+
+fn created((key, record): (ApiKey, KeyRecord)) -> (StatusCode, Json<CreateKeyResponse>) {
+    (StatusCode::CREATED, Json(CreateKeyResponse { key: key.expose().to_owned(), record: record.into() }))
+}
+
+fn parse_expiry(api: &Api, text: Option<String>) -> Result<Option<UnixMs>, Problem> {
+    match parse_optional("expires_at", text)? {
+        Some(expiry) if expiry <= UnixMs::from_clock(api.clock.unix_ms()) => {
+            Err(Problem::field(ProblemKind::InvalidField, "expires_at", "use a time in the future"))
+        }
+        expiry => Ok(expiry),
+    }
 }
 
 fn parse_scopes(texts: &[String]) -> Result<Scopes, Problem> {
@@ -178,10 +250,7 @@ pub(in crate::http) async fn list_keys(
     Query(params): Query<ListKeysParams>,
 ) -> Result<Json<ListKeysResponse>, Problem> {
     authenticated.allowed(Scope::Admin)?;
-    let limit = params.limit.unwrap_or(DEFAULT_LIMIT);
-    if !(1..=MAX_LIMIT).contains(&limit) {
-        return Err(Problem::new(ProblemKind::InvalidQuery, format!("use a limit of 1 to {MAX_LIMIT}")));
-    }
+    let limit = page_size(params.limit)?;
     let records = api.keys.list(params.after.unwrap_or(0), limit).await?;
     let next_after = if records.len() == limit { records.last().map(|record| record.id) } else { None };
     Ok(Json(ListKeysResponse { keys: records.into_iter().map(KeyResponse::from).collect(), next_after }))
@@ -208,9 +277,9 @@ pub(in crate::http) async fn revoke_key(
     authenticated: Authenticated,
     id: Result<Path<i64>, PathRejection>,
 ) -> Result<StatusCode, Problem> {
-    authenticated.allowed(Scope::Admin)?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
     let missing = || Problem::new(ProblemKind::KeyNotFound, "no API key has this number; see GET /api/v1/keys");
     let Path(id) = id.map_err(|_| missing())?;
-    api.keys.revoke(id).await?.ok_or_else(missing)?;
+    api.keys.revoke(&admin, id).await?.ok_or_else(missing)?;
     Ok(StatusCode::NO_CONTENT)
 }

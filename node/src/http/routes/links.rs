@@ -1,7 +1,10 @@
 //! `/api/v1/links`: creates, shows, lists, changes and deletes links.
 
 pub(in crate::http) mod bulk;
+pub(in crate::http) mod list;
 pub(in crate::http) mod qr;
+mod rules;
+pub(in crate::http) mod shorten;
 pub(in crate::http) mod stats;
 pub(in crate::http) mod wire;
 
@@ -13,22 +16,23 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use sha2::{Digest, Sha256};
 
-use self::wire::{CreateLinkRequest, LinkResponse, ListLinksParams, ListLinksResponse, ListOrder, UpdateLinkRequest};
+use self::wire::{CreateLinkRequest, LinkResponse, UpdateLinkRequest};
 use crate::domain::access::{Caller, Scope};
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Authenticated, Author, JsonBody, Name, Query, SingleLinkCreator, idempotency_key};
+use crate::http::extract::{Authenticated, Author, JsonBody, Name, SingleLinkCreator, idempotency_key};
 use crate::http::limits::add_allowance_headers;
 use crate::http::state::Api;
 use crate::metrics::LinkMetrics;
-use crate::ports::link_store::{Idempotency, ListQuery};
+use crate::ports::link_store::Idempotency;
 use crate::service::create::{CreateRequest, CreatedLink};
 use crate::service::links::LinkError;
 
 /// Create a link
 ///
 /// The response is sent after the link is stored on disk. If the request contains only a `url` that the same owner has
-/// already shortened, the existing link is returned (200), unless `reuse` is false.
+/// already shortened, the existing link is returned (200), unless `reuse` is false. The same applies to a request that
+/// is repeated with its `alias`, and to a `url` that is one of this service's short URLs.
 ///
 /// With an `Idempotency-Key`, you can safely repeat a request within 24 hours: it returns the same link.
 #[utoipa::path(
@@ -50,8 +54,8 @@ use crate::service::links::LinkError;
         (status = 410, description = "`link-deleted`: an earlier request with the same `Idempotency-Key` created the \
          link, and it was deleted since", body = ProblemBody,
          content_type = "application/problem+json"),
-        (status = 422, description = "`invalid-url`, `link-loop`, `invalid-alias`, `alias-reserved`, `invalid-field`, \
-         `idempotency-key-reused`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-url`, `target-refused`, `link-loop`, `invalid-alias`, `alias-reserved`, \
+         `invalid-field`, `idempotency-key-reused`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,
         ServerProblems,
@@ -66,7 +70,7 @@ pub(in crate::http) async fn create_link(
     let CreatedLink { link, created } = create(&api, author, &headers, body).await?;
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };
     let link = LinkResponse::new(&api, &link);
-    let location = HeaderValue::from_str(&link.short_url).ok();
+    let location = HeaderValue::try_from(api.encoded_short_url(&link.code)).ok();
     let mut response = (status, Json(link)).into_response();
     if let Some(location) = location {
         response.headers_mut().insert(header::LOCATION, location);
@@ -77,18 +81,8 @@ pub(in crate::http) async fn create_link(
     Ok(response)
 }
 
-/// Creates a link from the form of the front page. Returns its code.
-pub(in crate::http) async fn create_from_form(
-    api: &Api,
-    author: Author,
-    request: CreateLinkRequest,
-) -> Result<String, Problem> {
-    let created = create(api, author, &HeaderMap::new(), request).await?;
-    Ok(api.code(&created.link))
-}
-
 /// Creates a link and counts the outcome.
-async fn create(
+pub(in crate::http) async fn create(
     api: &Api,
     author: Author,
     headers: &HeaderMap,
@@ -123,47 +117,6 @@ fn count(metrics: &LinkMetrics, outcome: &Result<CreatedLink, Problem>) {
         Err(_) => &metrics.refused,
     }
     .increment(1);
-}
-
-/// List links
-///
-/// The newest links come first, or those with the most clicks. Lists and searches take about the same time however many
-/// links there are.
-#[utoipa::path(
-    get,
-    path = "/api/v1/links",
-    tag = "Links",
-    params(ListLinksParams),
-    security(("bearer" = []), ("api_key" = [])),
-    responses(
-        (status = 200, description = "A page of links", body = ListLinksResponse),
-        (status = 400, description = "`invalid-query`", body = ProblemBody, content_type = "application/problem+json"),
-        AccessProblems,
-        ServerProblems,
-    )
-)]
-pub(in crate::http) async fn list_links(
-    State(api): State<Arc<Api>>,
-    authenticated: Authenticated,
-    Query(params): Query<ListLinksParams>,
-) -> Result<Json<ListLinksResponse>, Problem> {
-    let caller = authenticated.allowed(Scope::LinksRead)?;
-    let (owner, limit) = (params.owner(caller)?, params.limit()?);
-    if params.sort == Some(ListOrder::Clicks) {
-        let page = api.lists.list_by_clicks(owner, params.after_clicks(&api)?, limit).await?;
-        return Ok(Json(ListLinksResponse::by_clicks(&api, &page)));
-    }
-    let after = params.after(&api)?;
-    if owner.is_none() && params.tag.is_some() {
-        return Err(Problem::new(ProblemKind::InvalidQuery, "`tag` can't be used with `owner=all`; name one owner"));
-    }
-    let deleted = params.deleted.unwrap_or(false);
-    if owner.is_some() && deleted {
-        return Err(Problem::new(ProblemKind::InvalidQuery, "`deleted` can only be used with `owner=all`"));
-    }
-    let query = ListQuery { owner, tag: params.tag, deleted, after, limit };
-    let page = api.lists.list(query, params.q.as_deref()).await?;
-    Ok(Json(ListLinksResponse::new(&api, &page)))
 }
 
 /// Show a link
@@ -202,8 +155,9 @@ pub(in crate::http) async fn get_link(
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 200, description = "The changed link", body = LinkResponse),
-        (status = 422, description = "`invalid-url`, `link-loop`, `invalid-field`", body = ProblemBody,
-         content_type = "application/problem+json"),
+        (status = 409, description = "`alias-taken`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-url`, `target-refused`, `link-loop`, `invalid-alias`, `alias-reserved`, \
+         `invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,
         LinkProblems,
@@ -216,15 +170,16 @@ pub(in crate::http) async fn update_link(
     Name(code): Name,
     JsonBody(body): JsonBody<UpdateLinkRequest>,
 ) -> Result<Json<LinkResponse>, Problem> {
-    let caller = authenticated.allowed(Scope::LinksWrite)?;
-    let updated = api.links.update(&code, body.validate()?, caller).await;
-    let link = updated.map_err(|error| refused(error, caller))?;
+    let sender = authenticated.with_scope(Scope::LinksWrite)?;
+    let updated = api.links.update(&code, body.validate()?, &sender).await;
+    let link = updated.map_err(|error| refused(error, sender.caller))?;
     Ok(Json(LinkResponse::new(&api, &link)))
 }
 
 /// Delete a link
 ///
-/// The URL, title and tags are erased. After that, requests for the code get 410. The code is never used again.
+/// The URL, title and tags are erased. After that, requests for the code get 410. No other link ever gets the
+/// code. For 30 days, an owner who deleted its own link gets it back by creating a link with the code as `alias`.
 #[utoipa::path(
     delete,
     path = "/api/v1/links/{code}",
@@ -243,8 +198,8 @@ pub(in crate::http) async fn delete_link(
     authenticated: Authenticated,
     Name(code): Name,
 ) -> Result<StatusCode, Problem> {
-    let caller = authenticated.allowed(Scope::LinksWrite)?;
-    api.links.delete(&code, caller).await.map_err(|error| refused(error, caller))?;
+    let sender = authenticated.with_scope(Scope::LinksWrite)?;
+    api.links.delete(&code, &sender).await.map_err(|error| refused(error, sender.caller))?;
     Ok(StatusCode::NO_CONTENT)
 }
 

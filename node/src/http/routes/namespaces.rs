@@ -124,6 +124,7 @@ pub(in crate::http) struct ListNamespacesParams {
     /// Only namespaces whose names come after this one.
     after: Option<String>,
     /// The maximum number of namespaces, 1 to 1,000. The default is 100.
+    #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
 }
 
@@ -176,11 +177,11 @@ pub(in crate::http) async fn create_namespace(
     authenticated: Authenticated,
     JsonBody(request): JsonBody<CreateNamespaceRequest>,
 ) -> Result<(StatusCode, Json<NamespaceSettingsBody>), Problem> {
-    authenticated.allowed(Scope::Admin)?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
     let CreateNamespaceRequest { name, start, stride, offset, quota, int53, max, ordered } = request;
     let name = namespace_name("name", name)?;
     let settings = NamespaceSettings { start, stride, offset, quota, int53, max, ordered };
-    let (spec, created) = api.namespaces.create(name.clone(), settings).await?;
+    let (spec, created) = api.namespaces.create(&admin, name.clone(), settings).await?;
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(NamespaceSettingsBody::new(name, &spec, ordered))))
 }
@@ -268,17 +269,17 @@ pub(in crate::http) async fn update_namespace(
     name: Result<Path<String>, PathRejection>,
     JsonBody(request): JsonBody<UpdateNamespaceRequest>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
-    authenticated.allowed(Scope::Admin)?;
+    let admin = authenticated.with_scope(Scope::Admin)?;
     let name = named(name)?;
     refuse_own(&name)?;
     // Checked first, because a raised floor can't be undone.
     check_quota(request.quota.flatten()).map_err(NamespaceError::from)?;
     let mut namespace = match request.floor {
-        Some(floor) => api.namespaces.raise_floor(&name, floor).await?,
+        Some(floor) => api.namespaces.raise_floor(&admin, &name, floor).await?,
         None => api.namespaces.get(&name).await?,
     };
     if let Some(quota) = request.quota {
-        namespace.spec = api.namespaces.set_quota(&name, quota).await?;
+        namespace.spec = api.namespaces.set_quota(&admin, &name, quota).await?;
     }
     Ok(Json(namespace.into()))
 }

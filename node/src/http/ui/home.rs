@@ -5,18 +5,20 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Router;
 use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::routing::get;
 use serde::Deserialize;
 
 use super::format::{end_of_day, number, sentence, without_scheme};
 use super::layout::{Layout, Section, page};
+use super::message::send_to;
 use super::session::{Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first};
 use crate::domain::access::Scope;
+use crate::domain::link::Link;
 use crate::http::error::Problem;
 use crate::http::extract::SingleLinkCreator;
-use crate::http::routes::links::create_from_form;
+use crate::http::routes::links::create;
 use crate::http::routes::links::wire::CreateLinkRequest;
 use crate::http::state::Api;
 
@@ -72,7 +74,10 @@ struct Strip {
 }
 
 async fn show(State(api): State<Arc<Api>>, session: Option<Session>) -> Response {
-    page(StatusCode::OK, &Home::new(&api, session.as_ref(), NewLink::default()))
+    match &api.settings.home_url {
+        Some(url) if session.is_none() => send_to(url),
+        _ => page(StatusCode::OK, &Home::new(&api, session.as_ref(), NewLink::default())),
+    }
 }
 
 /// Creates a link from one of the forms. Returns the page with the short link, or with what to change.
@@ -91,11 +96,11 @@ async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Result<Respon
         None => {}
     }
     let creator = SingleLinkCreator::from_request_parts(&mut parts, &api).await?;
-    let outcome = create_from_form(&api, creator.author, form.request()).await;
+    let outcome = create(&api, creator.author, &HeaderMap::new(), form.request()).await;
     let mut home = Home::new(&api, session.as_ref(), form);
     let status = match outcome {
-        Ok(code) => {
-            home.created = Some(ShortLink::new(&api, code, &home.form.url));
+        Ok(outcome) => {
+            home.created = Some(ShortLink::new(&api, &outcome.link, &home.form.url));
             StatusCode::OK
         }
         Err(problem) => {
@@ -143,8 +148,8 @@ impl NewLink {
 }
 
 impl ShortLink {
-    fn new(api: &Api, code: String, long: &str) -> Self {
-        let url = api.short_url(&code);
+    fn new(api: &Api, link: &Link, long: &str) -> Self {
+        let (code, url) = (api.path_name(link), api.short_url(&api.code(link)));
         let short = without_scheme(&url).to_owned();
         let strip = Strip::new(&short, without_scheme(long.trim()));
         Self { code, url, short, strip }

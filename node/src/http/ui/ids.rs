@@ -141,7 +141,7 @@ async fn create(
     CheckedForm { session, form }: CheckedForm<NewNamespace>,
 ) -> Result<Response, Problem> {
     session.allowed(Scope::Admin)?;
-    let Err(problem) = form.create(&api).await else { return Ok(done(&api)) };
+    let Err(problem) = form.create(&api, &session.identity).await else { return Ok(done(&api)) };
     let mut visit = Visit { new_namespace: form, ..Visit::default() };
     visit.create_refusal = Some(visit.refuse(problem)?);
     visit.show(&api, &session).await
@@ -152,7 +152,7 @@ async fn set_quota(
     CheckedForm { session, form }: CheckedForm<NewQuota>,
 ) -> Result<Response, Problem> {
     session.allowed(Scope::Admin)?;
-    let Err(problem) = form.set(&api).await else { return Ok(done(&api)) };
+    let Err(problem) = form.set(&api, &session.identity).await else { return Ok(done(&api)) };
     let mut visit = Visit { new_quota: Some(form), ..Visit::default() };
     visit.quota_refusal = Some(visit.refuse(problem)?);
     visit.show(&api, &session).await

@@ -38,6 +38,8 @@ pub(super) enum Section {
     Ids,
     /// The state of the servers.
     Cluster,
+    /// Reports, blocked domains and the audit log.
+    Abuse,
     /// A page without navigation, such as an error.
     None,
 }
@@ -95,6 +97,7 @@ impl Layout {
             ("Links", "/ui/links", Section::Links, Scope::LinksRead),
             ("IDs", "/ui/ids", Section::Ids, Scope::Ids),
             ("Cluster", "/ui/cluster", Section::Cluster, Scope::Admin),
+            ("Abuse", "/ui/abuse", Section::Abuse, Scope::Admin),
         ];
         let allowed = all.into_iter().filter(|(.., scope)| self.scopes.allow(*scope));
         allowed.map(|(title, path, section, _)| MenuItem { title, path, is_current: section == self.section }).collect()

@@ -17,7 +17,8 @@ use super::session::{CheckedForm, Session};
 use super::statistics::{Statistics, StatisticsQuery, StatisticsScope};
 use crate::domain::access::Scope;
 use crate::domain::disabled::Disabled;
-use crate::domain::link::{Link, LinkContent};
+use crate::domain::link::{Link, LinkContent, LinkState};
+use crate::domain::redirect::Rule;
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, Query};
@@ -35,7 +36,14 @@ pub(super) fn routes() -> Router<Arc<Api>> {
 #[template(path = "link.html")]
 struct LinkPage {
     layout: Layout,
+    /// The name in the addresses of pages, and the one in the short URL.
     code: String,
+    name: String,
+    former_codes: String,
+    /// The conditions and target of each rule.
+    rules: Vec<(String, String)>,
+    has_password: bool,
+    has_qr_code: bool,
     short_url: String,
     /// The short URL as people write it.
     short: String,
@@ -62,6 +70,13 @@ struct EditForm {
     tags: String,
     expires_at: String,
     max_visits: String,
+    alias: String,
+    valid_from: String,
+    password: String,
+    /// Boxes, which are sent only if they are ticked.
+    remove_password: Option<String>,
+    forward_query: Option<String>,
+    forward_path: Option<String>,
 }
 
 async fn show(
@@ -83,13 +98,17 @@ async fn save(
 ) -> Result<Response, Problem> {
     let caller = session.allowed(Scope::LinksWrite)?;
     let link = api.links.get(&code, caller).await.map_err(|error| refused(error, caller))?;
-    let before = link.content.as_ref().map(EditForm::of).unwrap_or_default();
+    let before = link.content.as_ref().map(|content| EditForm::of(api.code(&link), content)).unwrap_or_default();
     let changed = match form.request(&before).and_then(UpdateLinkRequest::validate) {
-        Ok(change) => api.links.update(&code, change, caller).await.map_err(|error| refused(error, caller)),
+        Ok(change) => api.links.update(&code, change, &session.identity).await.map_err(|error| refused(error, caller)),
         Err(problem) => Err(problem),
     };
-    let Err(problem) = changed else {
-        return Ok(Redirect::to(&format!("{}/ui/links/{code}#done", api.settings.base_path())).into_response());
+    let problem = match changed {
+        Ok(link) => {
+            let page = format!("{}/ui/links/{}#done", api.settings.base_path(), api.path_name(&link));
+            return Ok(Redirect::to(&page).into_response());
+        }
+        Err(problem) => problem,
     };
     let Some(field) = problem.invalid_field() else { return Err(problem) };
     let error = Some((field.to_owned(), sentence(problem.detail())));
@@ -102,22 +121,28 @@ impl LinkPage {
         let deleted = || Problem::new(ProblemKind::LinkDeleted, "the link was deleted");
         let content = link.content.as_ref().ok_or_else(deleted)?;
         let clicks = api.stats.totals(std::slice::from_ref(link)).await?;
-        let code = api.code(link);
-        let short_url = api.short_url(&code);
+        let (name, now) = (api.code(link), UnixMs::from_clock(api.clock.unix_ms()));
+        let (short_url, obstacle) = (api.short_url(&name), obstacle(api, link, now));
+        let is_scheduled = matches!(link.state_at(now), LinkState::Scheduled(_)) && !api.targets.blocks(link);
         let scope = StatisticsScope::Link(link.key);
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::Links),
             short: without_scheme(&short_url).to_owned(),
             short_url,
-            code,
+            code: api.path_name(link),
+            former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+            rules: content.options.rules.iter().map(|rule| (conditions(rule), rule.url.to_string())).collect(),
+            has_password: content.options.password_hash.is_some(),
+            has_qr_code: obstacle.is_none() || is_scheduled,
             url: content.url.to_string(),
             title: content.title.as_ref().map(ToString::to_string),
             created: day(link.created_at),
             clicks: format::clicks(clicks.get(&link.key).copied().unwrap_or(0)),
-            obstacle: obstacle(link, UnixMs::from_clock(api.clock.unix_ms())),
+            obstacle,
             disabled: content.disabled.clone(),
             can_write: session.identity.caller.scopes.allow(Scope::LinksWrite),
-            form: EditForm::of(content),
+            form: EditForm::of(name.clone(), content),
+            name,
             error: None,
             statistics: Statistics::load(api, session.identity.caller, scope, query).await?,
         })
@@ -136,13 +161,18 @@ impl LinkPage {
 
 impl EditForm {
     /// The form with the current values.
-    fn of(content: &LinkContent) -> Self {
+    fn of(alias: String, content: &LinkContent) -> Self {
         Self {
             url: content.url.to_string(),
             title: content.title.as_ref().map_or_else(String::new, ToString::to_string),
             tags: content.tags.iter().collect::<Vec<_>>().join(", "),
             expires_at: content.expires_at.map_or_else(String::new, date_field),
             max_visits: content.limit.map_or_else(String::new, |limit| limit.max.to_string()),
+            alias,
+            valid_from: content.options.valid_from.map_or_else(String::new, date_field),
+            forward_query: content.options.forward_query.then(String::new),
+            forward_path: content.options.forward_path.then(String::new),
+            ..Self::default()
         }
     }
 
@@ -151,6 +181,7 @@ impl EditForm {
     fn request(&self, before: &Self) -> Result<UpdateLinkRequest, Problem> {
         let given = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
         let changed = |now: &str, before: &str| (now.trim() != before).then(|| given(now));
+        let toggled = |now: bool, before: bool| (now != before).then_some(Some(now));
         let whole = |text: String| {
             let wrong = |_| Problem::field(ProblemKind::InvalidField, "max_visits", "use a whole number");
             text.parse::<u64>().map_err(wrong)
@@ -162,9 +193,27 @@ impl EditForm {
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
             expires_at: changed(&self.expires_at, &before.expires_at).map(|date| date.as_deref().map(end_of_day)),
             max_visits: max_visits.map(|most| most.map(whole).transpose()).transpose()?,
-            disabled: None,
+            alias: changed(&self.alias, &before.alias).flatten(),
+            valid_from: changed(&self.valid_from, &before.valid_from).map(|day| day.map(|day| day + "T00:00:00Z")),
+            password: changed(&self.password, "").or_else(|| self.remove_password.as_ref().map(|_| None)),
+            forward_query: toggled(self.forward_query.is_some(), before.forward_query.is_some()),
+            forward_path: toggled(self.forward_path.is_some(), before.forward_path.is_some()),
+            ..UpdateLinkRequest::default()
         })
     }
+}
+
+/// Such as `ios or android, language de`.
+fn conditions(rule: &Rule) -> String {
+    let lists = [("", &rule.devices), ("language ", &rule.languages), ("in ", &rule.countries)];
+    let lists = lists
+        .into_iter()
+        .filter(|(_, values)| !values.is_empty())
+        .map(|(word, values)| format!("{word}{}", values.join(" or ")));
+    let times = [("from", rule.from), ("until", rule.until)]
+        .into_iter()
+        .filter_map(|(word, at)| Some(format!("{word} {}", format::time(at?))));
+    lists.chain(times).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -179,6 +228,7 @@ mod tests {
             tags: "a, b".to_owned(),
             expires_at: "2020-01-31".to_owned(),
             max_visits: "3".to_owned(),
+            ..EditForm::default()
         };
         let unchanged = before.request(&before).unwrap();
         assert!(unchanged.url.is_none() && unchanged.expires_at.is_none() && unchanged.max_visits.is_none());

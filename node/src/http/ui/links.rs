@@ -68,6 +68,8 @@ struct LinksPage {
 
 /// A link in the list.
 struct Row {
+    /// The name in the address of its page.
+    page: String,
     code: String,
     short_url: String,
     /// The short URL as people write it.
@@ -202,6 +204,7 @@ impl Row {
             short: without_scheme(&short_url).to_owned(),
             short_url,
             code,
+            page: api.path_name(link),
             title: content.title.as_ref().map(ToString::to_string),
             url: content.url.as_str().to_owned(),
             target: without_scheme(content.url.as_str()).chars().take(URL_CHARACTERS).collect(),
@@ -210,7 +213,7 @@ impl Row {
             clicks: number(clicks),
             created: day(link.created_at),
             date: date_field(link.created_at),
-            obstacle: obstacle(link, now),
+            obstacle: obstacle(api, link, now),
         })
     }
 }
@@ -221,8 +224,10 @@ pub(super) fn split_tags(text: &str) -> Vec<String> {
 }
 
 /// Why visitors can't follow a link now, in a word or two.
-pub(super) fn obstacle(link: &Link, now: UnixMs) -> Option<&'static str> {
+pub(super) fn obstacle(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
     match link.state_at(now) {
+        _ if api.targets.blocks(link) => Some("Domain blocked"),
+        LinkState::Scheduled(_) => Some("Scheduled"),
         LinkState::Live(_) => None,
         LinkState::Limited(_) => {
             let limit = link.content.as_ref()?.limit?;

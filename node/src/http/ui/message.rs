@@ -2,17 +2,18 @@
 
 use askama::Template;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
 use url::form_urlencoded;
 
-use super::format::{day, sentence, without_scheme};
+use super::format::{day, sentence, time, without_scheme};
 use super::layout::{Layout, Section, page};
 use super::session::KnownSession;
-use crate::domain::link::LinkContent;
+use crate::domain::link::Link;
+use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::state::IdApi;
+use crate::http::state::{Api, IdApi};
 
 /// The longest address that a page repeats, in characters.
 const LONGEST_ADDRESS: usize = 100;
@@ -26,14 +27,24 @@ struct Preview<'a> {
     url: (&'a str, &'a str, &'a str),
     created: String,
     expires: Option<String>,
+    /// Whether other visitors may get another target.
+    has_rules: bool,
+    short_url: String,
+}
+
+#[derive(Template)]
+#[template(path = "password.html")]
+struct PasswordPage {
+    layout: Layout,
+    is_wrong: bool,
 }
 
 #[derive(Template)]
 #[template(path = "confirm.html")]
 struct Confirm {
     layout: Layout,
-    /// The campaign in the address. The form replaces the query, so it must contain the campaign.
-    campaign: Vec<(String, String)>,
+    /// The form replaces the query, so it must contain the campaign, and the parameters that the link passes on.
+    parameters: Vec<(String, String)>,
 }
 
 #[derive(Template)]
@@ -63,22 +74,33 @@ struct Strip {
     is_off: bool,
 }
 
-/// Shows where a link leads.
-pub(in crate::http) fn preview(api: &IdApi, created_at: UnixMs, content: &LinkContent) -> Response {
-    let url = content.url.around_host();
-    let host = content.url.readable_host().unwrap_or_else(|| url.1.to_owned());
-    let (created, expires) = (day(created_at), content.expires_at.map(day));
-    page(StatusCode::OK, &Preview { layout: layout(api), host, url, created, expires })
+/// Shows that a link leads this visitor to `target`.
+pub(in crate::http) fn preview(api: &Api, link: &Link, target: &TargetUrl) -> Response {
+    let url = target.around_host();
+    let host =
+        if target.is_web() { target.readable_host().unwrap_or_else(|| url.1.to_owned()) } else { "an app".to_owned() };
+    let (created, expires) = (day(link.created_at), link.content.as_ref().and_then(|it| it.expires_at).map(day));
+    let (has_rules, short_url) = (!link.options().rules.is_empty(), api.short_url(&api.code(link)));
+    page(StatusCode::OK, &Preview { layout: layout(api), host, url, created, expires, has_rules, short_url })
 }
 
 /// Asks whether to follow a link with a visit limit, without revealing where it leads. `query` is from the short URL.
-pub(in crate::http) fn confirm(api: &IdApi, query: Option<&str>) -> Response {
+pub(in crate::http) fn confirm(api: &IdApi, query: Option<&str>, forwards_query: bool) -> Response {
+    let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
+    let parameters = query.filter(|(name, _)| forwards_query || name.starts_with("utm_")).collect();
+    before_redirect(page(StatusCode::OK, &Confirm { layout: layout(api), parameters }))
+}
+
+/// Sends a visitor to a page that the operator has chosen. This is never permanent, because a link may get the address.
+pub(in crate::http) fn send_to(url: &TargetUrl) -> Response {
+    (StatusCode::FOUND, [(header::LOCATION, url.as_str()), (header::CACHE_CONTROL, "no-store")]).into_response()
+}
+
+/// Sets the headers of a page whose form leads to the target of a link.
+fn before_redirect(mut response: Response) -> Response {
     // No `form-action`: browsers would apply it to the redirect behind the form as well.
     const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; \
                           frame-ancestors 'none'; base-uri 'none'";
-    let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
-    let campaign = query.filter(|(name, _)| name.starts_with("utm_")).collect();
-    let mut response = page(StatusCode::OK, &Confirm { layout: layout(api), campaign });
     response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
     // Otherwise, the statistics would say that visitors came from this page.
     response.headers_mut().insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
@@ -94,6 +116,10 @@ pub(in crate::http) fn problem(
     session: Option<&KnownSession>,
 ) -> Response {
     let kind = problem.kind();
+    if let ProblemKind::PasswordNeeded | ProblemKind::PasswordWrong = kind {
+        let is_wrong = kind == ProblemKind::PasswordWrong;
+        return before_redirect(page(kind.status(), &PasswordPage { layout: layout(api), is_wrong }));
+    }
     // The pages for owners have a link's code in their address, too, but nobody was given that address.
     let is_short_url = kind == ProblemKind::LinkNotFound && !address.path().starts_with("/ui/");
     let address = is_short_url.then(|| {
@@ -113,6 +139,11 @@ pub(in crate::http) fn expired(at: UnixMs) -> String {
     format!("the link worked until {}", day(at))
 }
 
+/// Says when a link begins to work.
+pub(in crate::http) fn scheduled(at: UnixMs) -> String {
+    format!("the link works from {}", time(at))
+}
+
 /// What a kind of problem means, for programmers.
 pub(in crate::http) fn explanation(api: &IdApi, kind: ProblemKind) -> Response {
     page(StatusCode::OK, &Explanation { layout: layout(api), kind })
@@ -130,6 +161,8 @@ fn words(problem: &Problem) -> (&'static str, String) {
         ProblemKind::LinkUsedUp => {
             ("This link is used up", format!("It could be opened a limited number of times. {ASK}"))
         }
+        ProblemKind::LinkNotActive => ("This link doesn’t work yet", sentence(problem.detail())),
+        ProblemKind::TargetBlocked => ("This link is blocked", "It leads to a site that may be harmful.".to_owned()),
         ProblemKind::LinkDeleted => ("This link was deleted", ASK.to_owned()),
         // Its owner may have written the detail.
         ProblemKind::LinkDisabled => ("This link is switched off", problem.detail().to_owned()),
@@ -141,7 +174,8 @@ fn words(problem: &Problem) -> (&'static str, String) {
 const fn strip(kind: ProblemKind) -> Option<Strip> {
     let (short, long, is_off) = match kind {
         ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => ("rest", "gone", false),
-        ProblemKind::LinkDisabled | ProblemKind::LinkBlocked => ("rest", "rest", true),
+        ProblemKind::LinkDisabled | ProblemKind::TargetBlocked | ProblemKind::LinkBlocked => ("rest", "rest", true),
+        ProblemKind::LinkNotActive => ("rest", "rest", false),
         ProblemKind::LinkDeleted | ProblemKind::LinkNotFound | ProblemKind::NotFound => ("gone", "gone", false),
         _ => return None,
     };

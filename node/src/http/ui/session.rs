@@ -23,7 +23,7 @@ use crate::http::state::Api;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 /// Enough for a link with the longest URL, title and tags, with every byte encoded.
-const LARGEST_FORM: usize = 64 << 10;
+const LARGEST_FORM: usize = 256 << 10;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.
 #[derive(Clone, Debug)]
@@ -159,7 +159,7 @@ pub(super) fn check_token(fields: &[u8], session: &Session) -> Result<(), Proble
 }
 
 /// Reads the body of a form.
-pub(super) async fn read_fields(api: &Api, headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Problem> {
+pub(in crate::http) async fn read_fields(api: &Api, headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Problem> {
     let media_type = content_type(headers);
     if media_type.as_deref() != Some(FORM) {
         return Err(wrong_content_type(media_type.as_deref(), "the form as application/x-www-form-urlencoded"));
@@ -168,6 +168,6 @@ pub(super) async fn read_fields(api: &Api, headers: &HeaderMap, body: Body) -> R
 }
 
 /// Parses the fields of a form.
-pub(super) fn parse_fields<T: DeserializeOwned>(fields: &[u8]) -> Result<T, Problem> {
+pub(in crate::http) fn parse_fields<T: DeserializeOwned>(fields: &[u8]) -> Result<T, Problem> {
     serde_html_form::from_bytes(fields).map_err(|error| Problem::new(ProblemKind::InvalidField, error.to_string()))
 }

@@ -29,7 +29,7 @@ use crate::domain::statistics::values::{Kind, Ranking, Values};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::Query;
-use crate::http::routes::links::wire::chosen_owner;
+use crate::http::routes::links::list::chosen_owner;
 use crate::http::state::Api;
 
 /// How many values a panel shows at first.

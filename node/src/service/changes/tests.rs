@@ -10,6 +10,7 @@ use super::*;
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::link::Link;
+use crate::domain::sparse::Sparse;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::clock::ManualClock;
 
@@ -169,7 +170,15 @@ impl Case {
 
 fn link(key: i64) -> Arc<Link> {
     let (key, created_at) = (Key::new(key).unwrap(), UnixMs::new(0).unwrap());
-    Arc::new(Link { key, alias: None, owner: OwnerId(1), version: 1, created_at, content: None })
+    Arc::new(Link {
+        key,
+        alias: None,
+        owner: OwnerId(1),
+        version: 1,
+        created_at,
+        content: None,
+        naming: Sparse::default(),
+    })
 }
 
 const fn finish(timeline: u32, seq: i64) -> Call {

@@ -20,9 +20,10 @@ use crate::cache::memory::MemoryLinkCache;
 use crate::domain::access::OwnerId;
 use crate::domain::label::Tags;
 use crate::domain::link::{LinkContent, VisitLimit};
+use crate::domain::sparse::Sparse;
 use crate::lifecycle::Tasks;
 use crate::ports::clock::ManualClock;
-use crate::ports::link_store::{CreateOutcome, EarlierRequest, LinkChange, ListQuery, NewLink};
+use crate::ports::link_store::{CreateOutcome, EarlierRequest, Edit, ListQuery, NewLink};
 use crate::ports::spawn::Spawn as _;
 
 /// A short name like this is a valid code, so it is converted to a key without a lookup.
@@ -119,11 +120,7 @@ impl LinkStore for GatedStore {
         unreachable!("following lists nothing")
     }
 
-    async fn update(&self, _: Key, _: LinkChange) -> Result<Option<Link>, StoreError> {
-        unreachable!("following changes nothing")
-    }
-
-    async fn delete(&self, key: Key) -> Result<Option<Link>, StoreError> {
+    async fn edit(&self, key: Key, _: Edit) -> Result<Option<Link>, StoreError> {
         let mut links = self.links();
         let Some(link) = links.get_mut(&key) else { return Ok(None) };
         (link.version, link.content) = (link.version + 1, None);
@@ -180,7 +177,7 @@ impl Case {
         tasks.start("visit counter", worker);
         let links: Arc<dyn LinkStore> = Arc::clone(&store) as _;
         let tiers = tiers(Arc::clone(&cache));
-        let resolve = ResolveLinks::new(links, tiers, codec, visits, Arc::clone(&clock) as _);
+        let resolve = ResolveLinks::new(links, tiers, codec, visits, false, Arc::clone(&clock) as _);
         Self { store, cache, clock, resolve, _visits: tasks }
     }
 
@@ -190,7 +187,11 @@ impl Case {
     }
 
     async fn follow(&self, count: bool) -> Follow {
-        self.resolve.follow(NAME, count).await.unwrap()
+        self.try_follow(NAME, count).await.unwrap()
+    }
+
+    async fn try_follow(&self, name: &str, count: bool) -> Result<Follow, BatchError> {
+        self.resolve.follow(self.resolve.find(name).await?, count).await
     }
 
     /// Checks that finished reads are removed from the map. Otherwise it would grow forever.
@@ -212,9 +213,18 @@ fn link(version: i64) -> Arc<Link> {
         title: None,
         tags: Tags::default(),
         disabled: None,
+        options: Sparse::default(),
     };
     let created_at = UnixMs::new(0).unwrap();
-    Arc::new(Link { key, alias: None, owner: OwnerId(1), version, created_at, content: Some(content) })
+    Arc::new(Link {
+        key,
+        alias: None,
+        owner: OwnerId(1),
+        version,
+        created_at,
+        content: Some(content),
+        naming: Sparse::default(),
+    })
 }
 
 fn edited(version: i64, edit: impl FnOnce(&mut LinkContent)) -> Arc<Link> {
@@ -358,7 +368,7 @@ async fn if_the_store_is_down_all_waiting_requests_fail_and_the_next_one_tries_a
 async fn invalid_names_are_not_found_without_reading_the_store() {
     let case = Case::new();
     for name in ["", "a b", "a/b", "é", "a\0", &"x".repeat(65)] {
-        assert_eq!(case.resolve.follow(name, true).await.unwrap(), Follow::Missing, "{name:?}");
+        assert_eq!(case.try_follow(name, true).await.unwrap(), Follow::Missing, "{name:?}");
     }
     assert_eq!(case.store.reads(), 0);
 }
@@ -401,8 +411,8 @@ async fn visits_of_a_limited_link_are_counted_until_none_is_left() {
     assert_eq!(case.follow(true).await, Follow::UsedUp);
     assert_eq!(case.follow(false).await, Follow::UsedUp);
     case.store.is_down.store(true, Ordering::Relaxed);
-    assert!(case.resolve.follow(NAME, true).await.is_err(), "a visit that can't be counted isn't admitted");
-    assert!(case.resolve.follow(NAME, false).await.is_err());
+    assert!(case.try_follow(NAME, true).await.is_err(), "a visit that can't be counted isn't admitted");
+    assert!(case.try_follow(NAME, false).await.is_err());
 }
 
 #[tokio::test]

@@ -1,18 +1,19 @@
 //! Changing and deleting links: versions, reuse, and the tombstone that keeps the name of a deleted link taken.
 
 use super::{
-    Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url, with_alias,
+    DELETE, Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url, with_alias,
 };
 use crate::domain::access::OwnerId;
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::ports::link_store::{CreateOutcome, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::domain::sparse::Sparse;
+use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 /// A change, and its effect on the content of a link.
-type Edit = (LinkChange, fn(&mut LinkContent));
+type Case = (LinkChange, fn(&mut LinkContent));
 
 async fn change(store: &dyn Store, number: i64, change: LinkChange) -> Link {
-    let answered = store.update(key(number), change).await.unwrap().expect("the link is live");
+    let answered = store.edit(key(number), Edit::Change(change)).await.unwrap().expect("the link is live");
     assert_eq!(found(store, number).await, answered);
     answered
 }
@@ -49,7 +50,7 @@ pub(in crate::storage) async fn each_field_can_be_changed_alone(store: &dyn Stor
     insert(store, [whole.clone(), new(2)]).await;
     let mut expected = made(&whole);
     let mut content = expected.content.clone().unwrap();
-    let changes: [Edit; 11] = [
+    let changes: [Case; 11] = [
         (target("ftp://b.example/"), |content| content.url = url("ftp://b.example/")),
         (expiry(Some(2_000)), |content| content.expires_at = Some(at(2_000))),
         (expiry(None), |content| content.expires_at = None),
@@ -85,6 +86,7 @@ pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn
         tags: Some(tags(&["c"])),
         disabled: Some(Some(disabled(true, None))),
         by_admin: true,
+        ..LinkChange::default()
     };
     let content = LinkContent {
         url: url("https://b.example/"),
@@ -93,6 +95,7 @@ pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn
         title: Some("Winter".parse().unwrap()),
         tags: tags(&["c"]),
         disabled: Some(disabled(true, None)),
+        options: Sparse::default(),
     };
     assert_eq!(change(store, 1, all).await, Link { version: 2, content: Some(content), ..made(&new(1)) });
     assert_eq!(change(store, 1, LinkChange::default()).await.version, 3);
@@ -112,10 +115,10 @@ pub(in crate::storage) async fn only_an_admin_can_disable_a_link_for_legal_reaso
 
 pub(in crate::storage) async fn deleted_and_missing_links_can_not_be_changed(store: &dyn Store) {
     insert(store, [new(1)]).await;
-    let tombstone = store.delete(key(1)).await.unwrap();
+    let tombstone = store.edit(key(1), DELETE).await.unwrap();
     for number in [1, 2] {
-        assert_eq!(store.update(key(number), title(Some("New"))).await.unwrap(), None);
-        assert_eq!(store.delete(key(number)).await.unwrap(), None);
+        assert_eq!(store.edit(key(number), Edit::Change(title(Some("New")))).await.unwrap(), None);
+        assert_eq!(store.edit(key(number), DELETE).await.unwrap(), None);
     }
     assert_eq!(store.find(key(1)).await.unwrap(), tombstone);
     assert_eq!(store.find(key(2)).await.unwrap(), None);
@@ -169,7 +172,7 @@ pub(in crate::storage) async fn a_link_that_is_no_longer_reused_does_not_affect_
     change(store, 1, limit(Some(9))).await;
     insert(store, [reusable(2, address)]).await;
     change(store, 1, limit(Some(10))).await;
-    store.delete(key(1)).await.unwrap().unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
     assert_eq!(reused(store, address).await, 2);
 }
 
@@ -182,13 +185,13 @@ pub(in crate::storage) async fn deleting_leaves_a_tombstone(store: &dyn Store) {
     };
     insert(store, [whole.clone()]).await;
     let tombstone = Link { version: 2, content: None, ..made(&whole) };
-    assert_eq!(store.delete(key(1)).await.unwrap(), Some(tombstone.clone()));
+    assert_eq!(store.edit(key(1), DELETE).await.unwrap(), Some(tombstone.clone()));
     assert_eq!(found(store, 1).await, tombstone);
 }
 
 pub(in crate::storage) async fn a_tombstone_keeps_its_key_and_alias_taken(store: &dyn Store) {
     insert(store, [with_alias(1, "a-name-of-its-own")]).await;
-    store.delete(key(1)).await.unwrap().unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
     assert_eq!(create(store, new(1)).await, CreateOutcome::KeyTaken);
     assert_eq!(create(store, with_alias(2, "a-name-of-its-own")).await, CreateOutcome::AliasTaken);
     assert_eq!(store.find_alias(&alias("a-name-of-its-own")).await.unwrap(), Some(key(1)));
@@ -197,7 +200,7 @@ pub(in crate::storage) async fn a_tombstone_keeps_its_key_and_alias_taken(store:
 pub(in crate::storage) async fn a_deleted_link_is_neither_listed_nor_reused(store: &dyn Store) {
     let address = "https://a.example/";
     insert(store, [NewLink { tags: tags(&["a"]), ..reusable(1, address) }]).await;
-    store.delete(key(1)).await.unwrap().unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
     for (owner, tag) in [(Some(OwnerId(1)), None), (Some(OwnerId(1)), Some("a".to_owned())), (None, None)] {
         let query = ListQuery { owner, tag, deleted: false, after: None, limit: 10 };
         assert_eq!(store.list(query).await.unwrap(), []);

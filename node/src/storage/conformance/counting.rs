@@ -2,9 +2,9 @@
 
 use futures_util::future::join_all;
 
-use super::{Store, found, insert, key, limited, new};
+use super::{DELETE, Store, found, insert, key, limited, new};
 use crate::domain::link::VisitLimit;
-use crate::ports::link_store::{LinkChange, VisitOutcome};
+use crate::ports::link_store::{Edit, LinkChange, VisitOutcome};
 
 async fn limit_of(store: &dyn Store, number: i64) -> Option<VisitLimit> {
     found(store, number).await.content.unwrap().limit
@@ -33,9 +33,9 @@ pub(in crate::storage) async fn concurrent_visits_are_counted_exactly(store: &dy
 
 pub(in crate::storage) async fn visits_of_links_without_a_limit_are_not_counted(store: &dyn Store) {
     insert(store, [new(1), limited(2, 5), limited(3, 5)]).await;
-    store.delete(key(2)).await.unwrap().unwrap();
+    store.edit(key(2), DELETE).await.unwrap().unwrap();
     let unlimited = LinkChange { max_visits: Some(None), ..LinkChange::default() };
-    store.update(key(3), unlimited).await.unwrap().unwrap();
+    store.edit(key(3), Edit::Change(unlimited)).await.unwrap().unwrap();
     let outcomes = store.count_visits([1, 2, 3, 4].map(key).to_vec()).await.unwrap();
     assert_eq!(outcomes, [VisitOutcome::NotLimited; 4]);
     assert_eq!(limit_of(store, 3).await, None);
@@ -46,9 +46,9 @@ pub(in crate::storage) async fn a_raised_limit_lets_visitors_in_again(store: &dy
     insert(store, [limited(1, 1)]).await;
     assert_eq!(store.count_visits(vec![key(1); 2]).await.unwrap(), [Counted, UsedUp]);
     let raised = LinkChange { max_visits: Some(Some(2)), ..LinkChange::default() };
-    store.update(key(1), raised).await.unwrap().unwrap();
+    store.edit(key(1), Edit::Change(raised)).await.unwrap().unwrap();
     assert_eq!(store.count_visits(vec![key(1); 2]).await.unwrap(), [Counted, UsedUp]);
     let lowered = LinkChange { max_visits: Some(Some(1)), ..LinkChange::default() };
-    store.update(key(1), lowered).await.unwrap().unwrap();
+    store.edit(key(1), Edit::Change(lowered)).await.unwrap().unwrap();
     assert_eq!(store.count_visits(vec![key(1)]).await.unwrap(), [UsedUp]);
 }

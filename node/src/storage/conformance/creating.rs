@@ -6,7 +6,7 @@ use super::{
 };
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
-use crate::ports::link_store::{CreateOutcome, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 pub(in crate::storage) async fn a_created_link_is_found_as_it_was_given(store: &dyn Store) {
     let whole = NewLink {
@@ -60,7 +60,7 @@ pub(in crate::storage) async fn only_the_same_owner_and_url_are_reused(store: &d
 pub(in crate::storage) async fn a_reused_link_is_returned_with_its_latest_changes(store: &dyn Store) {
     insert(store, [reusable(1, "https://a.example/")]).await;
     let change = LinkChange { title: Some(Some("New".parse().unwrap())), ..LinkChange::default() };
-    let now = store.update(key(1), change).await.unwrap().unwrap();
+    let now = store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
     assert_eq!(now.version, 2);
     assert_eq!(create(store, reusable(2, "https://a.example/")).await, CreateOutcome::Reused(now));
 }

@@ -7,7 +7,7 @@ use crate::domain::access::OwnerId;
 use crate::domain::link::VisitLimit;
 use crate::domain::target_url::MAX_TARGET_LENGTH;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{CreateOutcome, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &dyn Store) {
     // 2^53 + 1 is the first number that changes if it is converted to floating point and back.
@@ -25,7 +25,7 @@ pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &d
         assert_eq!(store.find_alias(link.alias.as_ref().unwrap()).await.unwrap(), Some(link.key));
         assert_eq!(create(store, link.clone()).await, CreateOutcome::Reused(made(link)));
         assert_eq!(create(store, NewLink { alias: None, reuse: false, ..link.clone() }).await, CreateOutcome::KeyTaken);
-        assert_eq!(store.update(link.key, LinkChange::default()).await.unwrap().unwrap().version, 2);
+        assert_eq!(store.edit(link.key, Edit::Change(LinkChange::default())).await.unwrap().unwrap().version, 2);
     }
     for owner in [None, Some(OwnerId(1))] {
         let query = ListQuery { owner, tag: None, deleted: false, after: None, limit: 10 };
@@ -80,7 +80,10 @@ pub(in crate::storage) async fn titles_and_tags_keep_every_character(store: &dyn
             ListQuery { owner: Some(OwnerId(1)), tag: Some(text.to_owned()), deleted: false, after: None, limit: 10 };
         assert_eq!(store.list(query).await.unwrap(), [made(&link)]);
         let change = LinkChange { title: Some(None), tags: Some(tags(&[text])), ..LinkChange::default() };
-        assert_eq!(store.update(key(number), change).await.unwrap().unwrap().content.unwrap().tags, tags(&[text]));
+        assert_eq!(
+            store.edit(key(number), Edit::Change(change)).await.unwrap().unwrap().content.unwrap().tags,
+            tags(&[text])
+        );
     }
 }
 

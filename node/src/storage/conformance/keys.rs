@@ -13,6 +13,7 @@ fn new_key(text: &str, owner: &str) -> NewKey {
         namespaces: Namespaces::from_stored((owner == "ann").then_some("orders,orders.*")),
         hash: ApiKeyHash::of(text),
         created_at: at(1),
+        expires_at: None,
     }
 }
 
@@ -32,6 +33,8 @@ pub(in crate::storage) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
         namespaces: new.namespaces,
         created_at: new.created_at,
         revoked_at: None,
+        expires_at: None,
+        last_used_at: None,
     };
     assert_eq!(kept, expected);
     assert_eq!(store.list_keys(0, 10).await.unwrap(), [expected]);

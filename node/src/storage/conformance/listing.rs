@@ -2,7 +2,7 @@
 
 use super::{Store, at, insert, key, new, tags, with_tags};
 use crate::domain::access::OwnerId;
-use crate::ports::link_store::{LinkChange, ListPosition, ListQuery, NewLink};
+use crate::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
 
 /// The keys of a list, read in pages of `limit`.
 async fn pages(store: &dyn Store, owner: Option<i64>, tag: Option<&str>, limit: usize) -> Vec<i64> {
@@ -76,7 +76,7 @@ pub(in crate::storage) async fn without_an_owner_all_links_are_listed_newest_fir
 pub(in crate::storage) async fn a_link_is_listed_only_under_its_current_tags(store: &dyn Store) {
     insert(store, [with_tags(1, &["a", "b"]), with_tags(2, &["a"])]).await;
     let change = LinkChange { tags: Some(tags(&["b", "c"])), ..LinkChange::default() };
-    store.update(key(1), change).await.unwrap().unwrap();
+    store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
     let listed = async |tag| pages(store, Some(1), Some(tag), 10).await;
     assert_eq!((listed("a").await, listed("b").await, listed("c").await), (vec![2], vec![1], vec![1]));
 }

@@ -1,9 +1,9 @@
 //! Repeated requests with the same `Idempotency-Key` return the link of the first one.
 
-use super::{Store, at, create, insert, key, made, new, repeatable, reusable, with_alias};
+use super::{DELETE, Store, at, create, insert, key, made, new, repeatable, reusable, with_alias};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
-use crate::ports::link_store::{CreateOutcome, EarlierRequest, LinkChange, NewLink};
+use crate::ports::link_store::{CreateOutcome, EarlierRequest, Edit, LinkChange, NewLink};
 
 fn replayed(link: Link) -> CreateOutcome {
     CreateOutcome::Replayed { link, created: true }
@@ -20,9 +20,9 @@ pub(in crate::storage) async fn a_repeat_in_a_later_batch_is_answered_with_the_l
     insert(store, [repeatable(with_alias(1, "my-own-name"), "again", 1)]).await;
     let repeat = repeatable(with_alias(2, "my-own-name"), "again", 1);
     let change = LinkChange { title: Some(Some("New".parse().unwrap())), ..LinkChange::default() };
-    let now = store.update(key(1), change).await.unwrap().unwrap();
+    let now = store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
     assert_eq!(create(store, repeat.clone()).await, replayed(now));
-    let tombstone = store.delete(key(1)).await.unwrap().unwrap();
+    let tombstone = store.edit(key(1), DELETE).await.unwrap().unwrap();
     assert_eq!(create(store, repeat).await, replayed(tombstone));
 }
 

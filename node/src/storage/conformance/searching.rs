@@ -1,10 +1,10 @@
 //! The search: what is found, in which order, and that no link is missing before or after it is indexed.
 
-use super::{Store, at, insert, key, new, tags, url, with_tags};
+use super::{DELETE, Store, at, insert, key, new, tags, url, with_tags};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::domain::search_text::{search_terms, search_text};
-use crate::ports::link_store::{LinkChange, ListPosition, ListQuery, NewLink};
+use crate::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
 
 fn text_of(link: &Link) -> Option<String> {
     search_text(link, &format!("Code{}", link.key))
@@ -121,10 +121,10 @@ pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: 
     insert(store, [new(1), new(2), NewLink { owner: OwnerId(2), ..new(3) }]).await;
     assert_eq!((unindexed(store, None).await, unindexed(store, Some(2)).await), (vec![1, 2, 3], vec![3]));
     index_all(store).await;
-    store.update(key(1), title("Winter")).await.unwrap().unwrap();
+    store.edit(key(1), Edit::Change(title("Winter"))).await.unwrap().unwrap();
     index_all(store).await;
-    store.update(key(1), title("Summer")).await.unwrap().unwrap();
-    store.delete(key(2)).await.unwrap().unwrap();
+    store.edit(key(1), Edit::Change(title("Summer"))).await.unwrap().unwrap();
+    store.edit(key(2), DELETE).await.unwrap().unwrap();
     assert_eq!(unindexed(store, None).await, [1], "until it is indexed again, a search reads it from here");
     for text in ["Winter", "example.com/2"] {
         assert_eq!(found(store, None, None, text, 10).await, [0; 0], "{text}");

@@ -6,35 +6,31 @@ use stint_idgen::Key;
 
 use super::row::{self, LinkRow, owner_id, select_links};
 use super::{PgStore, failed};
+use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent};
+use crate::domain::link::Link;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::StoreError;
+use crate::ports::link_store::{Edit, StoreError};
 use crate::storage::new_links::target_hash;
 
 const WRITE: &str = "
     WITH changed AS (INSERT INTO changes (key, version) VALUES ($1, $2))
     UPDATE links SET version = $2, url = $3, expires_at = $4, max_visits = $5, visits = $6, title = $7,
-                     tags = string_to_array($8, ','), disabled = $9
+                     tags = string_to_array($8, ','), disabled = $9, options = $10, naming = $11, alias = $12
     WHERE key = $1";
 
 impl PgStore {
-    /// Changes the content of a link with `edit`. If `edit` returns `None`, the link is deleted and leaves a tombstone.
+    /// Edits a link.
     ///
     /// If the connection breaks, the change may have been made. The caller gets an error that says so, and can repeat
     /// the change.
-    pub(super) async fn change(
-        &self,
-        key: Key,
-        operation: &'static str,
-        edit: impl FnOnce(&LinkContent) -> Option<LinkContent>,
-    ) -> Result<Option<Link>, StoreError> {
+    pub(super) async fn change(&self, key: Key, edit: Edit) -> Result<Option<Link>, StoreError> {
+        let operation = "change a link";
         let (primary, mut transaction) = self.begin(operation).await?;
         let work = async {
             let Some(before) = lock(&mut transaction, key).await? else { return Ok(None) };
-            let content = before.content.as_ref().and_then(edit);
-            let after = Link { version: before.version + 1, content, ..before.clone() };
+            let Some(after) = edit.apply(&before) else { return Ok(None) };
             write(&mut transaction, &before, &after).await?;
             transaction.commit().await?;
             Ok(Some(after))
@@ -43,9 +39,9 @@ impl PgStore {
     }
 }
 
-/// Reads a link and locks it until the transaction ends. `None` if the link was deleted.
+/// Reads a link and locks it until the transaction ends.
 async fn lock(connection: &mut PgConnection, key: Key) -> Result<Option<Link>, sqlx::Error> {
-    let find = select_links!("FROM links WHERE key = $1 AND url IS NOT NULL FOR UPDATE");
+    let find = select_links!("FROM links WHERE key = $1 FOR UPDATE");
     let row: Option<LinkRow> = sqlx::query_as(find).bind(key.get()).fetch_optional(connection).await?;
     row.map(row::link).transpose()
 }
@@ -66,23 +62,16 @@ async fn write(connection: &mut PgConnection, before: &Link, after: &Link) -> Re
         .bind(content.and_then(|content| content.title.as_ref()).map(Title::as_str))
         .bind(content.and_then(|content| row::write_tags(&content.tags)))
         .bind(content.and_then(|content| content.disabled.as_ref()).map(Disabled::to_stored))
+        .bind(content.and_then(|content| content.options.to_stored()))
+        .bind(after.naming.to_stored())
+        .bind(after.alias.as_ref().map(Alias::as_str))
         .execute(&mut *connection)
         .await?;
-    if !after.keeps_target_of(before) {
-        forget_target(connection, before).await?;
+    for hash in after.lost_hashes(before) {
+        let forget = sqlx::query("DELETE FROM targets WHERE hash = $1 AND key = $2");
+        forget.bind(target_hash(before.owner, hash)).bind(before.key.get()).execute(&mut *connection).await?;
     }
     rewrite_tags(connection, before, content.map(|content| &content.tags)).await
-}
-
-/// Removes the link's target, so that the link is not reused any more.
-async fn forget_target(connection: &mut PgConnection, link: &Link) -> Result<(), sqlx::Error> {
-    let Some(content) = &link.content else { return Ok(()) };
-    sqlx::query("DELETE FROM targets WHERE hash = $1 AND key = $2")
-        .bind(target_hash(link.owner, content.url.hash()))
-        .bind(link.key.get())
-        .execute(connection)
-        .await
-        .map(drop)
 }
 
 async fn rewrite_tags(connection: &mut PgConnection, before: &Link, tags: Option<&Tags>) -> Result<(), sqlx::Error> {

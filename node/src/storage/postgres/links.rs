@@ -17,8 +17,9 @@ use crate::domain::alias::Alias;
 use crate::domain::link::Link;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::{
-    CreateOutcome, EarlierRequest, LinkChange, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+    CreateOutcome, EarlierRequest, Edit, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
 };
+use crate::storage::columns;
 use crate::storage::new_links::earlier_request;
 
 /// Deletes old idempotency keys. The limit keeps each transaction to some tens of milliseconds.
@@ -93,23 +94,21 @@ impl LinkStore for PgStore {
         self.aliases.submit(alias.clone()).await.map_err(|error| error.into_store_error("find aliases"))
     }
 
+    async fn replica_lacks(&self, name: &Alias, key: Option<Key>) -> bool {
+        let Some(replica) = self.servers.replica() else { return false };
+        let find = sqlx::query("SELECT 1 FROM aliases WHERE alias = $1 UNION ALL SELECT 1 FROM links WHERE key = $2");
+        let finding = find.bind(name.as_str()).bind(key.map(Key::get)).fetch_optional(&replica);
+        matches!(self.servers.ask_replica(finding).await, Ok(None))
+    }
+
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError> {
         let query = &query;
         let rows = self.read_anywhere("list links", |pool| list(pool, query)).await?;
         rows.into_iter().map(Link::try_from).collect()
     }
 
-    async fn update(&self, key: Key, change: LinkChange) -> Result<Option<Link>, StoreError> {
-        self.change(key, "change a link", |content| {
-            let mut content = content.clone();
-            change.apply(&mut content);
-            Some(content)
-        })
-        .await
-    }
-
-    async fn delete(&self, key: Key) -> Result<Option<Link>, StoreError> {
-        self.change(key, "delete a link", |_| None).await
+    async fn edit(&self, key: Key, edit: Edit) -> Result<Option<Link>, StoreError> {
+        self.change(key, edit).await
     }
 
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
@@ -166,7 +165,7 @@ async fn find_links(pool: PgPool, keys: Vec<i64>) -> Result<HashMap<Key, Link>, 
 
 async fn find_aliases(pool: PgPool, aliases: Vec<String>) -> Result<HashMap<String, Key>, sqlx::Error> {
     let rows: Vec<(String, i64)> = sqlx::query_as(FIND_ALIASES).bind(aliases).fetch_all(&pool).await?;
-    rows.into_iter().map(|(alias, key)| Ok((alias, row::key(key).map_err(decode_error)?))).collect()
+    rows.into_iter().map(|(alias, key)| Ok((alias, columns::key(key).map_err(decode_error)?))).collect()
 }
 
 /// The statement is unnamed, so that Postgres plans it for this owner. A plan for an owner with few links would sort

@@ -1,16 +1,12 @@
 //! Converts rows of Postgres to links, and values to columns.
 
-use sqlx::FromRow;
-use stint_idgen::Key;
-
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
 use crate::domain::link::{Link, LinkContent, VisitLimit};
 use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::StoreError;
+use crate::storage::columns::{key, moment, read_disabled, read_fields};
 
 /// A query for rows of `links`: `select_links!("FROM links WHERE …")`. It names the columns, because a statement with
 /// `*` would fail after a newer migration has added one.
@@ -19,7 +15,7 @@ macro_rules! select_links {
         concat!(
             "SELECT links.key, links.created_at, links.owner_id, links.url, links.version, links.expires_at, \
              links.max_visits, links.visits, links.nonce, links.alias, links.title, links.tags, \
-             links.disabled ",
+             links.disabled, links.options, links.naming ",
             $rest
         )
     };
@@ -27,7 +23,7 @@ macro_rules! select_links {
 pub(super) use select_links;
 
 /// One row of `links`.
-#[derive(Debug, FromRow)]
+#[derive(Debug, sqlx_macros::FromRow)]
 pub(super) struct LinkRow {
     key: i64,
     created_at: i64,
@@ -42,6 +38,8 @@ pub(super) struct LinkRow {
     title: Option<String>,
     tags: Option<Vec<String>>,
     disabled: Option<String>,
+    options: Option<String>,
+    naming: Option<String>,
 }
 
 impl TryFrom<LinkRow> for Link {
@@ -51,12 +49,13 @@ impl TryFrom<LinkRow> for Link {
         let content = match row.url {
             None => None,
             Some(url) => Some(LinkContent {
-                url: TargetUrl::from_stored(url),
+                url: TargetUrl::from_stored(&url),
                 expires_at: row.expires_at.map(moment).transpose()?,
                 limit: row.max_visits.map(|max| VisitLimit { max, visits: row.visits.unwrap_or(0) }),
                 title: row.title.map(Title::from_stored),
                 tags: row.tags.map_or_else(Tags::default, Tags::from_stored),
                 disabled: row.disabled.as_deref().map(read_disabled).transpose()?,
+                options: read_fields(row.options.as_deref())?,
             }),
         };
         Ok(Self {
@@ -66,6 +65,7 @@ impl TryFrom<LinkRow> for Link {
             version: row.version.map_or(1, i64::from),
             created_at: moment(row.created_at)?,
             content,
+            naming: read_fields(row.naming.as_deref())?,
         })
     }
 }
@@ -78,20 +78,6 @@ pub(super) fn link(row: LinkRow) -> Result<Link, sqlx::Error> {
 /// Wraps the store's own error in the driver's type. `failed` unwraps it.
 pub(super) fn decode_error(error: StoreError) -> sqlx::Error {
     sqlx::Error::Decode(Box::new(error))
-}
-
-/// Converts a stored key.
-pub(super) fn key(key: i64) -> Result<Key, StoreError> {
-    Key::new(key).ok_or(StoreError::Corrupt { what: "links.key" })
-}
-
-/// Converts a stored time.
-pub(super) fn moment(ms: i64) -> Result<UnixMs, StoreError> {
-    UnixMs::new(ms).map_err(|_| StoreError::Corrupt { what: "a timestamp in Unix milliseconds" })
-}
-
-fn read_disabled(text: &str) -> Result<Disabled, StoreError> {
-    Disabled::from_stored(text).ok_or(StoreError::Corrupt { what: "links.disabled" })
 }
 
 /// Converts a stored owner.

@@ -198,7 +198,7 @@ async fn check_newer(
 }
 
 /// A migration that was applied.
-#[derive(sqlx::FromRow)]
+#[derive(sqlx_macros::FromRow)]
 struct Applied {
     version: i64,
     /// The checksum of its text.
@@ -221,7 +221,7 @@ async fn applied(connection: &mut PgConnection) -> Result<Vec<Applied>, sqlx::Er
 
 /// The migrations that this program knows.
 fn migrations() -> Migrator {
-    sqlx::migrate!("migrations/postgres")
+    sqlx_macros::migrate!("migrations/postgres")
 }
 
 fn newest_known() -> i64 {

@@ -7,8 +7,8 @@
 use std::cmp::Reverse;
 
 use async_trait::async_trait;
+use sqlx::PgConnection;
 use sqlx::postgres::PgPool;
-use sqlx::{FromRow, PgConnection};
 
 use super::links::FIND;
 use super::row::{self, LinkRow, owner_id, select_links};
@@ -67,8 +67,8 @@ const OLDER: &str = "
     )
     SELECT key FROM found ORDER BY created_at DESC, key DESC LIMIT $7";
 
-/// The next entries of the queue, up to 1,024 links: with the longest URLs, these take 8 MB. Other nodes skip them while
-/// this transaction is open.
+/// The next entries of the queue, up to 1,024 links: with the longest URLs, these take 64 MB. Other nodes skip them
+/// while this transaction is open.
 const TAKE: &str = "
     DELETE FROM search_queue WHERE id IN (
         SELECT id FROM (
@@ -108,7 +108,7 @@ const BY_CLICKS: [&str; 2] = [
     ),
 ];
 
-#[derive(FromRow)]
+#[derive(sqlx_macros::FromRow)]
 struct ClickedRow {
     #[sqlx(flatten)]
     link: LinkRow,

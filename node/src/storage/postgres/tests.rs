@@ -9,6 +9,7 @@ mod sharding;
 use super::*;
 use crate::domain::access::OwnerId;
 use crate::domain::label::Tags;
+use crate::domain::sparse::Sparse;
 use crate::domain::timestamp::UnixMs;
 use crate::lifecycle::Tasks;
 use crate::ports::link_store::NewLink;
@@ -83,6 +84,9 @@ pub(super) fn plain(number: i64, target: &str) -> NewLink {
         disabled: None,
         reuse: true,
         idempotency: None,
+        forms: Vec::new(),
+        naming: Sparse::default(),
+        options: Sparse::default(),
     }
 }
 

@@ -17,6 +17,7 @@ use crate::domain::link::Link;
 use crate::domain::target_url::{TargetUrl, UrlHash};
 use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::{CreateOutcome, NewLink, StoreError};
+use crate::storage::columns;
 use crate::storage::new_links::{Existing, Inserts, earlier_request, target_hash};
 
 type Transact<'a> = Transaction<'a, Sqlite>;
@@ -39,14 +40,17 @@ async fn find_existing(transaction: &mut Transact<'_>, batch: &[NewLink]) -> Res
     let mut keys: Vec<i64> = batch.iter().map(|new| new.key.get()).collect();
     keys.extend(find_requests(transaction, batch, &mut existing).await?);
     keys.extend(find_targets(transaction, batch, &mut existing).await?);
-    let aliases: Value = batch.iter().filter_map(|new| new.alias.as_ref()).map(Alias::as_str).collect();
-    let named = rows::<(i64,)>(
+    let aliases: Value = batch.iter().flat_map(NewLink::names).map(Alias::as_str).collect();
+    let named = rows::<(String, i64)>(
         transaction,
-        "SELECT key FROM aliases WHERE alias IN (SELECT value FROM json_each(?))",
+        "SELECT alias, key FROM aliases WHERE alias IN (SELECT value FROM json_each(?))",
         aliases,
         "look for taken aliases",
     );
-    keys.extend(named.await?.into_iter().map(|(key,)| key));
+    for (alias, key) in named.await? {
+        existing.add_alias(Alias::from_stored(alias), columns::key(key)?);
+        keys.push(key);
+    }
     let links = rows::<LinkRow>(
         transaction,
         "SELECT * FROM links WHERE key IN (SELECT value FROM json_each(?))",
@@ -90,7 +94,7 @@ async fn find_targets(
     batch: &[NewLink],
     existing: &mut Existing,
 ) -> Result<Vec<i64>, StoreError> {
-    let wanted = |new: &NewLink| Some(json!([new.owner.0, hex(&new.reusable_target()?.hash().0)]));
+    let wanted = |new: &NewLink| Some(json!([new.owner.0, hex(&new.reusable_hash()?.0)]));
     let found = rows::<(i64, Vec<u8>, i64)>(
         transaction,
         "SELECT owner_id, url_hash, key FROM targets
@@ -101,7 +105,7 @@ async fn find_targets(
     let mut keys = Vec::new();
     for (owner, hash, key) in found.await? {
         let hash = hash.try_into().map_err(|_| StoreError::Corrupt { what: "targets.url_hash" })?;
-        existing.add_target(target_hash(OwnerId(owner), UrlHash(hash)), super::row::key(key)?);
+        existing.add_target(target_hash(OwnerId(owner), UrlHash(hash)), columns::key(key)?);
         keys.push(key);
     }
     Ok(keys)
@@ -111,9 +115,8 @@ async fn find_targets(
 async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result<(), StoreError> {
     let links = || inserts.links.iter().map(|(new, _)| *new);
     let target = |(new, reusable): &(&NewLink, Option<i64>)| {
-        reusable.and(new.url.as_ref()).map(|url| json!([new.owner.0, hex(&url.hash().0), new.key.get()]))
+        reusable.and(new.reusable_hash()).map(|hash| json!([new.owner.0, hex(&hash.0), new.key.get()]))
     };
-    let alias = |new: &NewLink| new.alias.as_ref().map(|alias| json!([alias.as_str(), new.key.get()]));
     let tags = |new: &NewLink| -> Vec<Value> {
         new.tags.iter().map(|tag| json!([new.owner.0, tag, new.created_at.get(), new.key.get()])).collect()
     };
@@ -129,14 +132,14 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
         ),
         (
             "INSERT INTO links (key, owner_id, version, created_at, url, expires_at, max_visits, visits, alias, title, tags,
-                                disabled)
+                                disabled, options, naming)
              SELECT value ->> 0, value ->> 1, 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6,
-                    value ->> 7, value ->> 8, value ->> 9, value ->> 10 FROM json_each(?)",
+                    value ->> 7, value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12 FROM json_each(?)",
             links().map(link_row).collect(),
         ),
         (
             "INSERT INTO aliases (alias, key) SELECT value ->> 0, value ->> 1 FROM json_each(?)",
-            links().filter_map(alias).collect(),
+            inserts.aliases.iter().map(|(alias, key)| json!([alias.as_str(), key.get()])).collect(),
         ),
         (
             "INSERT INTO link_tags (owner_id, tag, created_at, key)
@@ -171,6 +174,8 @@ fn link_row(new: &NewLink) -> Value {
         new.title.as_ref().map(Title::as_str),
         write_tags(&new.tags),
         new.disabled.as_ref().map(Disabled::to_stored),
+        new.options.to_stored(),
+        new.naming.to_stored(),
     ])
 }
 

@@ -13,8 +13,9 @@ use crate::domain::label::{Tags, Title};
 use crate::domain::link::Link;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::{
-    CreateOutcome, EarlierRequest, LinkChange, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+    CreateOutcome, EarlierRequest, Edit, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
 };
+use crate::storage::columns;
 use crate::storage::new_links::earlier_request;
 
 /// How many idempotency keys are deleted in one transaction. It blocks other writes for a few milliseconds.
@@ -58,7 +59,7 @@ impl LinkStore for SqliteStore {
             .fetch_optional(&self.readers)
             .await
             .map_err(failed("find an alias"))?;
-        row.map(|(key,)| super::row::key(key)).transpose()
+        row.map(|(key,)| columns::key(key)).transpose()
     }
 
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError> {
@@ -93,38 +94,17 @@ impl LinkStore for SqliteStore {
         rows.into_iter().map(Link::try_from).collect()
     }
 
-    async fn update(&self, key: Key, change: LinkChange) -> Result<Option<Link>, StoreError> {
+    async fn edit(&self, key: Key, edit: Edit) -> Result<Option<Link>, StoreError> {
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin changing a link");
-        let Some(before) = live_link(&mut transaction, key).await? else {
-            transaction.rollback().await.map_err(failed("roll back an empty change"))?;
-            writer.done();
-            return Ok(None);
-        };
-        let mut after = before.clone();
-        after.version += 1;
-        if let Some(content) = &mut after.content {
-            change.apply(content);
+        let before = read_link(&mut transaction, key).await?;
+        let after = before.as_ref().and_then(|before| edit.apply(before));
+        if let (Some(before), Some(after)) = (&before, &after) {
+            write_change(&mut transaction, before, after).await?;
         }
-        write_change(&mut transaction, &before, &after).await?;
         transaction.commit().await.map_err(failed("commit a changed link"))?;
         writer.done();
-        Ok(Some(after))
-    }
-
-    async fn delete(&self, key: Key) -> Result<Option<Link>, StoreError> {
-        let mut writer = self.writer().await?;
-        let mut transaction = begin!(writer, "begin deleting a link");
-        let Some(before) = live_link(&mut transaction, key).await? else {
-            transaction.rollback().await.map_err(failed("roll back an empty change"))?;
-            writer.done();
-            return Ok(None);
-        };
-        let after = Link { version: before.version + 1, content: None, ..before.clone() };
-        write_change(&mut transaction, &before, &after).await?;
-        transaction.commit().await.map_err(failed("commit a deleted link"))?;
-        writer.done();
-        Ok(Some(after))
+        Ok(after)
     }
 
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
@@ -154,8 +134,8 @@ impl LinkStore for SqliteStore {
     }
 }
 
-async fn live_link(transaction: &mut Transaction<'_, Sqlite>, key: Key) -> Result<Option<Link>, StoreError> {
-    let row: Option<LinkRow> = sqlx::query_as("SELECT * FROM links WHERE key = ? AND url IS NOT NULL")
+async fn read_link(transaction: &mut Transaction<'_, Sqlite>, key: Key) -> Result<Option<Link>, StoreError> {
+    let row: Option<LinkRow> = sqlx::query_as("SELECT * FROM links WHERE key = ?")
         .bind(key.get())
         .fetch_optional(&mut **transaction)
         .await
@@ -172,7 +152,7 @@ async fn count_visit(transaction: &mut Transaction<'_, Sqlite>, key: Key) -> Res
     if counted.rows_affected() == 1 {
         return Ok(VisitOutcome::Counted);
     }
-    let link = live_link(transaction, key).await?;
+    let link = read_link(transaction, key).await?;
     let limited = link.and_then(|link| link.content).is_some_and(|content| content.limit.is_some());
     Ok(if limited { VisitOutcome::UsedUp } else { VisitOutcome::NotLimited })
 }
@@ -187,7 +167,7 @@ async fn write_change(
     let limit = content.and_then(|content| content.limit);
     sqlx::query(
         "UPDATE links SET version = ?2, url = ?3, expires_at = ?4, max_visits = ?5, visits = ?6, title = ?7, tags = ?8,
-                          disabled = ?9
+                          disabled = ?9, options = ?10, naming = ?11, alias = ?12
          WHERE key = ?1",
     )
     .bind(after.key.get())
@@ -199,26 +179,18 @@ async fn write_change(
     .bind(content.and_then(|content| content.title.as_ref()).map(Title::as_str))
     .bind(content.and_then(|content| write_tags(&content.tags)))
     .bind(content.and_then(|content| content.disabled.as_ref()).map(Disabled::to_stored))
+    .bind(content.and_then(|content| content.options.to_stored()))
+    .bind(after.naming.to_stored())
+    .bind(after.alias.as_ref().map(Alias::as_str))
     .execute(&mut **transaction)
     .await
     .map_err(failed("write a changed link"))?;
-    if !after.keeps_target_of(before) {
-        forget_target(transaction, before).await?;
+    for hash in after.lost_hashes(before) {
+        let forget = sqlx::query("DELETE FROM targets WHERE owner_id = ? AND url_hash = ? AND key = ?");
+        let forget = forget.bind(before.owner.0).bind(hash.0.as_slice()).bind(before.key.get());
+        forget.execute(&mut **transaction).await.map_err(failed("stop reusing a link"))?;
     }
     rewrite_tags(transaction, before, content.map(|content| &content.tags)).await
-}
-
-/// Removes the link's target, so that the link is not reused any more.
-async fn forget_target(transaction: &mut Transaction<'_, Sqlite>, link: &Link) -> Result<(), StoreError> {
-    let Some(content) = &link.content else { return Ok(()) };
-    sqlx::query("DELETE FROM targets WHERE owner_id = ? AND url_hash = ? AND key = ?")
-        .bind(link.owner.0)
-        .bind(content.url.hash().0.as_slice())
-        .bind(link.key.get())
-        .execute(&mut **transaction)
-        .await
-        .map_err(failed("stop reusing a link"))?;
-    Ok(())
 }
 
 async fn rewrite_tags(

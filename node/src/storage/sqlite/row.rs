@@ -1,19 +1,15 @@
 //! Converts rows of SQLite to links, and values to columns.
 
-use sqlx::FromRow;
-use stint_idgen::Key;
-
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
 use crate::domain::link::{Link, LinkContent, VisitLimit};
 use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::StoreError;
+use crate::storage::columns::{key, moment, read_disabled, read_fields};
 
 /// One row of `links`.
-#[derive(Debug, FromRow)]
+#[derive(Debug, sqlx_macros::FromRow)]
 pub(super) struct LinkRow {
     pub(super) key: i64,
     owner_id: i64,
@@ -27,6 +23,8 @@ pub(super) struct LinkRow {
     title: Option<String>,
     tags: Option<String>,
     disabled: Option<String>,
+    options: Option<String>,
+    naming: Option<String>,
 }
 
 impl TryFrom<LinkRow> for Link {
@@ -36,12 +34,13 @@ impl TryFrom<LinkRow> for Link {
         let content = match row.url {
             None => None,
             Some(url) => Some(LinkContent {
-                url: TargetUrl::from_stored(url),
+                url: TargetUrl::from_stored(&url),
                 expires_at: row.expires_at.map(moment).transpose()?,
                 limit: row.max_visits.map(|max| VisitLimit { max, visits: row.visits.unwrap_or(0) }),
                 title: row.title.map(Title::from_stored),
                 tags: row.tags.as_deref().map_or(Ok(Tags::default()), read_tags)?,
                 disabled: row.disabled.as_deref().map(read_disabled).transpose()?,
+                options: read_fields(row.options.as_deref())?,
             }),
         };
         Ok(Self {
@@ -51,27 +50,14 @@ impl TryFrom<LinkRow> for Link {
             version: row.version,
             created_at: moment(row.created_at)?,
             content,
+            naming: read_fields(row.naming.as_deref())?,
         })
     }
-}
-
-/// Converts a stored key.
-pub(super) fn key(key: i64) -> Result<Key, StoreError> {
-    Key::new(key).ok_or(StoreError::Corrupt { what: "links.key" })
-}
-
-/// Converts a stored time.
-pub(super) fn moment(ms: i64) -> Result<UnixMs, StoreError> {
-    UnixMs::new(ms).map_err(|_| StoreError::Corrupt { what: "a timestamp in Unix milliseconds" })
 }
 
 fn read_tags(json: &str) -> Result<Tags, StoreError> {
     let texts: Vec<String> = serde_json::from_str(json).map_err(|_| StoreError::Corrupt { what: "links.tags" })?;
     Ok(Tags::from_stored(texts))
-}
-
-fn read_disabled(text: &str) -> Result<Disabled, StoreError> {
-    Disabled::from_stored(text).ok_or(StoreError::Corrupt { what: "links.disabled" })
 }
 
 /// Tags as they are stored. NULL if there are none.

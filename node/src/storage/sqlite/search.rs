@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use async_trait::async_trait;
 use serde_json::{Value, json};
-use sqlx::{FromRow, Sqlite, Transaction};
+use sqlx::{Sqlite, Transaction};
 
 use super::row::LinkRow;
 use super::{SqliteStore, begin, failed};
@@ -81,7 +81,7 @@ const BY_CLICKS: [&str; 2] = [
      ORDER BY total.clicks DESC, total.key DESC LIMIT ?4",
 ];
 
-#[derive(FromRow)]
+#[derive(sqlx_macros::FromRow)]
 struct ClickedRow {
     #[sqlx(flatten)]
     link: LinkRow,

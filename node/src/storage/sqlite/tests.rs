@@ -11,12 +11,14 @@ use crate::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
 use crate::domain::disabled::Disabled;
 use crate::domain::identity::Namespaces;
 use crate::domain::label::Tags;
+use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::key_store::{KeyStore as _, NewKey};
 use crate::ports::link_store::{
-    CreateOutcome, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
+    CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
 };
+use crate::storage::conformance::DELETE;
 use crate::storage::conformance::{clicks_conform, conforms};
 
 conforms!(crate::storage::sqlite::tests::fresh);
@@ -52,6 +54,9 @@ fn whole(number: i64, target: &str) -> NewLink {
         disabled: Some(Disabled::new(false, None).unwrap()),
         reuse: false,
         idempotency: Some(Idempotency { key: number.to_string(), request_hash: [1; 32] }),
+        forms: Vec::new(),
+        naming: Sparse::default(),
+        options: Sparse::default(),
     }
 }
 
@@ -104,9 +109,9 @@ async fn everything_survives_reopening() {
     assert!(outcomes.iter().all(|outcome| matches!(outcome, CreateOutcome::Created(_))));
     store.create(vec![plain(3, "https://c.example/")]).await.unwrap();
     assert_eq!(store.count_visits(vec![key(1)]).await.unwrap(), [VisitOutcome::Counted]);
-    let tombstone = store.delete(key(3)).await.unwrap();
+    let tombstone = store.edit(key(3), DELETE).await.unwrap();
     let change = LinkChange { title: Some(None), ..LinkChange::default() };
-    let changed = store.update(key(1), change).await.unwrap();
+    let changed = store.edit(key(1), Edit::Change(change)).await.unwrap();
     store.claim_code_key("aa11").await.unwrap();
     store.claim_lane(Lane::Raft, "one").await.unwrap();
     assert!(store.raise_mark(Lane::Raft, "one", 77).await.unwrap());
@@ -119,6 +124,7 @@ async fn everything_survives_reopening() {
         namespaces: Namespaces::default(),
         hash,
         created_at: UnixMs::MAX,
+        expires_at: None,
     };
     let kept = store.insert_key(new).await.unwrap();
     Arc::new(store).close().await;
@@ -150,8 +156,8 @@ async fn a_created_link_can_be_read_over_another_connection() {
 async fn deleting_erases_what_the_link_held() {
     let (store, _dir) = fresh().await;
     store.create(vec![whole(1, "https://a.example/"), plain(2, "https://b.example/")]).await.unwrap();
-    store.delete(key(1)).await.unwrap().unwrap();
-    store.delete(key(2)).await.unwrap().unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
+    store.edit(key(2), DELETE).await.unwrap().unwrap();
     let mut writer = store.writer().await.unwrap();
     let left = pragma::<i64>(
         &mut writer,
@@ -172,14 +178,14 @@ async fn urls_with_one_hash_are_never_taken_for_each_other() {
         ("https://a.example/".parse().unwrap(), "https://b.example/".parse().unwrap());
     store.create(vec![plain(1, first.as_str())]).await.unwrap();
     sqlx::query("UPDATE targets SET url_hash = ?")
-        .bind(second.hash().0.as_slice())
+        .bind(second.hash(&Tags::default()).0.as_slice())
         .execute(&mut *store.writer().await.unwrap())
         .await
         .unwrap();
     let batch = vec![plain(2, second.as_str()), plain(3, second.as_str())];
     let outcomes = store.create(batch).await.unwrap();
     assert!(outcomes.iter().all(|outcome| matches!(outcome, CreateOutcome::Created(_))), "{outcomes:?}");
-    store.delete(key(2)).await.unwrap().unwrap();
+    store.edit(key(2), DELETE).await.unwrap().unwrap();
     let mut writer = store.writer().await.unwrap();
     assert_eq!(pragma::<i64>(&mut writer, "SELECT key FROM targets").await, 1, "the first link keeps its entry");
 }

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use stint::clicks::{self, ClickOptions, Collector, Target, Visit};
 use stint::domain::access::OwnerId;
 use stint::domain::link::Link;
+use stint::domain::sparse::Sparse;
 use stint::domain::statistics::period::{Day, Quarter};
 use stint::domain::statistics::subject::Subject;
 use stint::domain::statistics::tally::History;
@@ -37,7 +38,7 @@ pub(super) async fn fresh_database() -> String {
 
 pub(super) async fn migrate(url: &str) {
     let pool = sqlx::PgPool::connect(url).await.unwrap();
-    sqlx::migrate!("migrations/postgres").run(&pool).await.unwrap();
+    sqlx_macros::migrate!("migrations/postgres").run(&pool).await.unwrap();
     pool.close().await;
 }
 
@@ -243,7 +244,7 @@ impl Node {
 /// The link with this number. Its owner is the admin.
 pub(super) fn link(number: i64) -> Link {
     let (key, created_at) = (Key::new(number).unwrap(), UnixMs::new(0).unwrap());
-    Link { key, alias: None, owner: OwnerId::ADMIN, version: 1, created_at, content: None }
+    Link { key, alias: None, owner: OwnerId::ADMIN, version: 1, created_at, content: None, naming: Sparse::default() }
 }
 
 impl Drop for Node {

@@ -12,6 +12,7 @@ use stint::clicks::{Profile, Target, Visit};
 use stint::domain::access::OwnerId;
 use stint::domain::label::Tags;
 use stint::domain::link::{Link, LinkContent};
+use stint::domain::sparse::Sparse;
 use stint::domain::statistics::calendar::{Calendar, Interval};
 use stint::domain::statistics::period::Day;
 use stint::domain::statistics::report::{Counts, Report};
@@ -96,6 +97,7 @@ fn tagged_link(number: i64) -> Arc<Link> {
         title: None,
         tags: Tags::parse(if number % 2 == 0 { &["sale"][..] } else { &[] }).unwrap(),
         disabled: None,
+        options: Sparse::default(),
     };
     Arc::new(Link { owner: OwnerId(1 + i64::from(number > 3)), content: Some(content), ..link(number) })
 }

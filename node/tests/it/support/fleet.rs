@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Client, Cluster, Postgres, Program, Redis, TcpProxy, eventually};
+use super::{Client, Cluster, Postgres, Program, Redis, TcpProxy, TestNode, eventually};
 
 /// 32 hex digits, the same on every node.
 const CODE_KEY: &str = "000102030405060708090a0b0c0d0e0f";
@@ -42,6 +42,11 @@ impl Fleet {
         }
         fleet.all_ready().await;
         fleet
+    }
+
+    /// Starts a fleet without replicas and allocators.
+    pub(crate) async fn small(nodes: u64) -> Self {
+        Self::start(FleetOptions { source: "postgres", replicas: 0, nodes, synchronous: false }).await
     }
 
     /// Starts the servers that nodes need, and migrates the database.
@@ -101,6 +106,14 @@ impl Fleet {
     pub(crate) fn client(&self, node: usize) -> Client {
         self.nodes[node].client()
     }
+}
+
+/// Runs a test with SQLite, and then with Postgres and Redis. It gets a client with the admin key.
+pub(crate) async fn on_both_databases(test: impl AsyncFn(Client)) {
+    let node = TestNode::start().await;
+    test(node.client()).await;
+    let fleet = Fleet::small(1).await;
+    test(fleet.client(0)).await;
 }
 
 /// A URL that names the servers on these ports.

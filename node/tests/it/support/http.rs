@@ -10,7 +10,7 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// A client of one server.
 #[derive(Clone, Debug)]
@@ -120,13 +120,33 @@ impl Client {
     }
 
     pub(crate) async fn patch(&self, path: &str, body: &Value) -> Response {
+        self.send_json(Method::PATCH, path, body).await
+    }
+
+    pub(crate) async fn put(&self, path: &str, body: &Value) -> Response {
+        self.send_json(Method::PUT, path, body).await
+    }
+
+    async fn send_json(&self, method: Method, path: &str, body: &Value) -> Response {
         let headers = [("content-type", "application/json")];
-        self.send(self.request(Method::PATCH, path, &headers, Body::from(body.to_string()))).await
+        self.send(self.request(method, path, &headers, Body::from(body.to_string()))).await
+    }
+
+    /// A client with a new API key for this owner, with these scopes. This client must have an admin's key.
+    pub(crate) async fn of_owner(&self, owner: &str, scopes: &[&str]) -> Self {
+        let created =
+            self.post("/api/v1/keys", &json!({ "name": "test", "owner": owner, "scopes": scopes })).await.json();
+        self.with_key(created["key"].as_str())
+    }
+
+    /// Requests a new link.
+    pub(crate) async fn try_create(&self, body: &Value) -> Response {
+        self.post("/api/v1/links", body).await
     }
 
     /// Creates a link and returns its JSON.
     pub(crate) async fn create(&self, body: &Value) -> Value {
-        let response = self.post("/api/v1/links", body).await;
+        let response = self.try_create(body).await;
         assert!(response.status.is_success(), "{body} was answered with {response:?}");
         response.json()
     }

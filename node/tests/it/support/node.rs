@@ -59,9 +59,7 @@ impl TestNode {
 
     /// A client with a new API key for this owner, with these scopes.
     pub(crate) async fn client_of(&self, owner: &str, scopes: &[&str]) -> Client {
-        let body = serde_json::json!({ "name": "test", "owner": owner, "scopes": scopes });
-        let created = self.client().post("/api/v1/keys", &body).await.json();
-        self.client().with_key(created["key"].as_str())
+        self.client().of_owner(owner, scopes).await
     }
 }
 

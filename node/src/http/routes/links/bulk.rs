@@ -75,6 +75,8 @@ struct Bulk {
     /// What was left of the caller's allowance at the last check, if there is a limit. Once it isn't enough, all
     /// further rows are rejected, so that the client can send them again.
     allowance: Mutex<Option<Allowance>>,
+    /// Rows with passwords take turns, so that other clients don't have to wait for a thousand hashes.
+    hashing: tokio::sync::Mutex<()>,
 }
 
 /// The body as it arrives.
@@ -143,6 +145,7 @@ pub(in crate::http) async fn create_links(
         idempotency_key,
         gave_up: AtomicBool::new(false),
         allowance: Mutex::default(),
+        hashing: tokio::sync::Mutex::default(),
     });
     let admitting = Arc::clone(&bulk);
     let rows = reader.into_rows().enumerate().ready_chunks(ADMITTED_TOGETHER);
@@ -306,6 +309,7 @@ impl Bulk {
             request_hash: Sha256::digest(request.canonical()).into(),
         });
         let request = request.validate(self.creator.author, idempotency)?;
+        let _turn = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
         super::create_valid(&self.api, CreateRequest { is_bulk: true, ..request }).await
     }
 }

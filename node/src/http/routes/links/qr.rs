@@ -13,7 +13,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use self::drawing::{Drawing, DrawingError};
-use crate::http::error::documented::{LinkProblems, ServerProblems};
+use crate::http::error::documented::{LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Name, Query};
 use crate::http::limits::Sender;
@@ -89,10 +89,7 @@ struct Png(Vec<u8>);
         )),
         (status = 400, description = "`invalid-query`", body = ProblemBody, content_type = "application/problem+json"),
         LinkProblems,
-        (status = 429, description = "`rate-limited`: try again after `Retry-After` seconds", body = ProblemBody,
-         content_type = "application/problem+json", headers(("Retry-After" = u32, description = "Seconds"))),
-        (status = 451, description = "`link-blocked`: the link is disabled for legal reasons", body = ProblemBody,
-         content_type = "application/problem+json"),
+        VisitorProblems,
         ServerProblems,
     )
 )]
@@ -105,7 +102,7 @@ pub(in crate::http) async fn qr_code(
     admit(&api, sender).await?;
     let size = params.size()?;
     let link = look_up(&api, &code).await?;
-    let short_url = api.short_url(&api.code(&link));
+    let short_url = api.encoded_short_url(&api.code(&link));
     let drawing = Drawing::of(&short_url, params.level.unwrap_or(QrLevel::Medium).into()).map_err(refuse)?;
     let (content_type, image) = match params.format.unwrap_or(QrFormat::Svg) {
         QrFormat::Svg => ("image/svg+xml", drawing.svg(size).into_bytes()),

@@ -1,26 +1,22 @@
 //! Requests and responses about links as JSON, and their conversion to validated values.
 
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::{Deserialize, Serialize, Serializer};
+use utoipa::ToSchema;
 
-use crate::domain::access::{Caller, OwnerId, Scope};
-use crate::domain::alias::Alias;
+use super::rules::{self, RuleBody};
 use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
+use crate::domain::label::Tags;
 use crate::domain::link::Link;
+use crate::domain::redirect::RedirectOptions;
 use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{Author, double_option};
+use crate::http::extract::{Author, double_option, parse_field, parse_optional};
 use crate::http::state::Api;
-use crate::ports::link_search::ClickPosition;
-use crate::ports::link_store::{Idempotency, LinkChange, ListPosition};
+use crate::ports::link_store::{Idempotency, LinkChange};
 use crate::service::create::{CreateRequest, Restored};
-use crate::service::links::LinkError;
-use crate::service::lists::{ClickPage, ListPage};
+use crate::service::links::{ChangeRequest, LinkError};
+use crate::service::passwords::Passwords;
 
-const DEFAULT_LIMIT: usize = 100;
-const MAX_LIMIT: usize = 1000;
 /// 2^53 - 1: the largest whole number that every JSON reader keeps exact.
 const MAX_VISITS: u64 = (1 << 53) - 1;
 /// The statuses that visitors of a disabled link can get.
@@ -28,13 +24,15 @@ const GONE: u16 = 410;
 const UNAVAILABLE_FOR_LEGAL_REASONS: u16 = 451;
 
 /// A request for a link.
-#[derive(Debug, Deserialize, Serialize, ToSchema)]
+#[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct CreateLinkRequest {
-    /// The target: an http, https or ftp URL of at most 8,192 bytes. It is stored exactly as you send it.
+    /// The target: at most 65,536 bytes. A valid URL is stored exactly as you send it. Spaces around it are removed, spaces
+    /// in it become `%20`, and `example.com/page` gets `https://`.
     #[schema(example = "https://example.com/a/long/address?with=parameters")]
     url: String,
-    /// The last part of the short URL, 1 to 64 of `A-Za-z0-9_-`. By default, a code is generated.
+    /// The last part of the short URL: 1 to 64 letters, digits, `_` and `-`, with `.` and up to three `/` between them.
+    /// By default, a code is generated.
     #[schema(example = "summer1")]
     pub(in crate::http) alias: Option<String>,
     /// When the link expires, RFC 3339 with a time zone.
@@ -50,7 +48,26 @@ pub(in crate::http) struct CreateLinkRequest {
     /// Creates the link disabled. Visitors get a page with the reason instead of the redirect.
     #[serde(skip_serializing_if = "Option::is_none")]
     disabled: Option<DisabledBody>,
+    /// When the link begins to work, RFC 3339 with a time zone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, example = json!(null))]
+    valid_from: Option<String>,
+    /// The password that visitors need, at most 300 characters.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "hide")]
+    #[schema(format = Password, example = json!(null))]
+    password: Option<String>,
+    /// Whether the query of a visitor's request is added to the target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    forward_query: Option<bool>,
+    /// Whether a path after the link's name is added to the target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    forward_path: Option<bool>,
+    /// Other targets for some visitors. The first rule that matches wins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(max_items = 20)]
+    rules: Option<Vec<RuleBody>>,
     /// Whether an existing link to the same URL can be returned. The default is true if the request has only a `url`.
+    /// With `tags`, true returns a link with exactly these tags.
     reuse: Option<bool>,
     /// The history of a link that is restored from an export. Such a link may already have expired.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -83,6 +100,12 @@ pub(in crate::http) struct RestoreRequest {
     deleted: Option<bool>,
     /// The generated code that it had in addition to its alias.
     drawn_code: Option<String>,
+    /// Its earlier names, if it was renamed. This needs the scope `admin`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    former_codes: Option<Vec<String>>,
+    /// The hash of its password, from a list with `password_hashes=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    password_hash: Option<String>,
 }
 
 /// A change to a link. Fields left out stay as they are.
@@ -112,6 +135,26 @@ pub(in crate::http) struct UpdateLinkRequest {
     #[serde(default, deserialize_with = "double_option")]
     #[schema(value_type = Option<DisabledBody>)]
     pub(in crate::http) disabled: Option<Option<DisabledBody>>,
+    /// The new name. The former ones keep leading to the link.
+    pub(in crate::http) alias: Option<String>,
+    /// When the link begins to work, RFC 3339 with a time zone. Null removes it.
+    #[serde(default, deserialize_with = "double_option")]
+    #[schema(format = DateTime)]
+    pub(in crate::http) valid_from: Option<Option<String>>,
+    /// The new password. Null removes it.
+    #[serde(default, deserialize_with = "double_option")]
+    #[schema(format = Password)]
+    pub(in crate::http) password: Option<Option<String>>,
+    /// Whether the query of a visitor's request is added to the target.
+    #[serde(default, deserialize_with = "double_option")]
+    pub(in crate::http) forward_query: Option<Option<bool>>,
+    /// Whether a path after the link's name is added to the target.
+    #[serde(default, deserialize_with = "double_option")]
+    pub(in crate::http) forward_path: Option<Option<bool>>,
+    /// The new rules, which replace all old ones. Null removes them.
+    #[serde(default, deserialize_with = "double_option")]
+    #[schema(value_type = Option<Vec<RuleBody>>, max_items = 20)]
+    pub(in crate::http) rules: Option<Option<Vec<RuleBody>>>,
 }
 
 /// A link.
@@ -137,7 +180,7 @@ pub(in crate::http) struct LinkResponse {
     visits: Option<i64>,
     /// How often it was followed. Only in lists that are sorted by clicks.
     #[serde(skip_serializing_if = "Option::is_none")]
-    clicks: Option<i64>,
+    pub(super) clicks: Option<i64>,
     /// Its title.
     title: Option<String>,
     /// Its tags, sorted.
@@ -145,6 +188,28 @@ pub(in crate::http) struct LinkResponse {
     /// Why it is disabled. Left out if it isn't.
     #[serde(skip_serializing_if = "Option::is_none")]
     disabled: Option<DisabledBody>,
+    /// When it begins to work, RFC 3339. This and the next fields are left out unless they are set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    valid_from: Option<String>,
+    /// True if visitors need a password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    has_password: Option<bool>,
+    /// The hash of the password. Only in lists with `password_hashes=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) password_hash: Option<String>,
+    /// True if the query of a visitor's request is added to the target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    forward_query: Option<bool>,
+    /// True if a path after the link's name is added to the target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    forward_path: Option<bool>,
+    /// Other targets for some visitors.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rules: Vec<RuleBody>,
+    /// Its earlier names, which still work.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    former_codes: Vec<String>,
     /// The number of its owner. Links that were created without an API key have 0.
     owner_id: i64,
     /// Starts at 1 and rises by one with each change.
@@ -157,63 +222,10 @@ pub(in crate::http) struct LinkResponse {
     deleted: Option<bool>,
 }
 
-/// A page of links.
-#[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListLinksResponse {
-    /// The links, in the order of `sort`.
-    links: Vec<LinkResponse>,
-    /// Pass this as `cursor` to get the next page. It is null on the last page.
-    next_cursor: Option<String>,
-}
-
-/// Which links to list.
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(in crate::http) struct ListLinksParams {
-    /// Only links whose code, alias, target, title or tags contain this text, in upper or lower case. One or two
-    /// ASCII characters find only links whose code, alias, title or a tag is exactly this text.
-    pub(super) q: Option<String>,
-    /// Only links with this tag.
-    pub(super) tag: Option<String>,
-    /// The number of an owner, or `all`. Only for API keys with the scope `admin`. The default is the key's own owner.
-    owner: Option<String>,
-    /// Whether deleted links are listed as well. Only with `owner=all`.
-    pub(super) deleted: Option<bool>,
-    /// `newest` (default) or `clicks`. By clicks, only links are listed that were followed at least once, and `q`,
-    /// `tag` and `deleted` can't be used.
-    #[param(inline)]
-    pub(super) sort: Option<ListOrder>,
-    /// The `next_cursor` of the previous page.
-    cursor: Option<String>,
-    /// The maximum number of links, 1 to 1,000. The default is 100.
-    limit: Option<usize>,
-}
-
-/// The order of a list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(in crate::http) enum ListOrder {
-    /// The newest links first.
-    Newest,
-    /// The links with the most clicks first.
-    Clicks,
-}
-
 impl CreateLinkRequest {
     /// A request that contains only a URL.
-    pub(in crate::http) const fn of(url: String) -> Self {
-        Self {
-            url,
-            alias: None,
-            expires_at: None,
-            max_visits: None,
-            title: None,
-            tags: None,
-            disabled: None,
-            reuse: None,
-            restore: None,
-        }
+    pub(in crate::http) fn of(url: String) -> Self {
+        Self { url, ..Self::default() }
     }
 
     /// The request as bytes. They are equal for requests that ask for the same.
@@ -228,16 +240,25 @@ impl CreateLinkRequest {
         if !author.is_admin && disabled.as_ref().is_some_and(Disabled::is_legal) {
             return Err(LinkError::Blocked.into());
         }
+        let options = RedirectOptions {
+            valid_from: parse_optional("valid_from", self.valid_from)?,
+            password_hash: self.restore.as_ref().and_then(|restore| restore.password_hash.clone()),
+            forward_query: self.forward_query.unwrap_or_default(),
+            forward_path: self.forward_path.unwrap_or_default(),
+            rules: rules::validate(self.rules)?,
+        };
         Ok(CreateRequest {
             owner: author.owner,
             url: if is_deleted { None } else { Some(self.url.parse()?) },
             alias: self.alias.map(|alias| alias.parse()).transpose()?,
-            expires_at: self.expires_at.as_deref().map(expiry).transpose()?,
+            expires_at: parse_optional("expires_at", self.expires_at)?,
             restored: self.restore.map(|restore| restore.validate(author)).transpose()?,
             max_visits: self.max_visits.map(visits).transpose()?,
-            title: self.title.as_deref().map(title).transpose()?,
+            title: parse_optional("title", self.title)?,
             tags: tags(self.tags)?,
             disabled,
+            options: options.into(),
+            password: parse_optional("password", self.password)?,
             reuse: self.reuse,
             idempotency,
             is_bulk: false,
@@ -253,12 +274,25 @@ impl CreateLinkRequest {
             && self.max_visits.is_none()
             && self.title.is_none()
             && self.tags.as_ref().is_none_or(Vec::is_empty)
-            && self.disabled.is_none();
+            && self.disabled.is_none()
+            && self.valid_from.is_none()
+            && self.password.is_none()
+            && self.rules.is_none()
+            && restore.password_hash.is_none();
         if is_deleted && !(is_erased && self.alias.is_some()) {
             return refused("restore.deleted", "a deleted link has an `alias`, an empty `url`, and nothing else");
         }
         if restore.visits.is_some() && self.max_visits.is_none() {
             return refused("restore.visits", "visits are counted only if there is a limit; set `max_visits` as well");
+        }
+        if restore.password_hash.as_ref().is_some_and(|hash| !Passwords::is_own_hash(hash)) {
+            return refused("restore.password_hash", "use a hash from an export of Stint, or set `password` instead");
+        }
+        if restore.former_codes.is_some() && self.alias.is_none() {
+            return refused(
+                "restore.former_codes",
+                "`former_codes` are only possible with an `alias`; set that as well",
+            );
         }
         if restore.drawn_code.is_some() && self.alias.is_none() {
             return refused("restore.drawn_code", "a `drawn_code` is only possible with an `alias`; set that as well");
@@ -286,30 +320,42 @@ impl DisabledBody {
 
 impl RestoreRequest {
     fn validate(self, author: Author) -> Result<Restored, Problem> {
-        let refused = |field, detail: String| Problem::field(ProblemKind::InvalidField, field, detail);
-        let created_at = self.created_at.map(|text| text.parse::<UnixMs>()).transpose();
-        let created_at = created_at.map_err(|error| refused("restore.created_at", error.to_string()))?;
-        let drawn_code = self.drawn_code.map(|code| code.parse::<Alias>()).transpose();
+        // Otherwise, a link could list the names of others, and get them at the next import.
+        if self.former_codes.is_some() && !author.is_admin {
+            let detail = "only an API key with the scope `admin` can restore the former names of a link";
+            return Err(Problem::field(ProblemKind::Forbidden, "restore.former_codes", detail));
+        }
+        let former_codes = self.former_codes.iter().flatten().map(|name| parse_field("restore.former_codes", name));
         let visits = self.visits.unwrap_or(0);
         Ok(Restored {
-            created_at: created_at.filter(|_| author.is_admin),
+            created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.is_admin),
             visits: i64::try_from(visits.min(MAX_VISITS)).unwrap_or(i64::MAX),
-            drawn_code: drawn_code.map_err(|error| refused("restore.drawn_code", error.to_string()))?,
+            drawn_code: parse_optional("restore.drawn_code", self.drawn_code)?,
+            former_codes: former_codes.collect::<Result<_, _>>()?,
+            by_admin: author.is_admin,
         })
     }
 }
 
 impl UpdateLinkRequest {
-    pub(in crate::http) fn validate(self) -> Result<LinkChange, Problem> {
-        Ok(LinkChange {
+    pub(in crate::http) fn validate(self) -> Result<ChangeRequest, Problem> {
+        let change = LinkChange {
             url: self.url.map(target).transpose()?,
-            expires_at: self.expires_at.map(|given| given.as_deref().map(expiry).transpose()).transpose()?,
+            expires_at: self.expires_at.map(|given| parse_optional("expires_at", given)).transpose()?,
             max_visits: self.max_visits.map(|given| given.map(visits).transpose()).transpose()?,
-            title: self.title.map(|given| given.as_deref().map(title).transpose()).transpose()?,
+            title: self.title.map(|given| parse_optional("title", given)).transpose()?,
             tags: self.tags.map(tags).transpose()?,
             disabled: self.disabled.map(|given| given.map(DisabledBody::validate).transpose()).transpose()?,
+            valid_from: self.valid_from.map(|given| parse_optional("valid_from", given)).transpose()?,
+            password_hash: self.password.as_ref().map(|_| None),
+            forward_query: self.forward_query.map(Option::unwrap_or_default),
+            forward_path: self.forward_path.map(Option::unwrap_or_default),
+            rules: self.rules.map(rules::validate).transpose()?,
+            rename: None,
             by_admin: false,
-        })
+        };
+        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        Ok(ChangeRequest { change, alias, password: parse_optional("password", self.password.flatten())? })
     }
 }
 
@@ -319,8 +365,9 @@ fn target(given: Option<String>) -> Result<TargetUrl, Problem> {
     Ok(given.ok_or_else(missing)?.parse()?)
 }
 
-fn expiry(text: &str) -> Result<UnixMs, Problem> {
-    text.parse().map_err(|error| Problem::field(ProblemKind::InvalidField, "expires_at", format!("{error}")))
+/// The hash of a request is stored for a day, and is fast to compute. So it must not depend on a password.
+fn hide<T, S: Serializer>(_: &T, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bool(true)
 }
 
 fn visits(number: u64) -> Result<i64, Problem> {
@@ -330,33 +377,15 @@ fn visits(number: u64) -> Result<i64, Problem> {
     })
 }
 
-fn title(text: &str) -> Result<Title, Problem> {
-    text.parse().map_err(|error| Problem::field(ProblemKind::InvalidField, "title", format!("{error}")))
-}
-
 fn tags(texts: Option<Vec<String>>) -> Result<Tags, Problem> {
     Tags::parse(&texts.unwrap_or_default())
         .map_err(|error| Problem::field(ProblemKind::InvalidField, "tags", error.to_string()))
 }
 
-/// The owner whose links are meant: the caller, unless an admin has named another one. `None` means all owners.
-pub(in crate::http) fn chosen_owner(wanted: Option<&str>, caller: Caller) -> Result<Option<OwnerId>, Problem> {
-    let Some(wanted) = wanted else { return Ok(Some(caller.owner)) };
-    if !caller.scopes.allow(Scope::Admin) {
-        return Err(Problem::new(ProblemKind::Forbidden, "`owner` needs an API key with the scope `admin`"));
-    }
-    if wanted == "all" {
-        return Ok(None);
-    }
-    let number = wanted
-        .parse()
-        .map_err(|_| Problem::new(ProblemKind::InvalidQuery, "`owner` must be an owner's number, or `all`"))?;
-    Ok(Some(OwnerId(number)))
-}
-
 impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
-    pub(super) fn new(api: &Api, link: &Link) -> Self {
+    pub(in crate::http) fn new(api: &Api, link: &Link) -> Self {
+        let options = link.options();
         let code = api.code(link);
         let content = link.content.as_ref();
         let limit = content.and_then(|content| content.limit);
@@ -372,64 +401,19 @@ impl LinkResponse {
             title: content.and_then(|content| content.title.as_ref()).map(ToString::to_string),
             tags: content.map_or_else(Vec::new, |content| content.tags.iter().map(str::to_owned).collect()),
             disabled: content.and_then(|content| content.disabled.as_ref()).map(DisabledBody::new),
+            valid_from: options.valid_from.map(|moment| moment.to_string()),
+            has_password: options.password_hash.as_ref().map(|_| true),
+            password_hash: None,
+            forward_query: options.forward_query.then_some(true),
+            forward_path: options.forward_path.then_some(true),
+            rules: options.rules.iter().map(RuleBody::new).collect(),
+            former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect(),
             owner_id: link.owner.0,
             version: link.version,
             drawn_code: link.alias.as_ref().map(|_| api.code_of(link.key, None)),
             deleted: content.is_none().then_some(true),
         }
     }
-}
-
-impl ListLinksResponse {
-    pub(super) fn new(api: &Api, page: &ListPage) -> Self {
-        Self {
-            links: page.links.iter().map(|link| LinkResponse::new(api, link)).collect(),
-            next_cursor: page.next.map(|position| api.cursors.seal(position)),
-        }
-    }
-
-    pub(super) fn by_clicks(api: &Api, page: &ClickPage) -> Self {
-        let response =
-            |(link, clicks): &(Link, i64)| LinkResponse { clicks: Some(*clicks), ..LinkResponse::new(api, link) };
-        Self {
-            links: page.links.iter().map(response).collect(),
-            next_cursor: page.next.map(|position| api.cursors.seal_clicks(position)),
-        }
-    }
-}
-
-impl ListLinksParams {
-    /// The owner whose links are listed, if the caller may see them.
-    pub(super) fn owner(&self, caller: Caller) -> Result<Option<OwnerId>, Problem> {
-        chosen_owner(self.owner.as_deref(), caller)
-    }
-
-    pub(super) fn after(&self, api: &Api) -> Result<Option<ListPosition>, Problem> {
-        self.cursor.as_ref().map(|cursor| api.cursors.open(cursor).ok_or_else(invalid_cursor)).transpose()
-    }
-
-    /// The position in a list by clicks, which can't be filtered.
-    pub(super) fn after_clicks(&self, api: &Api) -> Result<Option<ClickPosition>, Problem> {
-        if self.q.is_some() || self.tag.is_some() || self.deleted.is_some() {
-            let detail = "`sort=clicks` can't be combined with `q`, `tag` or `deleted`";
-            return Err(Problem::new(ProblemKind::InvalidQuery, detail));
-        }
-        self.cursor.as_ref().map(|cursor| api.cursors.open_clicks(cursor).ok_or_else(invalid_cursor)).transpose()
-    }
-
-    pub(super) fn limit(&self) -> Result<usize, Problem> {
-        match self.limit {
-            None => Ok(DEFAULT_LIMIT),
-            Some(limit) if (1..=MAX_LIMIT).contains(&limit) => Ok(limit),
-            Some(_) => Err(Problem::new(ProblemKind::InvalidQuery, format!("use a `limit` of 1 to {MAX_LIMIT}"))),
-        }
-    }
-}
-
-fn invalid_cursor() -> Problem {
-    let detail = "`cursor` must be the `next_cursor` of an earlier answer to the same request, unchanged; leave it \
-                  out to begin again";
-    Problem::new(ProblemKind::InvalidQuery, detail)
 }
 
 #[cfg(test)]
@@ -439,7 +423,7 @@ mod tests {
     #[test]
     fn a_change_distinguishes_null_from_a_missing_field() {
         let change: UpdateLinkRequest = serde_json::from_str(r#"{"title":null,"max_visits":3}"#).unwrap();
-        let change = change.validate().unwrap();
+        let change = change.validate().unwrap().change;
         assert_eq!((change.title, change.max_visits, change.expires_at), (Some(None), Some(Some(3)), None));
     }
 }

@@ -14,7 +14,7 @@ use crate::domain::statistics::report::Report;
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::values::Kind;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::routes::links::wire::chosen_owner;
+use crate::http::routes::links::list::chosen_owner;
 use crate::http::state::Api;
 use crate::ports::link_store::StoreError;
 

@@ -121,7 +121,7 @@ pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, i
 
 impl NewNamespace {
     /// Creates the namespace.
-    pub(super) async fn create(&self, api: &Api) -> Result<(), Problem> {
+    pub(super) async fn create(&self, api: &Api, admin: &Identity) -> Result<(), Problem> {
         let name = namespace_name("name", self.name.trim().to_owned())?;
         let settings = NamespaceSettings {
             start: whole_number("start", &self.start)?,
@@ -130,16 +130,16 @@ impl NewNamespace {
             ordered: self.ordered.is_some(),
             ..NamespaceSettings::default()
         };
-        api.namespaces.create(name, settings).await?;
+        api.namespaces.create(admin, name, settings).await?;
         Ok(())
     }
 }
 
 impl NewQuota {
     /// Sets the quota.
-    pub(super) async fn set(&self, api: &Api) -> Result<(), Problem> {
+    pub(super) async fn set(&self, api: &Api, admin: &Identity) -> Result<(), Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
-        api.namespaces.set_quota(&namespace, whole_number("quota", &self.quota)?).await?;
+        api.namespaces.set_quota(admin, &namespace, whole_number("quota", &self.quota)?).await?;
         Ok(())
     }
 }

@@ -12,6 +12,7 @@ use url::form_urlencoded::{self, Serializer};
 
 use super::split_tags;
 use crate::domain::access::{Caller, Scope};
+use crate::domain::identity::Identity;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::routes::links::refused;
 use crate::http::routes::links::wire::{DisabledBody, UpdateLinkRequest};
@@ -40,7 +41,7 @@ pub(super) struct ActionForm {
     /// The query of the list to return to.
     #[serde(default)]
     list: String,
-    /// Given if the form is on the page of the only selected link.
+    /// If the form is on the page of the only selected link: the name in its address.
     single: Option<String>,
 }
 
@@ -71,13 +72,13 @@ pub(super) async fn act(
     State(api): State<Arc<Api>>,
     CheckedForm { session, form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
-    let caller = session.allowed(Scope::LinksWrite)?;
+    session.allowed(Scope::LinksWrite)?;
     if form.must_ask() {
         return Ok(ask(&api, &session, form));
     }
     let mut refusal = None;
     for code in &form.code {
-        match form.apply(&api, caller, code).await {
+        match form.apply(&api, &session.identity, code).await {
             // After a wrong code, nothing else is tried, because each request may guess only one.
             Err(problem) if problem.is_guess() || problem.kind().status().is_server_error() => return Err(problem),
             Err(problem) => refusal = refusal.or(Some(problem)),
@@ -115,9 +116,9 @@ impl ActionForm {
     /// The page from which the form came. A deleted link has none.
     fn back(&self, api: &Api) -> String {
         let base = api.settings.base_path();
-        match &self.code[..] {
-            [code] if self.single.is_some() && !(self.deletes() && self.confirmed.is_some()) => {
-                format!("{base}/ui/links/{code}")
+        match &self.single {
+            Some(page) if !(self.deletes() && self.confirmed.is_some()) => {
+                format!("{base}/ui/links/{}", form_urlencoded::byte_serialize(page.as_bytes()).collect::<String>())
             }
             _ => {
                 // The text comes from the browser, and not every character can be in an address.
@@ -127,17 +128,18 @@ impl ActionForm {
         }
     }
 
-    async fn apply(&self, api: &Api, caller: Caller, code: &str) -> Result<(), Problem> {
+    async fn apply(&self, api: &Api, by: &Identity, code: &str) -> Result<(), Problem> {
+        let caller = by.caller;
         let unchanged = UpdateLinkRequest::default();
         let request = match self.action {
-            Action::Delete => return api.links.delete(code, caller).await.map_err(|error| refused(error, caller)),
+            Action::Delete => return api.links.delete(code, by).await.map_err(|error| refused(error, caller)),
             Action::Enable => UpdateLinkRequest { disabled: Some(None), ..unchanged },
             Action::Disable => UpdateLinkRequest { disabled: Some(Some(self.disabled())), ..unchanged },
             Action::Tag | Action::Untag => {
                 UpdateLinkRequest { tags: Some(Some(self.retagged(api, caller, code).await?)), ..unchanged }
             }
         };
-        let changed = api.links.update(code, request.validate()?, caller).await;
+        let changed = api.links.update(code, request.validate()?, by).await;
         changed.map(drop).map_err(|error| refused(error, caller))
     }
 

@@ -29,7 +29,8 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
 /// The names under which an import expects the columns. The mark in front tells Excel that the text is UTF-8.
-const TITLES: &str = "\u{feff}short_url,url,title,tags,clicks,created_at,expires_at,max_visits,visits,disabled\n";
+const TITLES: &str =
+    "\u{feff}short_url,url,title,tags,clicks,created_at,expires_at,max_visits,visits,disabled,code,has_options\n";
 
 /// Rows of the table, and the cursor of the next ones.
 type Part = (Vec<u8>, Option<String>);
@@ -75,16 +76,16 @@ fn table(api: &Api, links: &[(Link, u64)]) -> Vec<u8> {
     let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(Vec::new());
     for (link, clicks) in links {
         let Some(content) = &link.content else { continue };
-        let cells = cells(api.short_url(&api.code(link)), link.created_at, content, *clicks);
+        let cells = cells(api, api.code(link), link.created_at, content, *clicks);
         table.write_record(cells.map(|cell| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
 }
 
-fn cells(short_url: String, created_at: UnixMs, content: &LinkContent, clicks: u64) -> [String; 10] {
-    let LinkContent { url, expires_at, limit, title, tags, disabled } = content;
+fn cells(api: &Api, code: String, created_at: UnixMs, content: &LinkContent, clicks: u64) -> [String; 12] {
+    let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
     [
-        short_url,
+        api.short_url(&code),
         safe_url(url.as_str()),
         shown(title.as_ref()),
         tags.iter().collect::<Vec<_>>().join(", "),
@@ -94,6 +95,9 @@ fn cells(short_url: String, created_at: UnixMs, content: &LinkContent, clicks: u
         shown(limit.map(|limit| limit.max)),
         shown(limit.map(|limit| limit.visits)),
         shown(disabled.as_ref().map(Disabled::to_stored)),
+        // Without this, an import takes the last part of the short URL.
+        shown(code.contains('/').then_some(code)),
+        shown((!options.is_empty()).then_some("yes")),
     ]
 }
 

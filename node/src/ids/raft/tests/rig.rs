@@ -271,7 +271,7 @@ impl Rig {
         let clock = Arc::<ManualClock>::default();
         let ids = RaftIds::start(
             Arc::clone(&self.allocator) as _,
-            Arc::clone(&self.fence) as _,
+            Some(Arc::clone(&self.fence) as _),
             options,
             IdMetrics::new(&metrics, "raft"),
             Arc::clone(&clock) as _,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::ports::shared_cache::SharedCache;
 use crate::service::changes::FeedProgress;
-use crate::service::links::{Edit, make_edits};
+use crate::service::edits::make_edits;
 
 const AT: FeedPosition = FeedPosition { timeline: 1, seq: 9 };
 
@@ -211,7 +211,10 @@ async fn an_edit_is_recorded_shared_and_announced() {
     let node = FleetNode::following();
     let tiers = node.tiers();
     node.case.store.put(&link(1));
-    let edits = vec![(link(1).key, Edit::Delete), (Key::new(-9).unwrap(), Edit::Delete)];
+    let edits = vec![
+        (link(1).key, Edit::Delete { reclaim_until: None }),
+        (Key::new(-9).unwrap(), Edit::Delete { reclaim_until: None }),
+    ];
     let outcomes = make_edits(&*node.case.store, &tiers, edits).await.unwrap();
     assert!(outcomes[0].as_ref().unwrap().is_some() && outcomes[1].as_ref().unwrap().is_none());
     assert_eq!(*node.shared.noted.lock().unwrap(), [(link(1).key, 2)]);

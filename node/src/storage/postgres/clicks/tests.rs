@@ -10,6 +10,7 @@ use crate::lifecycle::Tasks;
 use crate::ports::click_store::{ChunkId, Count};
 use crate::ports::link_search::{ClickPosition, LinkSearch as _};
 use crate::ports::link_store::LinkStore as _;
+use crate::storage::conformance::DELETE;
 use crate::storage::conformance::clicks_conform;
 use crate::storage::postgres::PgStore;
 use crate::storage::postgres::tests::{KILL_OTHERS, key, plain};
@@ -25,7 +26,7 @@ async fn fresh() -> (PgClickStore, ()) {
 async fn migrated() -> String {
     let url = tokio::task::spawn_blocking(fresh_database).await.unwrap();
     let pool = sqlx::PgPool::connect(&url).await.unwrap();
-    sqlx::migrate!("migrations/postgres").run(&pool).await.unwrap();
+    sqlx_macros::migrate!("migrations/postgres").run(&pool).await.unwrap();
     pool.close().await;
     url
 }
@@ -119,7 +120,7 @@ async fn links_are_listed_by_their_clicks_until_they_are_deleted() {
         assert_eq!(listed(owner, Some(ClickPosition { clicks: 2, key: key(2) }), 2).await, [(1, 1)]);
     }
     assert!(listed(Some(2), None, 2).await.is_empty());
-    links.delete(key(3)).await.unwrap().unwrap();
+    links.edit(key(3), DELETE).await.unwrap().unwrap();
     clicks.add_chunks(&[chunk(4, 3, 1)], now).await.unwrap();
     assert_eq!(listed(None, None, 2).await, [(2, 2), (1, 1)]);
 }

@@ -1,6 +1,6 @@
 //! Reads everything that a batch of new links may conflict with.
 
-use sqlx::{FromRow, PgConnection};
+use sqlx::PgConnection;
 
 use super::Earlier;
 use crate::domain::alias::Alias;
@@ -15,28 +15,29 @@ use crate::storage::postgres::row::{LinkRow, decode_error, owner_id, select_link
 /// hides, it would plan each batch again, which takes longer than finding the links. `OFFSET 0` makes it look up each
 /// value by itself, for which it always has an index.
 const FIND: &str = select_links!(
-    ", found.hash, found.request, found.request_hash, found.created
+    ", found.hash, found.request, found.request_hash, found.created, found.name
      FROM (
-         SELECT key, hash, NULL::text AS request, NULL::bytea AS request_hash, NULL::boolean AS created
+         SELECT key, hash, NULL::text AS request, NULL::bytea AS request_hash, NULL::boolean AS created,
+                NULL::text AS name
          FROM unnest((SELECT $1::bigint[])) AS wanted (hash)
               CROSS JOIN LATERAL (SELECT key FROM targets WHERE targets.hash = wanted.hash OFFSET 0) AS target
          UNION ALL
-         SELECT key, NULL, NULL, NULL, NULL
+         SELECT key, NULL, NULL, NULL, NULL, alias
          FROM unnest((SELECT $2::text[])) AS wanted (alias)
               CROSS JOIN LATERAL (SELECT key FROM aliases WHERE aliases.alias = wanted.alias OFFSET 0) AS named
          UNION ALL
-         SELECT link_key, NULL, request, request_hash, created
+         SELECT link_key, NULL, request, request_hash, created, NULL
          FROM unnest((SELECT $3::integer[]), (SELECT $4::text[])) AS wanted (owner_id, request)
               CROSS JOIN LATERAL (SELECT link_key, request_hash, created FROM idempotency
                                   WHERE idempotency.owner_id = wanted.owner_id AND idempotency_key = request
                                   OFFSET 0) AS earlier
          UNION ALL
-         SELECT key, NULL, NULL, NULL, NULL FROM unnest((SELECT $5::bigint[])) AS wanted (key)
+         SELECT key, NULL, NULL, NULL, NULL, NULL FROM unnest((SELECT $5::bigint[])) AS wanted (key)
      ) AS found CROSS JOIN LATERAL (SELECT * FROM links WHERE links.key = found.key OFFSET 0) AS links"
 );
 
-/// A link, and for which target or earlier request it was found.
-#[derive(FromRow)]
+/// A link, and for which target, alias or earlier request it was found.
+#[derive(sqlx_macros::FromRow)]
 struct FoundRow {
     #[sqlx(flatten)]
     link: LinkRow,
@@ -44,6 +45,7 @@ struct FoundRow {
     request: Option<String>,
     request_hash: Option<Vec<u8>>,
     created: Option<bool>,
+    name: Option<String>,
 }
 
 /// Finds what the links may conflict with. In the first attempt, generated keys aren't looked up, because they are
@@ -57,7 +59,7 @@ pub(super) async fn find(
     let mut targets: Vec<i64> = batch.iter().filter_map(reusable_hash).collect();
     targets.sort_unstable();
     targets.dedup();
-    let aliases: Vec<&str> = batch.iter().filter_map(|new| new.alias.as_ref()).map(Alias::as_str).collect();
+    let aliases: Vec<&str> = batch.iter().flat_map(NewLink::names).map(Alias::as_str).collect();
     let request = batch.iter().filter_map(|new| Some((owner_id(new.owner), new.idempotency.as_ref()?.key.as_str())));
     let (owners, requests): (Vec<i32>, Vec<&str>) = request.unzip();
     let is_looked_up = |new: &&NewLink| earlier > Earlier::None || new.nonce.is_some();
@@ -75,9 +77,12 @@ pub(super) async fn find(
 }
 
 fn add(existing: &mut Existing, row: FoundRow, earlier: Earlier) -> Result<(), StoreError> {
-    let FoundRow { link, hash, request, request_hash, created } = row;
+    let FoundRow { link, hash, request, request_hash, created, name } = row;
     let nonce = link.nonce;
     let link = Link::try_from(link)?;
+    if let Some(name) = name {
+        existing.add_alias(Alias::from_stored(name), link.key);
+    }
     if let Some(hash) = hash {
         existing.add_target(hash, link.key);
     }

@@ -16,13 +16,13 @@ const INSERT: &str = "
     WITH input AS MATERIALIZED (
         SELECT * FROM unnest($7::bigint[], $8::bigint[], $9::integer[], $10::text[], $11::bigint[], $12::bigint[],
                              $13::bigint[], $14::bigint[], $15::integer[], $16::text[], $17::text[], $18::text[],
-                             $19::text[])
+                             $19::text[], $20::text[], $21::text[])
              AS input (key, created_at, owner_id, url, hash, expires_at, max_visits, visits, nonce, alias, title, tags,
-                       disabled)
+                       disabled, options, naming)
     ), reusable AS (
         INSERT INTO targets (hash, key) SELECT hash, key FROM input WHERE hash IS NOT NULL ORDER BY hash
     ), named AS (
-        INSERT INTO aliases (alias, key) SELECT alias, key FROM input WHERE alias IS NOT NULL ORDER BY alias
+        INSERT INTO aliases (alias, key) SELECT * FROM unnest($22::text[], $23::bigint[]) ORDER BY 1
     ), tagged AS (
         INSERT INTO link_tags (owner_id, tag, created_at, key)
         SELECT owner_id, tag, created_at, key FROM input, unnest(string_to_array(tags, ',')) AS tag
@@ -33,9 +33,9 @@ const INSERT: &str = "
         ORDER BY owner_id, idempotency_key
     )
     INSERT INTO links (key, created_at, owner_id, url, expires_at, max_visits, visits, nonce, alias, title, tags,
-                       disabled)
+                       disabled, options, naming)
     SELECT key, created_at, owner_id, url, expires_at, max_visits, visits, nonce, alias, title,
-           string_to_array(tags, ','), disabled
+           string_to_array(tags, ','), disabled, options, naming
     FROM input ORDER BY key";
 
 /// Inserts new links and requests.
@@ -65,6 +65,10 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
         .bind(column(links().map(|new| new.title.as_ref().map(Title::as_str))))
         .bind(column(links().map(|new| write_tags(&new.tags))))
         .bind(column(links().map(|new| new.disabled.as_ref().map(Disabled::to_stored))))
+        .bind(column(links().map(|new| new.options.to_stored())))
+        .bind(column(links().map(|new| new.naming.to_stored())))
+        .bind(inserts.aliases.iter().map(|(alias, _)| alias.as_str()).collect::<Vec<&str>>())
+        .bind(inserts.aliases.iter().map(|(_, key)| key.get()).collect::<Vec<i64>>())
         .execute(connection)
         .await
         .map(drop)

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use super::*;
 use crate::domain::label::Tags;
 use crate::ports::link_store::{Idempotency, LinkStore as _};
+use crate::storage::conformance::DELETE;
 use crate::storage::new_links::Existing;
 use crate::storage::postgres::tests::{
     KILL_OTHERS, database, executed, fresh, key, logging_database, named, number, open, open_single, plain, run,
@@ -206,6 +207,6 @@ async fn requests_succeed_even_if_their_connection_is_dead() {
         number(&killer, KILL_OTHERS).await;
         assert!(store.find(key(first)).await.unwrap().is_some());
         number(&killer, KILL_OTHERS).await;
-        assert!(store.delete(key(first)).await.unwrap().is_some());
+        assert!(store.edit(key(first), DELETE).await.unwrap().is_some());
     }
 }

@@ -5,7 +5,8 @@ use futures_util::future::join_all;
 use super::*;
 use crate::domain::alias::Alias;
 use crate::ports::change_feed::{Change, ChangeFeed as _};
-use crate::ports::link_store::{LinkChange, LinkStore as _, VisitOutcome};
+use crate::ports::link_store::{Edit, LinkChange, LinkStore as _, VisitOutcome};
+use crate::storage::conformance::DELETE;
 
 fn change(seq: i64, of: i64, version: i64) -> Change {
     Change { seq, key: key(of), version }
@@ -16,11 +17,11 @@ async fn changes_are_recorded_but_new_links_are_not() {
     let (store, ()) = fresh().await;
     store.create(vec![plain(1, "https://example.com/1"), named(2, "a-name-of-its-own")]).await.unwrap();
     for _ in 0..2 {
-        store.update(key(2), LinkChange::default()).await.unwrap().unwrap();
+        store.edit(key(2), Edit::Change(LinkChange::default())).await.unwrap().unwrap();
     }
-    store.update(key(1), LinkChange::default()).await.unwrap().unwrap();
-    store.delete(key(1)).await.unwrap().unwrap();
-    assert_eq!(store.update(key(1), LinkChange::default()).await.unwrap(), None);
+    store.edit(key(1), Edit::Change(LinkChange::default())).await.unwrap().unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
+    assert_eq!(store.edit(key(1), Edit::Change(LinkChange::default())).await.unwrap(), None);
     store.create(vec![plain(4, "https://example.com/1")]).await.unwrap();
     let all = [change(1, 2, 2), change(2, 2, 3), change(3, 1, 2), change(4, 1, 3)];
     let page = store.read(0, &[], 10).await.unwrap();
@@ -35,7 +36,7 @@ async fn changes_are_recorded_but_new_links_are_not() {
 /// Makes `count` changes of link 1.
 async fn change_link(store: &PgStore, count: usize) {
     for _ in 0..count {
-        store.update(key(1), LinkChange::default()).await.unwrap().unwrap();
+        store.edit(key(1), Edit::Change(LinkChange::default())).await.unwrap().unwrap();
     }
 }
 

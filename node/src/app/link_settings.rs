@@ -1,0 +1,68 @@
+//! Reads the settings and files that decide where links lead.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use metrics::Gauge;
+
+use crate::clicks::Countries;
+use crate::config::Config;
+use crate::domain::hosts::HostSet;
+use crate::hosts_file::HostsFile;
+use crate::lifecycle::Tasks;
+use crate::service::own_host::OwnHost;
+use crate::service::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
+
+/// What the configuration says about links.
+pub(super) struct LinkSettings {
+    pub(super) targets: Arc<TargetPolicy>,
+    pub(super) countries: Option<Arc<Countries>>,
+    pub(super) ignore_case: bool,
+    /// The files with domains, and whether each allows or blocks them.
+    files: Vec<(HostsFile, bool)>,
+}
+
+impl LinkSettings {
+    /// Reads the files for a node whose public port is at `listener`.
+    pub(super) fn read(config: &Config, listener: SocketAddr) -> anyhow::Result<Self> {
+        let links = &config.links;
+        let url = config.http.public_url_at(listener).as_str().parse().context("the public URL (http.public_url)")?;
+        let targets = Arc::new(TargetPolicy {
+            own_host: OwnHost::new(&url, listener).context("the public URL (http.public_url) has no host")?,
+            schemes: links.schemes.iter().map(ToString::to_string).collect(),
+            allow_private: links.allow_private,
+            lists: DomainLists::default(),
+        });
+        let mut files = Vec::new();
+        for (paths, allows, setting) in [
+            (&links.blocklists, false, "the blocked domains (links.blocklists)"),
+            (&links.allowlists, true, "the allowed domains (links.allowlists)"),
+        ] {
+            for path in paths {
+                let (file, hosts) = HostsFile::open(Path::new(path)).context(setting)?;
+                targets.lists.replace(ListSource::File(files.len()), list(hosts, allows));
+                files.push((file, allows));
+            }
+        }
+        let open = |file: &String| Countries::open(Path::new(file)).map(Arc::new);
+        let countries = config.clicks.country_database.as_ref().map(open).transpose();
+        let countries = countries.context("the countries (clicks.country_database)")?;
+        Ok(Self { targets, countries, ignore_case: links.ignore_case, files })
+    }
+
+    /// Starts following the changes of the files with domains.
+    pub(super) fn watch_files(&mut self, background: &Tasks, broken: &Gauge) {
+        for (number, (file, allows)) in self.files.drain(..).enumerate() {
+            let targets = Arc::clone(&self.targets);
+            let apply = move |hosts| targets.lists.replace(ListSource::File(number), list(hosts, allows));
+            background.start_endless("list of domains", file.watch(broken.clone(), apply));
+        }
+    }
+}
+
+fn list(hosts: HostSet, allows: bool) -> DomainList {
+    let empty = DomainList::default();
+    if allows { DomainList { allowed: hosts, ..empty } } else { DomainList { blocked: hosts, ..empty } }
+}

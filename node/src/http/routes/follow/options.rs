@@ -1,0 +1,74 @@
+//! Applies the options of a link to a request: checks its password, and finds the target for this visitor.
+
+use axum::http::header;
+use axum::http::request::Parts;
+
+use super::{CONTINUE, peer};
+use crate::clicks::Agent;
+use crate::domain::access::OwnerId;
+use crate::domain::rate::Client;
+use crate::domain::redirect::{RedirectOptions, Visitor, forward};
+use crate::domain::target_url::TargetUrl;
+use crate::domain::timestamp::UnixMs;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::state::Api;
+
+/// Refuses the visitor if the link has a password, and `given` is another one.
+pub(super) async fn check_password(
+    api: &Api,
+    request: &Parts,
+    options: &RedirectOptions,
+    given: Option<&str>,
+) -> Result<(), Problem> {
+    let Some(hash) = &options.password_hash else { return Ok(()) };
+    if let Some(password) = given.and_then(|given| given.parse().ok()) {
+        let client = peer(request).map(|peer| Client::at(api.clients.address(peer, &request.headers)));
+        let _place = api.password_checks.take((OwnerId::ANONYMOUS, client))?;
+        if api.passwords.check(password, hash).await? {
+            return Ok(());
+        }
+    }
+    api.link_metrics.locked.increment(1);
+    Err(match given {
+        None => Problem::new(ProblemKind::PasswordNeeded, "send the link's password in the header X-Link-Password"),
+        Some(_) => Problem::new(ProblemKind::PasswordWrong, "this isn't the link's password").guessed(),
+    })
+}
+
+/// Where a link to `url` sends this visitor. `rest` is the path after the link's name. `None` if it can't be passed on.
+pub(super) fn destination(
+    api: &Api,
+    request: &Parts,
+    url: &TargetUrl,
+    options: &RedirectOptions,
+    rest: &str,
+    now: UnixMs,
+) -> Option<TargetUrl> {
+    let url = by_rules(api, request, options, now).unwrap_or(url);
+    let query = request.uri.query().filter(|_| options.forward_query).unwrap_or_default();
+    if rest.is_empty() && query.is_empty() {
+        return Some(url.clone());
+    }
+    forward(url, rest, query.split('&').filter(|parameter| *parameter != CONTINUE))
+}
+
+fn by_rules<'a>(api: &Api, request: &Parts, options: &'a RedirectOptions, now: UnixMs) -> Option<&'a TargetUrl> {
+    if options.rules.is_empty() {
+        return None;
+    }
+    let text = |name| request.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let agent = Agent::parse(text(header::USER_AGENT));
+    let country = api
+        .countries
+        .as_ref()
+        .and_then(|countries| countries.find(api.clients.address(peer(request)?, &request.headers)));
+    let visitor = Visitor {
+        system: agent.system.unwrap_or_default(),
+        device: agent.device.unwrap_or_default(),
+        // Browsers send the preferred language first.
+        language: text(header::ACCEPT_LANGUAGE).split([',', ';']).next().unwrap_or_default().trim(),
+        country: country.as_deref().unwrap_or_default(),
+        at: now,
+    };
+    options.rules.iter().find(|rule| rule.matches(&visitor)).map(|rule| &rule.url)
+}

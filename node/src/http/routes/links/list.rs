@@ -1,0 +1,154 @@
+//! `GET /api/v1/links`: lists and searches links.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::wire::LinkResponse;
+use crate::domain::access::{Caller, OwnerId, Scope};
+use crate::domain::link::Link;
+use crate::http::error::documented::{AccessProblems, ServerProblems};
+use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::extract::{Authenticated, Query, page_size};
+use crate::http::state::Api;
+use crate::ports::link_search::ClickPosition;
+use crate::ports::link_store::{ListPosition, ListQuery};
+
+/// A page of links.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http) struct ListLinksResponse {
+    /// The links, in the order of `sort`.
+    links: Vec<LinkResponse>,
+    /// Pass this as `cursor` to get the next page. It is null on the last page.
+    next_cursor: Option<String>,
+}
+
+/// Which links to list.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(in crate::http) struct ListLinksParams {
+    /// Only links whose code, alias, target, title or tags contain this text, in upper or lower case. One or two
+    /// ASCII characters find only links whose code, alias, title or a tag is exactly this text.
+    q: Option<String>,
+    /// Only links with this tag.
+    tag: Option<String>,
+    /// The number of an owner, or `all`. Only for API keys with the scope `admin`. The default is the key's own owner.
+    owner: Option<String>,
+    /// Whether deleted links are listed as well. Only with `owner=all`.
+    deleted: Option<bool>,
+    /// Whether to include the hashes of passwords, for an export. Ignored unless the key has the scope `links:write`.
+    password_hashes: Option<bool>,
+    /// `newest` (default) or `clicks`. By clicks, only links are listed that were followed at least once, and `q`,
+    /// `tag` and `deleted` can't be used.
+    #[param(inline)]
+    sort: Option<ListOrder>,
+    /// The `next_cursor` of the previous page.
+    cursor: Option<String>,
+    /// The maximum number of links, 1 to 1,000. The default is 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<usize>,
+}
+
+/// The order of a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(in crate::http) enum ListOrder {
+    /// The newest links first.
+    Newest,
+    /// The links with the most clicks first.
+    Clicks,
+}
+
+/// List links
+///
+/// The newest links come first, or those with the most clicks. Lists and searches take about the same time however many
+/// links there are.
+#[utoipa::path(
+    get,
+    path = "/api/v1/links",
+    tag = "Links",
+    params(ListLinksParams),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "A page of links", body = ListLinksResponse),
+        (status = 400, description = "`invalid-query`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn list_links(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    Query(params): Query<ListLinksParams>,
+) -> Result<Json<ListLinksResponse>, Problem> {
+    let caller = authenticated.allowed(Scope::LinksRead)?;
+    let (owner, limit) = (chosen_owner(params.owner.as_deref(), caller)?, page_size(params.limit)?);
+    let with_hashes = params.password_hashes == Some(true) && caller.scopes.allow(Scope::LinksWrite);
+    let show = |link: &Link, clicks| {
+        let mut shown = LinkResponse::new(&api, link);
+        shown.clicks = clicks;
+        shown.password_hash = link.options().password_hash.clone().filter(|_| with_hashes);
+        shown
+    };
+    if params.sort == Some(ListOrder::Clicks) {
+        let page = api.lists.list_by_clicks(owner, params.after_clicks(&api)?, limit).await?;
+        return Ok(Json(ListLinksResponse {
+            links: page.links.iter().map(|(link, clicks)| show(link, Some(*clicks))).collect(),
+            next_cursor: page.next.map(|position| api.cursors.seal_clicks(position)),
+        }));
+    }
+    let after = params.after(&api)?;
+    if owner.is_none() && params.tag.is_some() {
+        return Err(Problem::new(ProblemKind::InvalidQuery, "`tag` can't be used with `owner=all`; name one owner"));
+    }
+    let deleted = params.deleted.unwrap_or(false);
+    if owner.is_some() && deleted {
+        return Err(Problem::new(ProblemKind::InvalidQuery, "`deleted` can only be used with `owner=all`"));
+    }
+    let query = ListQuery { owner, tag: params.tag, deleted, after, limit };
+    let page = api.lists.list(query, params.q.as_deref()).await?;
+    Ok(Json(ListLinksResponse {
+        links: page.links.iter().map(|link| show(link, None)).collect(),
+        next_cursor: page.next.map(|position| api.cursors.seal(position)),
+    }))
+}
+
+/// The owner whose links are meant: the caller, unless an admin has named another one. `None` means all owners.
+pub(in crate::http) fn chosen_owner(wanted: Option<&str>, caller: Caller) -> Result<Option<OwnerId>, Problem> {
+    let Some(wanted) = wanted else { return Ok(Some(caller.owner)) };
+    if !caller.scopes.allow(Scope::Admin) {
+        return Err(Problem::new(ProblemKind::Forbidden, "`owner` needs an API key with the scope `admin`"));
+    }
+    if wanted == "all" {
+        return Ok(None);
+    }
+    let number = wanted
+        .parse()
+        .map_err(|_| Problem::new(ProblemKind::InvalidQuery, "`owner` must be an owner's number, or `all`"))?;
+    Ok(Some(OwnerId(number)))
+}
+
+impl ListLinksParams {
+    fn after(&self, api: &Api) -> Result<Option<ListPosition>, Problem> {
+        self.cursor.as_ref().map(|cursor| api.cursors.open(cursor).ok_or_else(invalid_cursor)).transpose()
+    }
+
+    /// The position in a list by clicks, which can't be filtered.
+    fn after_clicks(&self, api: &Api) -> Result<Option<ClickPosition>, Problem> {
+        if self.q.is_some() || self.tag.is_some() || self.deleted.is_some() {
+            let detail = "`sort=clicks` can't be combined with `q`, `tag` or `deleted`";
+            return Err(Problem::new(ProblemKind::InvalidQuery, detail));
+        }
+        self.cursor.as_ref().map(|cursor| api.cursors.open_clicks(cursor).ok_or_else(invalid_cursor)).transpose()
+    }
+}
+
+fn invalid_cursor() -> Problem {
+    let detail = "`cursor` must be the `next_cursor` of an earlier answer to the same request, unchanged; leave it \
+                  out to begin again";
+    Problem::new(ProblemKind::InvalidQuery, detail)
+}

@@ -1,0 +1,70 @@
+//! `GET /api/v1/shorten`: creates a link for clients that can only open a URL, such as bookmarklets.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use super::wire::CreateLinkRequest;
+use crate::domain::access::{ApiKeyHash, Scope, Scopes};
+use crate::http::error::documented::{AccessProblems, ServerProblems};
+use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::extract::{Creator, Query, allowed, presented_key, unknown_key};
+use crate::http::state::Api;
+
+/// What to shorten. Unknown parameters are refused, because they are probably a part of a `url` that wasn't encoded.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(in crate::http) struct ShortenParams {
+    /// The target, percent-encoded.
+    #[param(example = "https://example.com/a/long/address")]
+    url: String,
+    #[param(ignore)]
+    key: Option<String>,
+}
+
+/// Shorten a URL with GET
+///
+/// For bookmarklets and shortcuts on phones. The response is the short URL as plain text.
+///
+/// The API key needs the scope `links:shorten` or `links:write`. It can be in the parameter `key` only if
+/// `links:shorten` is its only scope, because URLs end up in histories and logs.
+#[utoipa::path(
+    get,
+    path = "/api/v1/shorten",
+    tag = "Links",
+    params(ShortenParams),
+    security(("bearer" = []), ("api_key" = []), ("query_key" = [])),
+    responses(
+        (status = 200, description = "The short URL", body = String, content_type = "text/plain"),
+        (status = 400, description = "`invalid-query`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-url`, `target-refused`, `link-loop`", body = ProblemBody,
+         content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn shorten(
+    State(api): State<Arc<Api>>,
+    headers: HeaderMap,
+    Query(params): Query<ShortenParams>,
+) -> Result<Response, Problem> {
+    // Neither a session nor `auth.anonymous_create` is enough, because any site can make a browser send a GET.
+    let missing = || Problem::new(ProblemKind::Unauthorized, "add &key=KEY, with a key for the scope `links:shorten`");
+    let key = ApiKeyHash::of(params.key.as_deref().or(presented_key(&headers)?).ok_or_else(missing)?);
+    let caller = api.callers.identify(key).await?.ok_or_else(unknown_key)?.caller;
+    if params.key.is_some() && caller.scopes != Scopes::only(Scope::LinksShorten) {
+        let detail = "a key in a URL may have only the scope `links:shorten`; create such a key, and rotate this one";
+        return Err(Problem::new(ProblemKind::Forbidden, detail));
+    }
+    allowed(caller, Scope::LinksWrite).or_else(|_| allowed(caller, Scope::LinksShorten))?;
+    let creator = Creator::with_key(&api, caller, &key);
+    creator.take_one(&api).await?;
+    let created = super::create(&api, creator.author, &HeaderMap::new(), CreateLinkRequest::of(params.url)).await?;
+    let headers = [(header::CACHE_CONTROL, "no-store"), (header::REFERRER_POLICY, "no-referrer")];
+    Ok((headers, api.short_url(&api.code(&created.link))).into_response())
+}

@@ -1,0 +1,198 @@
+//! Visitors report abusive links, and admins list and dismiss the reports.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::follow::admit;
+use super::links::wire::LinkResponse;
+use crate::domain::access::Scope;
+use crate::domain::identity::Identity;
+use crate::domain::timestamp::UnixMs;
+use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
+use crate::http::error::{Problem, ProblemBody};
+use crate::http::extract::{Authenticated, JsonBody, Name, Query, page_size, parse_optional};
+use crate::http::limits::Sender;
+use crate::http::state::Api;
+use crate::ports::abuse_store::Report;
+use crate::service::links::LinkError;
+
+/// What is wrong with a link.
+#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(in crate::http) enum ReportReason {
+    /// It pretends to be another site.
+    #[default]
+    Phishing,
+    /// It installs harmful software.
+    Malware,
+    /// It was sent to people who didn't ask for it.
+    Spam,
+    /// Something else.
+    Other,
+}
+
+/// A report of a link.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct ReportRequest {
+    pub(in crate::http) reason: ReportReason,
+    /// What the operator should know, at most 300 characters.
+    pub(in crate::http) comment: Option<String>,
+}
+
+/// All reports of one link for one reason.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http) struct ReportResponse {
+    link: LinkResponse,
+    #[schema(value_type = ReportReason)]
+    reason: String,
+    /// The first comment.
+    comment: Option<String>,
+    /// How often the link was reported for this reason.
+    count: i64,
+    /// The time of the latest report, RFC 3339.
+    #[schema(format = DateTime)]
+    reported_at: String,
+}
+
+/// The latest reports.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http) struct ListReportsResponse {
+    /// The reports, newest first.
+    reports: Vec<ReportResponse>,
+}
+
+/// Which reports to list.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(in crate::http) struct ListReportsParams {
+    /// The maximum number of reports, 1 to 1,000. The default is 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<usize>,
+}
+
+impl ReportReason {
+    /// The name in requests.
+    pub(in crate::http) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Phishing => "phishing",
+            Self::Malware => "malware",
+            Self::Spam => "spam",
+            Self::Other => "other",
+        }
+    }
+}
+
+/// Report a link
+///
+/// Tells the operator about abuse. This needs no API key, and stores nothing about the sender.
+#[utoipa::path(
+    post,
+    path = "/api/v1/links/{code}/reports",
+    tag = "Abuse",
+    params(("code" = String, Path, description = "A code or alias")),
+    request_body = ReportRequest,
+    responses(
+        (status = 204, description = "The report is stored"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        LinkProblems,
+        VisitorProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn report_link(
+    State(api): State<Arc<Api>>,
+    sender: Option<Extension<Sender>>,
+    Name(code): Name,
+    JsonBody(request): JsonBody<ReportRequest>,
+) -> Result<StatusCode, Problem> {
+    report(&api, sender, &code, request).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+/// Stores a report of the link at this path. Each one counts as a guess, which limits how many a client can send.
+pub(in crate::http) async fn report(
+    api: &Api,
+    sender: Option<Extension<Sender>>,
+    path: &str,
+    request: ReportRequest,
+) -> Result<(), Problem> {
+    admit(api, sender).await?;
+    let comment = parse_optional("comment", request.comment)?;
+    if let Some(Extension(Sender(sender))) = sender {
+        api.clients.limits.note_guess(sender).await?;
+    }
+    let link = api.resolve.locate(path).await?.ok_or(LinkError::Missing)?.link;
+    link.content.as_ref().ok_or(LinkError::Deleted)?;
+    let (reason, reported_at) = (request.reason.as_str().to_owned(), UnixMs::from_clock(api.clock.unix_ms()));
+    api.reports.add(&Report { link: link.key, reason, comment, count: 1, reported_at }).await?;
+    api.link_metrics.reports.increment(1);
+    Ok(())
+}
+
+/// List reports
+///
+/// Reports stay in this list until you dismiss them.
+#[utoipa::path(
+    get,
+    path = "/api/v1/reports",
+    tag = "Abuse",
+    params(ListReportsParams),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The latest reports", body = ListReportsResponse),
+        (status = 400, description = "`invalid-query`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn list_reports(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    Query(params): Query<ListReportsParams>,
+) -> Result<Json<ListReportsResponse>, Problem> {
+    authenticated.allowed(Scope::Admin)?;
+    let reports = api.reports.list(page_size(params.limit)?).await?.into_iter().map(|(report, link)| ReportResponse {
+        link: LinkResponse::new(&api, &link),
+        reason: report.reason,
+        comment: report.comment.map(|comment| comment.to_string()),
+        count: report.count,
+        reported_at: report.reported_at.to_string(),
+    });
+    Ok(Json(ListReportsResponse { reports: reports.collect() }))
+}
+
+/// Dismiss the reports of a link
+#[utoipa::path(
+    delete,
+    path = "/api/v1/links/{code}/reports",
+    tag = "Abuse",
+    params(("code" = String, Path, description = "A code or alias")),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 204, description = "The link has no reports now"),
+        (status = 404, description = "`link-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn dismiss_reports(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    Name(code): Name,
+) -> Result<StatusCode, Problem> {
+    let admin = authenticated.with_scope(Scope::Admin)?;
+    dismiss(&api, &admin, &code).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+/// Removes the reports of a link, which may have been deleted.
+pub(in crate::http) async fn dismiss(api: &Api, admin: &Identity, code: &str) -> Result<(), Problem> {
+    let (link, _) = api.resolve.find(code).await?.ok_or(LinkError::Missing)?;
+    Ok(api.reports.dismiss(admin, link.key, api.code(&link)).await?)
+}

@@ -1,0 +1,128 @@
+//! `/ui/abuse`: admins review reports, block domains, and read the latest entries of the audit log.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
+use serde::Deserialize;
+
+use super::format::{day, sentence, time, without_scheme};
+use super::layout::{Layout, Section, page};
+use super::links::obstacle;
+use super::session::{CheckedForm, Session};
+use crate::domain::access::Scope;
+use crate::domain::hosts::HostPattern;
+use crate::domain::link::{Link, LinkContent};
+use crate::domain::timestamp::UnixMs;
+use crate::http::error::Problem;
+use crate::http::routes::reports::dismiss;
+use crate::http::state::Api;
+use crate::ports::abuse_store::{DomainEntry, Report};
+use crate::ports::audit_store::AuditEntry;
+
+/// How many reports and entries of the audit log the page shows.
+const SHOWN: usize = 50;
+/// How many characters of a target it shows.
+const URL_CHARACTERS: usize = 300;
+
+/// The routes of this page.
+pub(super) fn routes() -> Router<Arc<Api>> {
+    Router::new().route("/ui/abuse", get(show).post(act))
+}
+
+#[derive(Template)]
+#[template(path = "abuse.html")]
+struct AbusePage {
+    layout: Layout,
+    reports: Vec<ReportRow>,
+    domains: Vec<DomainEntry>,
+    /// The entries with their times.
+    entries: Vec<(String, AuditEntry)>,
+    /// A pattern that was refused, and why.
+    refused: Option<(String, String)>,
+}
+
+struct ReportRow {
+    report: Report,
+    day: String,
+    /// The name in the address of the link's page.
+    page: String,
+    /// The short URL as people write it.
+    short: String,
+    targets: Vec<String>,
+    obstacle: Option<&'static str>,
+}
+
+#[derive(Deserialize)]
+struct ActionForm {
+    #[serde(rename = "do")]
+    action: Action,
+    /// The code of a link, or the pattern of a domain.
+    subject: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Dismiss,
+    Block,
+    Allow,
+    Remove,
+}
+
+async fn show(State(api): State<Arc<Api>>, session: Session) -> Result<Response, Problem> {
+    session.allowed(Scope::Admin)?;
+    Ok(page(StatusCode::OK, &AbusePage::load(&api, &session).await?))
+}
+
+async fn act(
+    State(api): State<Arc<Api>>,
+    CheckedForm { session, form }: CheckedForm<ActionForm>,
+) -> Result<Response, Problem> {
+    session.allowed(Scope::Admin)?;
+    let admin = &session.identity;
+    match (form.action, form.subject.trim().parse::<HostPattern>()) {
+        (Action::Dismiss, _) => dismiss(&api, admin, &form.subject).await?,
+        (Action::Remove, Ok(pattern)) => api.domains.remove(admin, &pattern).await.map(drop)?,
+        (action, Ok(pattern)) => {
+            api.domains.put(admin, &DomainEntry { pattern, is_allowed: action == Action::Allow }).await?;
+        }
+        (_, Err(error)) => {
+            let refused = Some((form.subject, sentence(&error.to_string())));
+            let shown = AbusePage { refused, ..AbusePage::load(&api, &session).await? };
+            return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &shown));
+        }
+    }
+    Ok(Redirect::to(&format!("{}/ui/abuse", api.settings.base_path())).into_response())
+}
+
+impl AbusePage {
+    async fn load(api: &Api, session: &Session) -> Result<Self, Problem> {
+        let (reports, entries) = (api.reports.list(SHOWN).await?, api.audit.list(i64::MAX, SHOWN).await?);
+        Ok(Self {
+            layout: Layout::new(api, Some(session), Section::Abuse),
+            reports: reports.into_iter().map(|(report, link)| ReportRow::new(api, report, &link)).collect(),
+            domains: api.domains.list().await?,
+            entries: entries.into_iter().map(|entry| (time(entry.event.at), entry)).collect(),
+            refused: None,
+        })
+    }
+}
+
+impl ReportRow {
+    fn new(api: &Api, report: Report, link: &Link) -> Self {
+        let targets = link.content.iter().flat_map(LinkContent::targets);
+        Self {
+            day: day(report.reported_at),
+            report,
+            page: api.path_name(link),
+            short: without_scheme(&api.short_url(&api.code(link))).to_owned(),
+            targets: targets.map(|url| url.as_str().chars().take(URL_CHARACTERS).collect()).collect(),
+            obstacle: obstacle(api, link, UnixMs::from_clock(api.clock.unix_ms())),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! `/ui/report`: the form with which visitors report an abusive link.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use axum::routing::get;
+use axum::{Extension, Router};
+use serde::Deserialize;
+
+use super::format::sentence;
+use super::layout::{Layout, Section, page};
+use super::session::{parse_fields, read_fields, refuse_other_sites};
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::Query;
+use crate::http::limits::Sender;
+use crate::http::routes::reports::{ReportReason, ReportRequest, report};
+use crate::http::state::Api;
+
+/// The routes of this page.
+pub(super) fn routes() -> Router<Arc<Api>> {
+    Router::new().route("/ui/report", get(show).post(send))
+}
+
+#[derive(Template)]
+#[template(path = "report.html")]
+struct ReportPage {
+    layout: Layout,
+    form: ReportForm,
+    /// Why the report was refused.
+    problem: Option<Problem>,
+    is_sent: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ReportForm {
+    /// A short URL, or only its code.
+    link: String,
+    reason: ReportReason,
+    comment: String,
+}
+
+async fn show(State(api): State<Arc<Api>>, Query(form): Query<ReportForm>) -> Response {
+    let layout = Layout::new(&api, None, Section::None);
+    page(StatusCode::OK, &ReportPage { layout, form, problem: None, is_sent: false })
+}
+
+async fn send(
+    State(api): State<Arc<Api>>,
+    sender: Option<Extension<Sender>>,
+    request: Request,
+) -> Result<Response, Problem> {
+    let (parts, body) = request.into_parts();
+    refuse_other_sites(&api, &parts.headers)?;
+    let form: ReportForm = parse_fields(&read_fields(&api, &parts.headers, body).await?)?;
+    let in_url = form.link.parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
+    let path = in_url.as_deref().unwrap_or(form.link.trim()).trim_end_matches('+');
+    let comment = Some(form.comment.trim().to_owned()).filter(|comment| !comment.is_empty());
+    let problem = match report(&api, sender, path, ReportRequest { reason: form.reason, comment }).await {
+        Err(problem) if problem.kind() == ProblemKind::RateLimited || problem.kind().status().is_server_error() => {
+            return Err(problem);
+        }
+        outcome => outcome.err(),
+    };
+    let status = problem.as_ref().map_or(StatusCode::OK, |problem| problem.kind().status());
+    let layout = Layout::new(&api, None, Section::None);
+    Ok(page(status, &ReportPage { layout, form, is_sent: problem.is_none(), problem }))
+}
+
+impl ReportPage {
+    /// What to change in a field, if its value can't be used.
+    fn error_in(&self, field: &str) -> Option<String> {
+        let problem = self.problem.as_ref().filter(|problem| problem.invalid_field().unwrap_or("link") == field)?;
+        Some(sentence(problem.detail()))
+    }
+}

@@ -1,0 +1,45 @@
+//! The storage of the audit log. The database refuses to change or delete its entries.
+
+use async_trait::async_trait;
+
+use super::link_store::StoreError;
+use crate::domain::timestamp::UnixMs;
+
+/// An administrative change that somebody has requested.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditEvent {
+    /// When it was requested.
+    pub at: UnixMs,
+    /// The name of the API key that requested it.
+    pub key_name: String,
+    /// The number of that key, if it is in the database.
+    pub key_id: Option<i64>,
+    /// The kind of change, such as `key.revoke`.
+    pub action: String,
+    /// What was changed, for people to read.
+    pub details: String,
+}
+
+/// An entry of the audit log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditEntry {
+    /// Its number. Later entries have higher ones.
+    pub id: i64,
+    /// The change.
+    pub event: AuditEvent,
+    /// Whether the change succeeded. `None` while it is in progress, or if it was interrupted.
+    pub succeeded: Option<bool>,
+}
+
+/// Stores the audit log.
+#[async_trait]
+pub trait AuditStore: Send + Sync + std::fmt::Debug + 'static {
+    /// Appends an entry, and returns its number.
+    async fn append_event(&self, event: &AuditEvent) -> Result<i64, StoreError>;
+
+    /// Adds the outcome to the entry with this number.
+    async fn append_outcome(&self, id: i64, succeeded: bool) -> Result<(), StoreError>;
+
+    /// The entries below the number `before`, newest first.
+    async fn list_events(&self, before: i64, limit: usize) -> Result<Vec<AuditEntry>, StoreError>;
+}

@@ -1,0 +1,94 @@
+//! Records administrative changes. The entry is written before the change, so a crash can't hide one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::domain::identity::Identity;
+use crate::domain::timestamp::UnixMs;
+use crate::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
+use crate::ports::clock::Clock;
+use crate::ports::error_chain::Chain;
+use crate::ports::link_store::StoreError;
+
+/// How long to wait for a write that isn't required.
+const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The audit log. Clones share it.
+#[derive(Clone, Debug)]
+pub struct AuditLog {
+    /// The database. A node that serves only IDs has none.
+    pub store: Option<Arc<dyn AuditStore>>,
+    /// The clock.
+    pub clock: Arc<dyn Clock>,
+}
+
+impl AuditLog {
+    /// Records a change, makes it, and records whether it succeeded. `details` must contain no secret.
+    ///
+    /// # Errors
+    /// Those of `change`, or a [`StoreError`] if it can't be recorded. Then it isn't made.
+    pub async fn record<T, E: From<StoreError>>(
+        &self,
+        by: &Identity,
+        action: &str,
+        details: String,
+        change: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let entry = self.begin(by, action, details).await?;
+        let outcome = change.await;
+        self.end(entry, outcome.is_ok()).await;
+        outcome
+    }
+
+    /// The same for a change of the allocators. It is made even if the database is down, because operators may need it
+    /// most then. The allocators record it in any case.
+    ///
+    /// # Errors
+    /// Those of `change`.
+    pub async fn record_for_allocators<T, E>(
+        &self,
+        by: &Identity,
+        action: &str,
+        details: String,
+        change: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let entry = optional(self.begin(by, action, details)).await.flatten();
+        let outcome = change.await;
+        self.end(entry, outcome.is_ok()).await;
+        outcome
+    }
+
+    /// The entries below the number `before`, newest first.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn list(&self, before: i64, limit: usize) -> Result<Vec<AuditEntry>, StoreError> {
+        let Some(store) = &self.store else { return Ok(Vec::new()) };
+        store.list_events(before, limit).await
+    }
+
+    async fn begin(&self, by: &Identity, action: &str, details: String) -> Result<Option<i64>, StoreError> {
+        tracing::info!(key_name = %by.name, key_id = by.key_id, action, details, "an administrative change was requested");
+        let Some(store) = &self.store else { return Ok(None) };
+        let at = UnixMs::from_clock(self.clock.unix_ms());
+        let event =
+            AuditEvent { at, key_name: by.name.to_string(), key_id: by.key_id, action: action.to_owned(), details };
+        store.append_event(&event).await.map(Some)
+    }
+
+    async fn end(&self, entry: Option<i64>, succeeded: bool) {
+        if let (Some(store), Some(id)) = (&self.store, entry) {
+            optional(store.append_outcome(id, succeeded)).await;
+        }
+    }
+}
+
+async fn optional<T>(write: impl Future<Output = Result<T, StoreError>>) -> Option<T> {
+    let error = match tokio::time::timeout(OPTIONAL_WRITE_TIMEOUT, write).await {
+        Ok(Ok(written)) => return Some(written),
+        Ok(Err(error)) => Chain(&error).to_string(),
+        Err(late) => late.to_string(),
+    };
+    tracing::warn!(error, "can't write to the audit log in the database");
+    None
+}

@@ -1,0 +1,77 @@
+//! Blocks and allows domains through the database, and keeps this node's copy of them up to date.
+
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
+
+use super::audit::AuditLog;
+use super::targets::{DomainList, ListSource, TargetPolicy};
+use crate::domain::hosts::HostPattern;
+use crate::domain::identity::Identity;
+use crate::ports::abuse_store::{AbuseStore, DomainEntry};
+use crate::ports::link_store::StoreError;
+
+/// Manages the domains in the database.
+#[derive(Debug)]
+pub struct ManageDomains {
+    store: Arc<dyn AbuseStore>,
+    targets: Arc<TargetPolicy>,
+    audit: AuditLog,
+    /// The version that this node uses. It is locked during a refresh, so an older list never replaces a newer one.
+    version: Mutex<String>,
+}
+
+impl ManageDomains {
+    /// Manages the domains in `store`, and copies them to `targets`.
+    pub fn new(store: Arc<dyn AbuseStore>, targets: Arc<TargetPolicy>, audit: AuditLog) -> Self {
+        Self { store, targets, audit, version: Mutex::default() }
+    }
+
+    /// All domains, sorted by pattern.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn list(&self) -> Result<Vec<DomainEntry>, StoreError> {
+        Ok(self.store.list_domains().await?.0)
+    }
+
+    /// Blocks or allows a domain. This node follows at once, and the others within a second.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn put(&self, by: &Identity, entry: &DomainEntry) -> Result<(), StoreError> {
+        let action = if entry.is_allowed { "domain.allow" } else { "domain.block" };
+        self.audit.record(by, action, entry.pattern.as_str().to_owned(), self.store.put_domain(entry)).await?;
+        self.refresh().await
+    }
+
+    /// Removes a domain. Returns whether it existed.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn remove(&self, by: &Identity, pattern: &HostPattern) -> Result<bool, StoreError> {
+        let removing = self.store.remove_domain(pattern);
+        let existed = self.audit.record(by, "domain.remove", pattern.as_str().to_owned(), removing).await?;
+        self.refresh().await.map(|()| existed)
+    }
+
+    /// Reads the domains again if they have changed.
+    ///
+    /// # Errors
+    /// [`StoreError`]. The domains from before still apply.
+    pub async fn refresh(&self) -> Result<(), StoreError> {
+        let mut known = self.version.lock().await;
+        if self.store.domains_version().await? == *known {
+            return Ok(());
+        }
+        let (entries, version) = self.store.list_domains().await?;
+        let mut list = DomainList::default();
+        for DomainEntry { pattern, is_allowed } in entries {
+            let set = if is_allowed { &mut list.allowed } else { &mut list.blocked };
+            set.insert(pattern);
+        }
+        self.targets.lists.replace(ListSource::Database, list);
+        *known = version;
+        Ok(())
+    }
+}

@@ -1,0 +1,43 @@
+//! Writes edits of links to the store and to the caches.
+
+use std::sync::Arc;
+
+use stint_idgen::Key;
+
+use super::tiers::Tiers;
+use crate::domain::link::Link;
+use crate::ports::link_store::{Edit, LinkStore, StoreError};
+
+/// The result of an edit: the link's newest version, or `None` if the edit didn't apply.
+pub type Edited = Result<Option<Arc<Link>>, StoreError>;
+
+/// Makes edits one after the other, and updates the caches after each. This runs in its own worker, so that the caches
+/// are updated even if the caller stops waiting after the commit.
+///
+/// # Errors
+/// Never for all edits together. Each edit has its own result.
+pub async fn make_edits(
+    store: &dyn LinkStore,
+    tiers: &Tiers,
+    edits: Vec<(Key, Edit)>,
+) -> Result<Vec<Edited>, StoreError> {
+    let as_of = tiers.position();
+    let mut outcomes = Vec::with_capacity(edits.len());
+    let mut noted = Vec::new();
+    for (key, edit) in edits {
+        let edited = store.edit(key, edit).await;
+        // After an error, the edit may have been made or not. Read the link, so that the cache has the current version.
+        let newest = match &edited {
+            Ok(link) => link.clone(),
+            Err(_) => store.find(key).await.unwrap_or_default(),
+        };
+        let newest = newest.map(Arc::new);
+        if let Some(link) = &newest {
+            tiers.local().note_change(link);
+            noted.push(Arc::clone(link));
+        }
+        outcomes.push(edited.map(|_| newest));
+    }
+    tiers.note_changes(&noted, as_of).await;
+    Ok(outcomes)
+}

@@ -1,0 +1,57 @@
+//! Visitors' reports of abusive links. A report never changes its link: an admin decides what to do.
+
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use stint_idgen::Key;
+use tokio::sync::Mutex;
+
+use super::audit::AuditLog;
+use crate::domain::identity::Identity;
+use crate::domain::link::Link;
+use crate::ports::abuse_store::{AbuseStore, Report};
+use crate::ports::link_store::{LinkStore, StoreError};
+
+/// Collects, lists and dismisses reports.
+#[derive(Debug)]
+pub struct ManageReports {
+    store: Arc<dyn AbuseStore>,
+    links: Arc<dyn LinkStore>,
+    audit: AuditLog,
+    /// Reports need no API key, so they use only one connection to the database.
+    turn: Mutex<()>,
+}
+
+impl ManageReports {
+    /// Manages the reports in `store`, which are about `links`.
+    pub fn new(store: Arc<dyn AbuseStore>, links: Arc<dyn LinkStore>, audit: AuditLog) -> Self {
+        Self { store, links, audit, turn: Mutex::default() }
+    }
+
+    /// Stores a report.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn add(&self, report: &Report) -> Result<(), StoreError> {
+        let _turn = self.turn.lock().await;
+        self.store.add_report(report).await
+    }
+
+    /// The latest reports with their links, newest first.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn list(&self, limit: usize) -> Result<Vec<(Report, Link)>, StoreError> {
+        let reports = self.store.list_reports(limit).await?;
+        let links = try_join_all(reports.iter().map(|report| self.links.find(report.link))).await?;
+        Ok(reports.into_iter().zip(links).filter_map(|(report, link)| Some((report, link?))).collect())
+    }
+
+    /// Removes all reports of the link with this key and code.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn dismiss(&self, by: &Identity, link: Key, code: String) -> Result<(), StoreError> {
+        self.audit.record(by, "report.dismiss", code, self.store.remove_reports(link)).await
+    }
+}

@@ -1,0 +1,156 @@
+//! Decides where links may lead. New targets get all checks. Redirects only look for blocked domains, in memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use quick_cache::sync::Cache;
+
+use super::own_host::OwnHost;
+use crate::domain::hosts::{HostSet, MAX_HOST_LENGTH, is_private, is_shortener};
+use crate::domain::link::Link;
+use crate::domain::target_url::TargetUrl;
+
+/// For how many hosts it is remembered whether they are blocked.
+const REMEMBERED_HOSTS: usize = 8192;
+
+/// Where links may lead.
+#[derive(Debug)]
+pub struct TargetPolicy {
+    /// The addresses of this service.
+    pub own_host: OwnHost,
+    /// The allowed schemes.
+    pub schemes: Vec<String>,
+    /// Whether all private addresses are allowed.
+    pub allow_private: bool,
+    /// The blocked and allowed domains.
+    pub lists: DomainLists,
+}
+
+/// The blocked and allowed domains of all sources. An allowed host is never blocked.
+#[derive(Debug)]
+pub struct DomainLists(ArcSwap<Snapshot>);
+
+/// Where a list comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ListSource {
+    /// The entries that were added through the API.
+    Database,
+    /// The file with this number.
+    File(usize),
+}
+
+/// The domains of one source.
+#[derive(Debug, Default)]
+pub struct DomainList {
+    /// The blocked hosts.
+    pub blocked: HostSet,
+    /// The allowed hosts.
+    pub allowed: HostSet,
+}
+
+#[derive(Debug)]
+struct Snapshot {
+    lists: BTreeMap<ListSource, Arc<DomainList>>,
+    blocks_any: bool,
+    /// With these results, the number of lists and wildcards doesn't matter for popular hosts.
+    is_blocked: Cache<Box<str>, bool>,
+}
+
+/// Why a link can't lead to a URL.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TargetRefusal {
+    /// The scheme isn't one of these.
+    #[error("the URL must begin with one of {0}")]
+    Scheme(String),
+    /// The host is longer than any real one.
+    #[error("a host has at most {MAX_HOST_LENGTH} characters")]
+    LongHost,
+    /// The host is Stint's own.
+    #[error("`{0}` is this service itself; use the URL of the final target")]
+    LeadsBack(String),
+    /// The host is blocked.
+    #[error("the operator of this service doesn't allow links to `{0}`")]
+    Blocked(String),
+    /// The host belongs to another shortener.
+    #[error("`{0}` is a URL shortener; use the URL of the final target")]
+    Shortener(String),
+    /// The host is private.
+    #[error("`{0}` is a private address; the operator can allow it with the setting links.allow_private")]
+    Private(String),
+}
+
+impl TargetPolicy {
+    /// Checks a new target.
+    ///
+    /// # Errors
+    /// [`TargetRefusal`].
+    pub fn check(&self, url: &TargetUrl) -> Result<(), TargetRefusal> {
+        if !self.schemes.iter().any(|scheme| scheme.eq_ignore_ascii_case(url.scheme())) {
+            return Err(TargetRefusal::Scheme(self.schemes.join(":, ") + ":"));
+        }
+        if let Some(host) = self.own_host.matching_host(url) {
+            return Err(TargetRefusal::LeadsBack(host));
+        }
+        let lists = self.lists.0.load();
+        url.hosts().try_for_each(|host| match host.as_ref() {
+            long if long.len() > MAX_HOST_LENGTH && url.is_web() => Err(TargetRefusal::LongHost),
+            host if lists.allows(host) => Ok(()),
+            host if lists.blocks(host) => Err(TargetRefusal::Blocked(host.to_owned())),
+            host if is_shortener(host) => Err(TargetRefusal::Shortener(host.to_owned())),
+            host if !self.allow_private && is_private(host) => Err(TargetRefusal::Private(host.to_owned())),
+            _ => Ok(()),
+        })
+    }
+
+    /// Whether any target of the link is blocked now.
+    pub fn blocks(&self, link: &Link) -> bool {
+        let lists = self.lists.0.load();
+        let Some(content) = link.content.as_ref().filter(|_| lists.blocks_any) else { return false };
+        content.targets().any(|url| url.hosts().any(|host| lists.blocks(&host)))
+    }
+}
+
+impl DomainLists {
+    /// Replaces the domains of one source.
+    pub fn replace(&self, source: ListSource, list: DomainList) {
+        let list = Arc::new(list);
+        self.0.rcu(|before| {
+            let mut lists = before.lists.clone();
+            lists.insert(source, Arc::clone(&list));
+            Snapshot::new(lists)
+        });
+    }
+}
+
+impl Default for DomainLists {
+    fn default() -> Self {
+        Self(ArcSwap::from_pointee(Snapshot::new(BTreeMap::new())))
+    }
+}
+
+impl Snapshot {
+    fn new(lists: BTreeMap<ListSource, Arc<DomainList>>) -> Self {
+        let blocks_any = lists.values().any(|list| !list.blocked.is_empty());
+        Self { lists, blocks_any, is_blocked: Cache::new(REMEMBERED_HOSTS) }
+    }
+
+    fn allows(&self, host: &str) -> bool {
+        self.lists.values().any(|list| list.allowed.contains(tail(host)))
+    }
+
+    fn blocks(&self, host: &str) -> bool {
+        let host = tail(host);
+        self.blocks_any
+            && self.is_blocked.get(host).unwrap_or_else(|| {
+                let is_blocked = self.lists.values().any(|list| list.blocked.contains(host)) && !self.allows(host);
+                self.is_blocked.insert(host.into(), is_blocked);
+                is_blocked
+            })
+    }
+}
+
+/// Limits the work for one host. In URLs for apps, kilobytes of data can be in its place.
+fn tail(host: &str) -> &str {
+    host.get(host.len().saturating_sub(MAX_HOST_LENGTH)..).unwrap_or(host)
+}

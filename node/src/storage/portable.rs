@@ -1,0 +1,71 @@
+//! The small tables, whose statements are the same in SQLite and Postgres: API keys, domains, reports and the audit log.
+
+mod abuse;
+mod audit;
+mod keys;
+
+use sqlx::FromRow;
+use sqlx::postgres::PgRow;
+use sqlx::query::QueryAs;
+use sqlx::sqlite::SqliteRow;
+use sqlx::{Database, Encode, Type};
+
+use crate::ports::link_store::StoreError;
+
+/// The value of a parameter, such as `$1`.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Value<'a> {
+    Number(Option<i64>),
+    Text(Option<&'a str>),
+    Bytes(&'a [u8]),
+    Flag(bool),
+}
+
+/// A row that both databases can return.
+pub(super) trait Row: for<'r> FromRow<'r, PgRow> + for<'r> FromRow<'r, SqliteRow> + Send + Unpin {}
+
+impl<R: for<'r> FromRow<'r, PgRow> + for<'r> FromRow<'r, SqliteRow> + Send + Unpin> Row for R {}
+
+/// A database that runs single statements. `operation` names them in errors.
+pub(super) trait Statements: Send + Sync + std::fmt::Debug + 'static {
+    /// Runs a query. While there is no primary, a replica answers it.
+    fn read<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send;
+
+    /// Runs a statement at most once, and commits it. Returns the first row of its result.
+    fn write<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<Option<R>, StoreError>> + Send;
+}
+
+/// A statement with these parameters.
+pub(super) fn bind<'a, D: Database, R>(sql: &'static str, values: &[Value<'a>]) -> QueryAs<'a, D, R, D::Arguments>
+where
+    R: for<'r> FromRow<'r, D::Row>,
+    Option<i64>: Encode<'a, D> + Type<D>,
+    Option<&'a str>: Encode<'a, D> + Type<D>,
+    &'a [u8]: Encode<'a, D> + Type<D>,
+    bool: Encode<'a, D> + Type<D>,
+{
+    values.iter().fold(sqlx::query_as(sql), |query, value| match *value {
+        Value::Number(number) => query.bind(number),
+        Value::Text(text) => query.bind(text),
+        Value::Bytes(bytes) => query.bind(bytes),
+        Value::Flag(flag) => query.bind(flag),
+    })
+}
+
+fn number(number: impl TryInto<i64>) -> Value<'static> {
+    Value::Number(Some(number.try_into().unwrap_or(i64::MAX)))
+}
+
+const fn text(text: &str) -> Value<'_> {
+    Value::Text(Some(text))
+}

@@ -1,0 +1,68 @@
+//! Blocked and allowed domains, and visitors' reports.
+
+use async_trait::async_trait;
+use stint_idgen::Key;
+
+use super::{Statements, Value, number, text};
+use crate::domain::hosts::HostPattern;
+use crate::domain::label::Title;
+use crate::ports::abuse_store::{AbuseStore, DomainEntry, Report};
+use crate::ports::link_store::StoreError;
+use crate::storage::columns::{key, moment};
+
+#[async_trait]
+impl<S: Statements> AbuseStore for S {
+    async fn domains_version(&self) -> Result<String, StoreError> {
+        let find = "SELECT value FROM settings WHERE name = 'domains_version'";
+        let (version,) = self.read("look for changed domains", find, &[]).await?.pop().unwrap_or_default();
+        Ok(version)
+    }
+
+    async fn list_domains(&self) -> Result<(Vec<DomainEntry>, String), StoreError> {
+        let list = "SELECT value, pattern, allowed FROM settings LEFT JOIN domains ON true
+                    WHERE name = 'domains_version' ORDER BY pattern";
+        let rows: Vec<(String, Option<String>, Option<bool>)> = self.read("list domains", list, &[]).await?;
+        let version = rows.first().map(|(version, ..)| version.clone()).unwrap_or_default();
+        let entries =
+            rows.into_iter().filter_map(|(_, pattern, allowed)| pattern.zip(allowed)).map(|(pattern, is_allowed)| {
+                let pattern = pattern.parse().map_err(|_| StoreError::Corrupt { what: "domains.pattern" })?;
+                Ok(DomainEntry { pattern, is_allowed })
+            });
+        Ok((entries.collect::<Result<_, _>>()?, version))
+    }
+
+    async fn put_domain(&self, entry: &DomainEntry) -> Result<(), StoreError> {
+        let put =
+            "INSERT INTO domains (pattern, allowed) VALUES ($1, $2) ON CONFLICT (pattern) DO UPDATE SET allowed = $2";
+        let values = [text(entry.pattern.as_str()), Value::Flag(entry.is_allowed)];
+        self.write::<()>("save a domain", put, &values).await.map(drop)
+    }
+
+    async fn remove_domain(&self, pattern: &HostPattern) -> Result<bool, StoreError> {
+        let delete = "DELETE FROM domains WHERE pattern = $1 RETURNING pattern";
+        Ok(self.write::<()>("remove a domain", delete, &[text(pattern.as_str())]).await?.is_some())
+    }
+
+    async fn add_report(&self, report: &Report) -> Result<(), StoreError> {
+        let add = "INSERT INTO reports (key, reason, comment, count, reported_at) VALUES ($1, $2, $3, $4, $5)
+                   ON CONFLICT (key, reason) DO UPDATE
+                   SET comment = coalesce(reports.comment, $3), count = reports.count + $4, reported_at = $5";
+        let Report { link, reason, comment, count, reported_at } = report;
+        let comment = Value::Text(comment.as_ref().map(Title::as_str));
+        let values = [number(link.get()), text(reason), comment, number(*count), number(reported_at.get())];
+        self.write::<()>("save a report", add, &values).await.map(drop)
+    }
+
+    async fn list_reports(&self, limit: usize) -> Result<Vec<Report>, StoreError> {
+        let list = "SELECT key, reason, comment, count, reported_at FROM reports ORDER BY reported_at DESC LIMIT $1";
+        let report = |(link, reason, comment, count, at): (i64, String, Option<String>, i64, i64)| {
+            let comment = comment.map(Title::from_stored);
+            Ok(Report { link: key(link)?, reason, comment, count, reported_at: moment(at)? })
+        };
+        self.read("list reports", list, &[number(limit)]).await?.into_iter().map(report).collect()
+    }
+
+    async fn remove_reports(&self, link: Key) -> Result<(), StoreError> {
+        self.write::<()>("remove reports", "DELETE FROM reports WHERE key = $1", &[number(link.get())]).await.map(drop)
+    }
+}

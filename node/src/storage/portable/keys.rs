@@ -1,0 +1,103 @@
+//! API keys and their owners.
+
+use async_trait::async_trait;
+
+use super::{Statements, Value, number, text};
+use crate::domain::access::{ApiKeyHash, OwnerId, Scopes};
+use crate::domain::identity::Namespaces;
+use crate::domain::label::Title;
+use crate::domain::timestamp::UnixMs;
+use crate::ports::key_store::{KeyRecord, KeyStore, NewKey};
+use crate::ports::link_store::StoreError;
+use crate::storage::columns::moment;
+
+/// The columns of a [`KeyRow`].
+macro_rules! columns {
+    () => {
+        "id, owner_id, (SELECT owners.name FROM owners WHERE owners.id = owner_id) AS owner_name, name, scopes,
+         namespaces, created_at, revoked_at, expires_at, last_used_at"
+    };
+}
+
+/// One row of `api_keys`, with its owner's name.
+#[derive(Debug, sqlx_macros::FromRow)]
+struct KeyRow {
+    id: i64,
+    owner_id: i32,
+    owner_name: String,
+    name: String,
+    scopes: i16,
+    namespaces: Option<String>,
+    created_at: i64,
+    revoked_at: Option<i64>,
+    expires_at: Option<i64>,
+    last_used_at: Option<i64>,
+}
+
+fn record(row: KeyRow) -> Result<KeyRecord, StoreError> {
+    let scopes = u8::try_from(row.scopes).map_err(|_| StoreError::Corrupt { what: "api_keys.scopes" })?;
+    Ok(KeyRecord {
+        id: row.id,
+        name: Title::from_stored(row.name),
+        owner: OwnerId(row.owner_id.into()),
+        owner_name: Title::from_stored(row.owner_name),
+        scopes: Scopes::from_bits(scopes),
+        namespaces: Namespaces::from_stored(row.namespaces.as_deref()),
+        created_at: moment(row.created_at)?,
+        revoked_at: row.revoked_at.map(moment).transpose()?,
+        expires_at: row.expires_at.map(moment).transpose()?,
+        last_used_at: row.last_used_at.map(moment).transpose()?,
+    })
+}
+
+#[async_trait]
+impl<S: Statements> KeyStore for S {
+    /// While the primary is down, a key that was revoked in the last seconds before may still work.
+    async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
+        let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1 AND revoked_at IS NULL");
+        self.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+    }
+
+    async fn insert_key(&self, key: NewKey) -> Result<KeyRecord, StoreError> {
+        let owner = text(key.owner_name.as_str());
+        let insert = "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO NOTHING";
+        self.write::<()>("create an owner", insert, &[owner]).await?;
+        let insert = concat!(
+            "INSERT INTO api_keys (owner_id, name, hash, scopes, created_at, namespaces, expires_at)
+             SELECT id, $2, $3, $4, $5, $6, $7 FROM owners WHERE name = $1 RETURNING ",
+            columns!()
+        );
+        let namespaces = key.namespaces.to_stored();
+        let values = [
+            owner,
+            text(key.name.as_str()),
+            Value::Bytes(&key.hash.0),
+            number(key.scopes.bits()),
+            number(key.created_at.get()),
+            Value::Text(namespaces.as_deref()),
+            Value::Number(key.expires_at.map(UnixMs::get)),
+        ];
+        record(self.write("save an API key", insert, &values).await?.ok_or(StoreError::Corrupt { what: "owners" })?)
+    }
+
+    async fn list_keys(&self, after: i64, limit: usize) -> Result<Vec<KeyRecord>, StoreError> {
+        let list = concat!("SELECT ", columns!(), " FROM api_keys WHERE id > $1 ORDER BY id LIMIT $2");
+        self.read("list API keys", list, &[number(after), number(limit)]).await?.into_iter().map(record).collect()
+    }
+
+    async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {
+        let update = "UPDATE api_keys SET expires_at = $2 WHERE id = $1 AND (expires_at IS NULL OR expires_at > $2)";
+        self.write::<()>("let an API key expire", update, &[number(id), number(at.get())]).await.map(drop)
+    }
+
+    async fn note_key_use(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {
+        let update = "UPDATE api_keys SET last_used_at = $2 WHERE id = $1 AND coalesce(last_used_at, 0) < $2";
+        self.write::<()>("record the use of an API key", update, &[number(id), number(at.get())]).await.map(drop)
+    }
+
+    async fn revoke_key(&self, id: i64, at: UnixMs) -> Result<Option<KeyRecord>, StoreError> {
+        let update =
+            concat!("UPDATE api_keys SET revoked_at = coalesce(revoked_at, $2) WHERE id = $1 RETURNING ", columns!());
+        self.write("revoke an API key", update, &[number(id), number(at.get())]).await?.map(record).transpose()
+    }
+}

@@ -1,0 +1,28 @@
+//! Runs the statements that are the same in both databases.
+
+use sqlx::postgres::PgPool;
+
+use super::PgStore;
+use crate::ports::link_store::StoreError;
+use crate::storage::portable::{Row, Statements, Value, bind};
+
+impl Statements for PgStore {
+    async fn read<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<R>, StoreError> {
+        self.read_anywhere(operation, |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await }).await
+    }
+
+    async fn write<R: Row>(
+        &self,
+        operation: &'static str,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Option<R>, StoreError> {
+        let run = |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await };
+        Ok(self.run_unrepeatable(operation, run).await?.into_iter().next())
+    }
+}

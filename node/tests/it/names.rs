@@ -1,0 +1,198 @@
+//! Names that forgive: punctuation, case, slashes and other scripts, renaming, and getting a deleted link back.
+
+use serde_json::{Value, json};
+
+use crate::support::fleet::{Fleet, followed, on_both_databases};
+use crate::support::{Client, Response, TestNode, eventually, in_parallel};
+
+const URL: &str = "https://example.com/";
+const OTHER: &str = "https://example.org/";
+const LINKS: [&str; 2] = ["links:read", "links:write"];
+
+fn named(alias: &str, url: &str) -> Value {
+    json!({ "url": url, "alias": alias })
+}
+
+async fn rename(client: &Client, from: &str, to: &str) -> Response {
+    client.patch(&format!("/api/v1/links/{from}"), &json!({ "alias": to })).await
+}
+
+#[tokio::test]
+async fn punctuation_after_a_link_is_ignored() {
+    let node = TestNode::start().await;
+    let generated = node.client().create(&json!({ "url": URL })).await;
+    node.client().create(&named("spring-sale", URL)).await;
+    node.client().create(&named("spring-sale-", OTHER)).await;
+    for name in ["spring-sale", generated["code"].as_str().unwrap()] {
+        for end in [".", ")", ",", "%20", ").", "/.", "!", "%E3%80%82", "%C2%A0"] {
+            assert_eq!(node.visitor().location(&format!("{name}{end}")).await, URL);
+        }
+    }
+    assert_eq!(node.visitor().location("spring-sale-.").await, OTHER);
+    for path in ["/spring-sale_", "/spring-sale.x", "/spring-sale/x", "/case%20spring-sale"] {
+        node.visitor().get(path).await.problem(404, "link-not-found");
+    }
+}
+
+#[tokio::test]
+async fn with_the_setting_the_case_of_aliases_is_ignored_and_collisions_are_refused() {
+    let node = TestNode::start_with(&[("links.ignore_case", "true")]).await;
+    let client = node.client();
+    for (alias, typed) in [("Sale", "sALE"), ("Spring-Sale", "spring-sale"), ("Весна", "ВЕСНА")] {
+        client.create(&named(alias, URL)).await;
+        assert_eq!(client.location(typed).await, URL);
+        client.try_create(&named(typed, OTHER)).await.problem(409, "alias-taken");
+    }
+    assert_eq!(rename(&client, "Sale", "SALE").await.json()["code"], "SALE", "a link doesn't collide with itself");
+    client.create(&json!({ "url": OTHER, "alias": "saLe", "restore": {} })).await;
+    assert_eq!([client.location("saLe").await, client.location("sale").await], [OTHER, URL], "the exact name wins");
+}
+
+#[tokio::test]
+async fn aliases_can_have_slashes_dots_and_other_scripts_but_not_imitate_others() {
+    on_both_databases(async |client| {
+        for (alias, path) in [("2023/review", "2023/review"), ("v1.2", "v1.2"), ("café", "cafe%CC%81")] {
+            let created = client.try_create(&named(alias, URL)).await;
+            assert!(created.json()["short_url"].as_str().unwrap().ends_with(alias));
+            assert!(created.header("location").is_ascii());
+            assert_eq!(client.location(path).await, URL);
+            let shown = client.get(&format!("/api/v1/links/{}", path.replace('/', "%2F"))).await;
+            assert_eq!(shown.json()["code"], alias);
+        }
+        let stranger = client.of_owner("stranger", &LINKS).await;
+        client.create(&named("paypal", URL)).await;
+        for imitation in ["p\u{430}ypal", "paypa1", "paypaI", "2O23/review"] {
+            let restored = json!({ "url": OTHER, "alias": imitation, "restore": {} });
+            let as_code = json!({ "url": OTHER, "alias": "harmless-name", "restore": { "drawn_code": imitation } });
+            for body in [named(imitation, OTHER), restored, as_code] {
+                assert!(stranger.try_create(&body).await.problem(409, "alias-taken").contains("looks like"));
+            }
+            rename(&client, "v1.2", imitation).await.problem(409, "alias-taken");
+        }
+        client.try_create(&named("api/v2", URL)).await.problem(422, "alias-reserved");
+        client.get("/api/v2").await.problem(404, "not-found");
+        client.delete("/api/v2").await.problem(404, "not-found");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_renamed_link_keeps_its_clicks_and_all_its_names() {
+    on_both_databases(async |client| {
+        let code = client.create(&json!({ "url": URL })).await["code"].as_str().unwrap().to_owned();
+        client.create(&named("taken", URL)).await;
+        let names = [code.as_str(), "short", "a-long-name", "last"];
+        for pair in names.windows(2) {
+            assert_eq!(rename(&client, pair[0], pair[1]).await.json()["code"], pair[1]);
+        }
+        let refused = client.patch("/api/v1/links/last", &json!({ "alias": "taken", "title": "No" })).await;
+        refused.problem(409, "alias-taken");
+        let link = client.patch("/api/v1/links/short", &json!({ "url": OTHER })).await.json();
+        assert_eq!((&link["former_codes"], &link["title"]), (&json!(names[..3]), &Value::Null));
+        for name in names {
+            assert_eq!(client.location(name).await, OTHER);
+            client.try_create(&named(name, URL)).await.problem(409, "alias-taken");
+            rename(&client, "taken", name).await.problem(409, "alias-taken");
+        }
+        eventually("four clicks", || async { client.get("/api/v1/links/last/stats").await.json()["clicks"] == 4 })
+            .await;
+        for (query, count) in [("owner=all&deleted=true", 2), ("q=last", 1)] {
+            let listed = client.get(&format!("/api/v1/links?{query}")).await.json();
+            assert_eq!(listed["links"].as_array().unwrap().len(), count, "{listed}");
+        }
+        for number in 3..10 {
+            assert_eq!(rename(&client, "last", &format!("name-{number}")).await.status, 200);
+        }
+        rename(&client, "last", "one-more").await.problem(422, "invalid-alias");
+        assert_eq!(rename(&client, "last", &code).await.json()["code"], code);
+        client.delete("/api/v1/links/short").await;
+        client.get("/last").await.problem(410, "link-deleted");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn of_requests_for_similar_names_on_two_nodes_one_wins() {
+    let fleet = Fleet::small(2).await;
+    let clients = [fleet.client(0), fleet.client(1)];
+    for round in 2..10 {
+        let own = format!("own-{round}");
+        clients[0].create(&named(&own, OTHER)).await;
+        let names = ["sale", "sa1e", "s\u{430}le", "sale"].map(|name| format!("{name}{round}"));
+        let answers = in_parallel(4, 0..4, async |index| match index {
+            0 => rename(&clients[0], &own, &names[0]).await,
+            _ => clients[index % 2].try_create(&named(&names[index], URL)).await,
+        });
+        let answers = answers.await;
+        let winners: Vec<_> = answers.iter().filter(|answer| answer.status != 409).map(Response::json).collect();
+        assert_eq!(winners.len(), 1, "{answers:?}");
+        for client in &clients {
+            assert_eq!(followed(client, winners[0]["code"].as_str().unwrap()).await, winners[0]["url"]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_owner_who_deleted_a_link_gets_it_back() {
+    on_both_databases(async |admin| {
+        let owner = admin.of_owner("owner", &LINKS).await;
+        let is_listed = async || !owner.get("/api/v1/links?sort=clicks").await.json()["links"][0].is_null();
+        for alias in ["short", "a-long-name"] {
+            let path = format!("/api/v1/links/{alias}");
+            owner.create(&json!({ "url": URL, "alias": alias, "title": "Erased" })).await;
+            owner.location(alias).await;
+            eventually("the click is counted", is_listed).await;
+            owner.delete(&path).await;
+            admin.try_create(&named(alias, OTHER)).await.problem(409, "alias-taken");
+            let back = owner.try_create(&named(alias, OTHER)).await;
+            assert_eq!((back.status.as_u16(), &back.json()["title"]), (201, &Value::Null));
+            assert!(is_listed().await);
+            assert_eq!(owner.head(&format!("/{alias}")).await.header("location"), OTHER);
+            // An owner can't escape an admin by deleting first.
+            if alias == "short" {
+                owner.delete(&path).await;
+            }
+            assert_eq!(admin.delete(&path).await.status, 204);
+            owner.try_create(&named(alias, URL)).await.problem(409, "alias-taken");
+        }
+        owner.create(&named("illegal", URL)).await;
+        admin.patch("/api/v1/links/illegal", &json!({ "disabled": { "status": 451 } })).await;
+        assert_eq!(owner.delete("/api/v1/links/illegal").await.status, 204);
+        owner.try_create(&named("illegal", URL)).await.problem(409, "alias-taken");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_deleted_link_is_lost_after_30_days() {
+    let fleet = Fleet::small(1).await;
+    let client = fleet.client(0);
+    client.create(&named("sale", URL)).await;
+    for (hours, status) in [(30 * 24 - 1, 201), (30 * 24 + 1, 409)] {
+        client.delete("/api/v1/links/sale").await;
+        let earlier = format!("(naming::json ->> 'reclaim_until')::bigint - {hours} * 3600000::bigint");
+        fleet
+            .primary
+            .execute_on("stint", &format!("UPDATE links SET naming = json_build_object('reclaim_until', {earlier})"));
+        assert_eq!(client.try_create(&named("sale", URL)).await.status, status);
+    }
+}
+
+#[tokio::test]
+async fn the_same_url_and_alias_return_the_link_unless_it_would_behave_differently() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    for alias in ["sale", "spring-sale"] {
+        let link = client.create(&json!({ "url": URL, "alias": alias, "title": "Sale" })).await;
+        let again = client.try_create(&named(alias, URL)).await;
+        assert_eq!((again.status.as_u16(), again.json()), (200, link));
+        node.visitor().try_create(&named(alias, URL)).await.problem(409, "alias-taken");
+        for (field, value) in [("password", json!("x")), ("max_visits", json!(1)), ("reuse", json!(false))] {
+            client.try_create(&json!({ "url": URL, "alias": alias, field: value })).await.problem(409, "alias-taken");
+        }
+    }
+    for (password, status) in [(Some("one"), 201), (Some("one"), 200), (Some("two"), 409), (None, 409)] {
+        let body = json!({ "url": URL, "alias": "locked", "password": password });
+        assert_eq!(client.try_create(&body).await.status, status);
+    }
+}
