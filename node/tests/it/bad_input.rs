@@ -17,18 +17,17 @@ async fn urls_that_can_not_be_targets_are_refused() {
     let long = format!("https://example.com/{}", "x".repeat(70_000));
     for (url, hint) in [
         ("", "give the URL"),
-        (&*long, "8192"),
-        ("javascript:alert(1)", "http://"),
-        ("data:text/html,hello", "http://"),
-        ("file:///etc/passwd", "http://"),
-        ("example.com", "http://"),
+        (&*long, "65536"),
+        ("javascript:alert(1)", "unsafe"),
+        ("data:text/html,hello", "unsafe"),
+        ("file:///etc/passwd", "unsafe"),
+        ("example", "https://"),
         ("https://", "no host"),
         ("https:///path", "no host"),
         ("http://?x", "no host"),
         ("https://example.com/a\u{1}b", "control character"),
         ("https://example.com/\r\nSet-Cookie:%20a=b", "control character"),
-        ("https://example.com/a b", "%20"),
-        ("https://exa mple.com/", "%20"),
+        ("https://exa mple.com/", "` `"),
         ("https://example.com:99999/", "port"),
         ("https://[::1/", "IPv6"),
         ("https://a<b/", "`<`"),
@@ -44,7 +43,7 @@ async fn urls_that_can_not_be_targets_are_refused() {
 
 #[tokio::test]
 async fn a_link_to_stint_itself_is_refused() {
-    let node = TestNode::start().await;
+    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
     let port = node.node.address.port();
     for host in [
         "127.0.0.1",
@@ -87,7 +86,7 @@ async fn invalid_aliases_are_refused() {
         ("", "invalid-alias"),
         (&*"x".repeat(65), "invalid-alias"),
         ("a b", "invalid-alias"),
-        ("a/b", "invalid-alias"),
+        ("a//b", "invalid-alias"),
         ("été", "invalid-alias"),
         ("a+", "invalid-alias"),
         ("a\0", "invalid-alias"),

@@ -56,7 +56,7 @@ async fn the_request_s_query_is_not_passed_on_and_longer_paths_are_not_links() {
     let node = TestNode::start().await;
     node.client().create(&json!({ "url": "https://example.com/x?a=1", "alias": "query" })).await;
     assert_eq!(node.visitor().location("query?b=2&utm_source=mail").await, "https://example.com/x?a=1");
-    node.visitor().get("/query/more").await.problem(404, "not-found");
+    node.visitor().get("/query/more").await.problem(404, "link-not-found");
 }
 
 #[tokio::test]
@@ -89,9 +89,9 @@ async fn an_unknown_code_gets_404_and_an_unsupported_method_405() {
     for path in ["/Nothing", "/x", "/zzzzzzzzzzz", "/not-there_", &format!("/{}", "y".repeat(64))] {
         node.visitor().get(path).await.problem(404, "link-not-found");
     }
-    let post = node.visitor().post("/Nothing", &json!({})).await;
-    post.problem(405, "method-not-allowed");
-    assert!(post.header("allow").contains("GET"), "{post:?}");
+    let put = node.visitor().put("/Nothing", &json!({})).await;
+    put.problem(405, "method-not-allowed");
+    assert!(put.header("allow").contains("GET"), "{put:?}");
     node.visitor().delete("/api/v1/links").await.problem(405, "method-not-allowed");
 }
 

@@ -166,7 +166,7 @@ async fn a_list_of_urls_may_hold_commas_but_no_two_urls_in_a_line() {
     let setup = Setup::start().await;
     let list = "https://example.com/maps/@52.5,13.4,15z\nhttps://example.com/;b\nhttps://example.com/a,b\n";
     setup.import(list, &[]).await.all_created(3);
-    let two = "https://example.com/\nhttps://bit.ly/3xYzA1b,https://www.example.com/shoes\n";
+    let two = "https://example.com/\nhttps://sho.rt/3xYzA1b,https://www.example.com/shoes\n";
     let imported = setup.import(two, &[]).await;
     assert_eq!(imported.status, Some(1));
     assert!(imported.said.contains("line 2: ") && imported.said.contains("--format"), "{}", imported.said);

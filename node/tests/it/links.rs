@@ -169,7 +169,7 @@ async fn a_change_touches_only_the_fields_given() {
         (json!({ "url": null }), "invalid-field"),
         (json!({ "url": "javascript:x" }), "invalid-url"),
         (json!({ "max_visits": 0 }), "invalid-field"),
-        (json!({ "alias": "renamed" }), "invalid-field"),
+        (json!({ "code": "renamed" }), "invalid-field"),
         (json!({ "expires_at": "2001-01-01T00:00:00Z" }), "invalid-field"),
     ] {
         node.client().patch("/api/v1/links/changed", &change).await.problem(422, slug);

@@ -59,7 +59,7 @@ async fn links_are_found_tagged_disabled_and_deleted_in_a_browser() {
     assert_eq!(node.visitor().get("/link01").await.problem(410, "link-disabled"), "The sale is over.");
     with(&[("do", "enable")]).await;
     assert_eq!(node.visitor().get("/link02").await.status, 302);
-    assert!(with(&[("do", "delete")]).await.text().contains("You can’t undo this"));
+    assert!(with(&[("do", "delete")]).await.text().contains("Nobody can open what you delete"));
     assert_eq!(node.visitor().get("/link01").await.status, 302, "nothing is deleted before it is confirmed");
     with(&[("do", "delete"), ("confirmed", "yes")]).await;
     node.visitor().get("/link01").await.problem(410, "link-deleted");

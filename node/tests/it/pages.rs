@@ -46,8 +46,8 @@ async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
     let own = format!("http://{}", node.node.address);
     let short = addresses(&made).into_iter().find(|address| address.starts_with(&own)).expect("the short URL is shown");
     assert_eq!(node.visitor().location(&short[own.len() + 1..]).await, "https://example.com/?a=1&b=%C3%BC+%20");
-    let refused = browser.submit("/", &[("url", "example.com")]).await;
-    assert!(refused.status == 422 && refused.text().contains("http://"), "{refused:?}");
+    let refused = browser.submit("/", &[("url", "example")]).await;
+    assert!(refused.status == 422 && refused.text().contains("write it as https://"), "{refused:?}");
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn a_custom_link_has_the_name_last_day_and_tags_from_the_form() {
     assert_eq!(browser.submit("/", &fields).await.status, 200);
     let link = node.client().get("/api/v1/links/spring").await.json();
     assert_eq!((&link["expires_at"], &link["tags"]), (&json!("2099-05-31T23:59:59.999Z"), &json!(["a", "b"])));
-    let taken = browser.submit("/", &fields).await;
+    let taken = browser.submit("/", &[("url", "https://b.example/"), fields[1], fields[2]]).await;
     assert_eq!(taken.status, 409);
     assert!(taken.text().contains("value=\"2099-05-31\""), "the form keeps what was entered: {taken:?}");
 }

@@ -7,8 +7,12 @@ use serde_json::{Value, json};
 
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
-/// Each operation below `/api/v1`, the scope that it needs, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 29] = [
+/// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
+const OPERATIONS: [(&str, &str, &str); 38] = [
+    ("GET /audit", "admin", ""),
+    ("GET /domains", "admin", ""),
+    ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
+    ("DELETE /domains/{pattern}", "admin", ""),
     ("GET /cluster", "admin", ""),
     ("POST /cluster/leader", "admin", r#"{"node_id": 9}"#),
     ("POST /cluster/members", "admin", r#"{"node_id": 9, "address": "127.0.0.1:1"}"#),
@@ -19,6 +23,7 @@ const OPERATIONS: [(&str, &str, &str); 29] = [
     ("GET /keys", "admin", ""),
     ("POST /keys", "admin", r#"{"name": "new", "scopes": ["admin"]}"#),
     ("DELETE /keys/{id}", "admin", ""),
+    ("POST /keys/{id}/rotate", "admin", "{}"),
     ("GET /links", "links:read", ""),
     ("POST /links", "links:write", r#"{"url": "https://example.com/"}"#),
     ("POST /links/bulk", "links:write", "[]"),
@@ -32,6 +37,10 @@ const OPERATIONS: [(&str, &str, &str); 29] = [
     ("POST /namespaces", "admin", r#"{"name": "orders"}"#),
     ("GET /namespaces/{name}", "ids", ""),
     ("PATCH /namespaces/{name}", "admin", r#"{"floor": 5}"#),
+    ("GET /reports", "admin", ""),
+    ("POST /links/{code}/reports", "", r#"{"reason": "spam"}"#),
+    ("DELETE /links/{code}/reports", "admin", ""),
+    ("GET /shorten", "links:shorten links:write", ""),
     ("GET /stats", "links:read", ""),
     ("GET /stats/live", "links:read", ""),
     ("GET /stats/missing", "admin", ""),
@@ -42,6 +51,7 @@ const OPERATIONS: [(&str, &str, &str); 29] = [
 
 async fn status(client: &Client, operation: &str, body: &'static str) -> u16 {
     let (method, path) = operation.split_once(' ').unwrap();
+    let path = path.replace("/shorten", "/shorten?url=example.com");
     let path: Vec<_> = path.split('/').map(|part| if part.starts_with('{') { "99" } else { part }).collect();
     let (path, headers) = (format!("/api/v1{}", path.join("/")), [("content-type", "application/json")]);
     client.begin(client.request(method.parse().unwrap(), &path, &headers, Body::from(body))).await.status().as_u16()
@@ -65,10 +75,11 @@ async fn each_operation_needs_exactly_its_scope() {
     for (operation, needed, body) in OPERATIONS {
         assert_eq!(status(&node.visitor(), operation, body).await == 401, !needed.is_empty(), "{operation}");
     }
-    for scope in ["links:read", "links:write", "ids", "admin"] {
+    for scope in ["links:read", "links:write", "links:shorten", "ids", "admin"] {
         let key = new_key(&node, &json!({ "name": "test", "scopes": [scope] })).await;
         let client = node.client().with_key(Some(&key));
-        let is_refused = |needed: &str| !needed.is_empty() && scope != needed && scope != "admin";
+        let is_refused =
+            |needed: &str| !needed.is_empty() && needed.split(' ').all(|one| one != scope) && scope != "admin";
         for (operation, needed, body) in OPERATIONS {
             let status = status(&client, operation, body).await;
             assert!(status != 401 && (status == 403) == is_refused(needed), "{operation} with {scope}: {status}");

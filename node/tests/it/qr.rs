@@ -12,7 +12,7 @@ async fn anybody_who_knows_a_link_gets_its_qr_code_and_no_visit_is_counted() {
     let svg = visitor.get("/api/v1/links/drawn/qr").await;
     assert_eq!(svg.status, 200);
     assert_eq!(svg.header("content-type"), "image/svg+xml");
-    assert_eq!(svg.header("cache-control"), "public, max-age=86400");
+    assert_eq!(svg.header("cache-control"), "no-cache");
     assert!(svg.text().contains("width=\"512\" height=\"512\""), "{}", svg.text());
     let png = visitor.get("/api/v1/links/drawn/qr?format=png&size=64&level=low").await;
     assert_eq!((png.status.as_u16(), png.header("content-type")), (200, "image/png"));

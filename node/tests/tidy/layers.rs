@@ -260,9 +260,9 @@ mod tests {
 
     #[test]
     fn a_framework_in_the_domain_is_reported() {
-        let known = dependencies("[dependencies]\nserde_json = \"1\"\nurl = \"2\"\n[dev-dependencies]\nx = \"1\"\n");
-        assert_eq!(known, ["serde_json", "url"].map(str::to_owned).into());
-        let text = "use url::Url;\nfn f() {\n    serde_json::from_str(\"\") }";
+        let known = dependencies("[dependencies]\ntoml = \"1\"\nurl = \"2\"\n[dev-dependencies]\nx = \"1\"\n");
+        assert_eq!(known, ["toml", "url"].map(str::to_owned).into());
+        let text = "use url::Url;\nfn f() {\n    toml::from_str(\"\") }";
         let rule = |source: &Source| domain(source, &known);
         assert_eq!(lines(rule, "node/src/domain/x.rs", text), [3]);
         assert_eq!(lines(rule, "node/src/http/x.rs", text), [0; 0]);

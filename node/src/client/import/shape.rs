@@ -227,7 +227,7 @@ fn is_code(text: &str) -> bool {
 
 /// Whether a line in a list of URLs looks like several cells with one URL each.
 pub(super) fn holds_two_urls(line: &str) -> bool {
-    line.split(is_delimiter).filter(|cell| is_one_url(cell.trim())).count() > 1
+    line.split(is_delimiter).flat_map(str::split_whitespace).filter(|cell| is_one_url(cell)).count() > 1
 }
 
 #[cfg(test)]

@@ -39,7 +39,7 @@ pub(in crate::http) struct CreateKeyRequest {
     #[schema(example = "marketing")]
     owner: Option<String>,
     /// What the key allows: `links:read`, `links:write`, `links:shorten`, `ids`, `admin`.
-    #[schema(example = json!(["links:read", "links:write"]))]
+    #[schema(min_items = 1, example = json!(["links:read", "links:write"]))]
     scopes: Vec<String>,
     /// The only namespaces that the key may use. `*` stands for any text, as in `orders.*`. By default, it may use all.
     #[schema(example = json!(null))]

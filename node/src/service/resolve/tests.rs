@@ -367,7 +367,7 @@ async fn if_the_store_is_down_all_waiting_requests_fail_and_the_next_one_tries_a
 #[tokio::test]
 async fn invalid_names_are_not_found_without_reading_the_store() {
     let case = Case::new();
-    for name in ["", "a b", "a/b", "é", "a\0", &"x".repeat(65)] {
+    for name in ["", "a b", "a//b", "a.", "favicon.ico", "api/x", "a+", "🎁", &"x".repeat(65)] {
         assert_eq!(case.try_follow(name, true).await.unwrap(), Follow::Missing, "{name:?}");
     }
     assert_eq!(case.store.reads(), 0);

@@ -23,8 +23,8 @@ use crate::http::state::Api;
 const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
 const MAX_SIZE: u32 = 2048;
-/// A short URL never changes, so its image can be cached.
-const ONE_DAY: HeaderValue = HeaderValue::from_static("public, max-age=86400");
+/// The image changes when the link is renamed.
+const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 
 /// The properties of the image.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -108,7 +108,7 @@ pub(in crate::http) async fn qr_code(
         QrFormat::Svg => ("image/svg+xml", drawing.svg(size).into_bytes()),
         QrFormat::Png => ("image/png", drawing.png(size).map_err(refuse)?),
     };
-    let headers = [(header::CONTENT_TYPE, HeaderValue::from_static(content_type)), (header::CACHE_CONTROL, ONE_DAY)];
+    let headers = [(header::CONTENT_TYPE, HeaderValue::from_static(content_type)), (header::CACHE_CONTROL, REVALIDATE)];
     Ok((headers, image).into_response())
 }
 

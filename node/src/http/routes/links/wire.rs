@@ -26,6 +26,7 @@ const UNAVAILABLE_FOR_LEGAL_REASONS: u16 = 451;
 /// A request for a link.
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(examples(json!({ "url": "https://example.com/a/long/address", "alias": "summer1" })))]
 pub(in crate::http) struct CreateLinkRequest {
     /// The target: at most 65,536 bytes. A valid URL is stored exactly as you send it. Spaces around it are removed, spaces
     /// in it become `%20`, and `example.com/page` gets `https://`.
@@ -112,6 +113,7 @@ pub(in crate::http) struct RestoreRequest {
 #[expect(clippy::option_option, reason = "a field can be missing, null or a value")]
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(examples(json!({ "title": "Summer sale" })))]
 pub(in crate::http) struct UpdateLinkRequest {
     /// The new target.
     #[serde(default, deserialize_with = "double_option")]
