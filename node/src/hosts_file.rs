@@ -1,4 +1,5 @@
-//! A file with domains: one pattern on each line, or the format of `/etc/hosts`, in which most blocklists are published.
+//! A file with domains: one pattern on each line, or the format of `/etc/hosts`, in which most blocklists are
+//! published.
 //!
 //! The file is read again when it changes. If it then can't be used, the domains from before still apply.
 

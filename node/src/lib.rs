@@ -3,7 +3,8 @@
 //! - [`domain`]: validated values
 //! - [`ports`]: traits for everything that the use cases need, such as databases and caches
 //! - [`batch`]: combines requests to the database
-//! - [`service`]: the use cases. They use other components through ports, except for the cache in memory and the sources
+//! - [`service`]: the use cases. They use other components through ports, except for the cache in memory and the
+//! sources
 //!   of IDs
 //! - [`storage`], [`cache`], [`ids`], [`clicks`], [`limits`]: implementations of the ports. Some of them use
 //!   [`redis_server`]

@@ -56,8 +56,8 @@ pub fn is_reserved(name: &str) -> bool {
         || RESERVED_WORDS.iter().chain(&RESERVED_FILES).any(|word| word.eq_ignore_ascii_case(first))
 }
 
-/// Whether `name` has 1 to 64 characters: letters and digits of any modern script, `_` and `-`, with `.` and `/` between
-/// them. This is true for every code, too.
+/// Whether `name` has 1 to 64 characters: letters and digits of any modern script, `_` and `-`, with `.` and `/`
+/// between them. This is true for every code, too.
 pub fn is_well_formed(name: &str) -> bool {
     check(name).is_ok()
 }
@@ -104,8 +104,8 @@ impl Alias {
         &self.0
     }
 
-    /// A name that is equal for all aliases that look alike, such as `paypal` and `paypa1` (the skeleton of UTS #39). It
-    /// is stored like an alias. Because of its space, it can't be requested as one.
+    /// A name that is equal for all aliases that look alike, such as `paypal` and `paypa1` (the skeleton of UTS #39).
+    /// It is stored like an alias. Because of its space, it can't be requested as one.
     #[must_use]
     pub fn look_alike_form(&self) -> Self {
         Self("look ".chars().chain(skeleton(&self.0)).collect())

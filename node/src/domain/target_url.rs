@@ -99,8 +99,8 @@ impl TargetUrl {
         is_web(self.scheme())
     }
 
-    /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a second
-    /// one, for visitors without the app.
+    /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a
+    /// second one, for visitors without the app.
     pub fn hosts(&self) -> impl Iterator<Item = Cow<'_, str>> {
         let parameters = if self.scheme().eq_ignore_ascii_case("intent") { &self.0 } else { "" };
         let fallbacks = parameters.split_terminator(';').filter_map(|parameter| {

@@ -282,8 +282,8 @@ impl LinkChange {
         self.by_admin || !new.iter().chain(&content.disabled).any(Disabled::is_legal)
     }
 
-    /// Applies the change to a link's content. The link stays disabled if that isn't allowed to change, because an admin
-    /// may have disabled it after the change was checked.
+    /// Applies the change to a link's content. The link stays disabled if that isn't allowed to change, because an
+    /// admin may have disabled it after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
         let may_enable = self.is_allowed(content);
         set(&mut content.disabled, self.disabled.filter(|_| may_enable));

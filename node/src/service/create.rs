@@ -80,8 +80,8 @@ pub struct Restored {
     pub drawn_code: Option<Alias>,
     /// Its earlier names, if it was renamed.
     pub former_codes: Vec<Alias>,
-    /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody could
-    /// take the link's code. A link to a blocked domain still doesn't redirect.
+    /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody
+    /// could take the link's code. A link to a blocked domain still doesn't redirect.
     pub by_admin: bool,
 }
 

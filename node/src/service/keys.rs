@@ -128,8 +128,8 @@ impl ManageKeys {
         self.audit.record(by, "key.create", details, self.insert(settings)).await
     }
 
-    /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest. `None` if
-    /// there is no such key, or if it is revoked.
+    /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest. `None`
+    /// if there is no such key, or if it is revoked.
     ///
     /// # Errors
     /// [`StoreError`]. The old key expires only if the new one exists.

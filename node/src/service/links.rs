@@ -154,8 +154,8 @@ impl ManageLinks {
         }
     }
 
-    /// Deletes the link with this code or alias. No other link ever gets its names. If its owner deletes it, the owner can
-    /// reclaim it for 30 days, unless an admin deletes it too.
+    /// Deletes the link with this code or alias. No other link ever gets its names. If its owner deletes it, the owner
+    /// can reclaim it for 30 days, unless an admin deletes it too.
     ///
     /// # Errors
     /// [`LinkError`]. Nothing was deleted.

@@ -149,8 +149,8 @@ impl ManageNamespaces {
         Ok(NamespacePage { namespaces, more })
     }
 
-    /// What is left of each namespace that `sender` may use at `now_ms`, in Unix milliseconds. Those that are nearly used
-    /// up come first, and then those that end first.
+    /// What is left of each namespace that `sender` may use at `now_ms`, in Unix milliseconds. Those that are nearly
+    /// used up come first, and then those that end first.
     ///
     /// # Errors
     /// [`NamespaceError`]

@@ -1,7 +1,7 @@
 //! Hashes and checks the passwords of links with Argon2id.
 //!
-//! One hash takes 19 MiB and tens of milliseconds, and anybody can send passwords. So a node computes only one at a time
-//! for visitors, and one for owners.
+//! One hash takes 19 MiB and tens of milliseconds, and anybody can send passwords. So a node computes only one at a
+//! time for visitors, and one for owners.
 
 use std::fmt;
 use std::str::FromStr;

@@ -131,7 +131,7 @@ impl ResolveLinks {
     }
 
     /// The exact name comes first, because generated codes and older aliases can differ only in case.
-    pub(super) async fn find_in_any_case(&self, name: &str, unconfirmed: &mut Option<StoreError>) -> Outcome {
+    async fn find_in_any_case(&self, name: &str, unconfirmed: &mut Option<StoreError>) -> Outcome {
         let Some(name) = possible_name(name) else { return Ok(None) };
         match self.find_candidate(&name, unconfirmed).await? {
             None if self.ignore_case => self.find_candidate(&name.caseless_form(), unconfirmed).await,
@@ -139,8 +139,8 @@ impl ResolveLinks {
         }
     }
 
-    /// While the primary is down, a name that a replica doesn't have is skipped, so that the next one can redirect. That
-    /// isn't enough for a 404, so the error is kept in `unconfirmed`.
+    /// While the primary is down, a name that a replica doesn't have is skipped, so that the next one can redirect.
+    /// That isn't enough for a 404, so the error is kept in `unconfirmed`.
     async fn find_candidate(&self, name: &Alias, unconfirmed: &mut Option<StoreError>) -> Outcome {
         match self.find_named(name).await {
             Err(error)
@@ -201,7 +201,8 @@ impl ResolveLinks {
         self.find_named(&name).await
     }
 
-    /// Reads the link with this code or alias from the primary. While there is none, a replica may return an older version.
+    /// Reads the link with this code or alias from the primary. While there is none, a replica may return an older
+    /// version.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -221,7 +222,8 @@ impl ResolveLinks {
         }
     }
 
-    async fn find_named(&self, name: &Alias) -> Outcome {
+    /// Finds the link with this name, or with this form of a name.
+    pub(super) async fn find_named(&self, name: &Alias) -> Outcome {
         let Some(key) = self.look_up(name).await? else { return Ok(None) };
         let found = self.find_key(key).await?;
         match found.as_ref().and_then(|(link, _)| link.naming.points_to) {

@@ -1,4 +1,5 @@
-//! The small tables, whose statements are the same in SQLite and Postgres: API keys, domains, reports and the audit log.
+//! The small tables, whose statements are the same in SQLite and Postgres: API keys, domains, reports and the audit
+//! log.
 
 mod abuse;
 mod audit;

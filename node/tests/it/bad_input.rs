@@ -87,7 +87,7 @@ async fn invalid_aliases_are_refused() {
         (&*"x".repeat(65), "invalid-alias"),
         ("a b", "invalid-alias"),
         ("a//b", "invalid-alias"),
-        ("été", "invalid-alias"),
+        ("🎁", "invalid-alias"),
         ("a+", "invalid-alias"),
         ("a\0", "invalid-alias"),
     ] {
@@ -114,7 +114,7 @@ async fn the_error_for_an_invalid_field_names_it() {
         (r#"{"url":"https://a.example","max_visits":1.5}"#, "max_visits"),
         (r#"{"url":"https://a.example","max_visits":18446744073709551615}"#, "max_visits"),
         (r#"{"url":"https://a.example","max_visits":99999999999999999999999}"#, "max_visits"),
-        (r#"{"url":"https://a.example","alias":"x","reuse":true}"#, "reuse"),
+        (r#"{"url":"https://a.example","title":"x","reuse":true}"#, "reuse"),
         (r#"{"url":"https://a.example","ulr":"https://b.example"}"#, "ulr"),
         (r#"{"url":"https://a.example","url":"https://b.example"}"#, "url"),
         (r#"{"url":"https://a.example","restore":{"deleted":true}}"#, "restore.deleted"),

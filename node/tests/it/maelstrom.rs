@@ -22,7 +22,8 @@ struct Instance {
 /// Builds the example. cargo does this by itself only if it tests all targets.
 async fn built() -> PathBuf {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["build", "--quiet", "-p", "stint", "--example", "maelstrom_unique_ids"]);
+    // The same packages as in `make test`, so that nothing is compiled again.
+    cargo.args(["build", "--quiet", "--workspace", "--exclude", "stint-loadtest", "--example", "maelstrom_unique_ids"]);
     // Build scripts depend on the variables that cargo sets for tests, and would run again.
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();

@@ -43,6 +43,7 @@ async fn with_the_setting_the_case_of_aliases_is_ignored_and_collisions_are_refu
         assert_eq!(client.location(typed).await, URL);
         client.try_create(&named(typed, OTHER)).await.problem(409, "alias-taken");
     }
+    client.try_create(&named("SA1E", OTHER)).await.problem(409, "alias-taken");
     assert_eq!(rename(&client, "Sale", "SALE").await.json()["code"], "SALE", "a link doesn't collide with itself");
     client.create(&json!({ "url": OTHER, "alias": "saLe", "restore": {} })).await;
     assert_eq!([client.location("saLe").await, client.location("sale").await], [OTHER, URL], "the exact name wins");
@@ -68,6 +69,9 @@ async fn aliases_can_have_slashes_dots_and_other_scripts_but_not_imitate_others(
                 assert!(stranger.try_create(&body).await.problem(409, "alias-taken").contains("looks like"));
             }
             rename(&client, "v1.2", imitation).await.problem(409, "alias-taken");
+        }
+        for below in ["paypal/login", "paypa1/login", "PayPal/login"] {
+            stranger.try_create(&named(below, OTHER)).await.problem(409, "alias-taken");
         }
         client.try_create(&named("api/v2", URL)).await.problem(422, "alias-reserved");
         client.get("/api/v2").await.problem(404, "not-found");

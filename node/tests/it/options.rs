@@ -1,4 +1,5 @@
-//! Links that treat visitors differently: passing on requests, rules, passwords, a start time, and the operator's pages.
+//! Links that treat visitors differently: passing on requests, rules, passwords, a start time, and the operator's
+//! pages.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};

@@ -78,8 +78,8 @@ problems! {
     MethodNotAllowed: "method-not-allowed", METHOD_NOT_ALLOWED, "The method is not allowed here";
     /// The body did not arrive in time.
     BodyTooSlow: "body-too-slow", REQUEST_TIMEOUT, "The body took too long";
-    /// Another link has this alias or one that looks like it, or a deleted link had it. An alias never passes to another
-    /// link.
+    /// Another link has this alias or one that looks like it, or a deleted link had it. An alias never passes to
+    /// another link.
     AliasTaken: "alias-taken", CONFLICT, "The alias is taken";
     /// The namespace already exists with other settings, which can't be changed.
     NamespaceDiffers: "namespace-differs", CONFLICT, "The namespace has other settings";
@@ -109,8 +109,8 @@ problems! {
     InvalidField: "invalid-field", UNPROCESSABLE_ENTITY, "A field is invalid";
     /// The target must be a URL with an allowed scheme, at most 65,536 bytes, without control characters.
     InvalidUrl: "invalid-url", UNPROCESSABLE_ENTITY, "The URL can't be shortened";
-    /// The target's domain is blocked or belongs to another shortener, or its address is private. The operator can allow
-    /// it.
+    /// The target's domain is blocked or belongs to another shortener, or its address is private. The operator can
+    /// allow it.
     TargetRefused: "target-refused", UNPROCESSABLE_ENTITY, "Links to this site are not allowed";
     /// The target is on Stint's own host, so the link could lead to itself.
     LinkLoop: "link-loop", UNPROCESSABLE_ENTITY, "The URL leads back to this service";

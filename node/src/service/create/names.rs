@@ -15,7 +15,8 @@ use crate::ports::link_store::{AliasForm, Edit, NewLink, Rename};
 use crate::service::resolve::Located;
 
 impl CreateLinks {
-    /// Creates a link with an alias. If the owner already has this alias, its link is returned or reclaimed if possible.
+    /// Creates a link with an alias. If the owner already has this alias, its link is returned or reclaimed if
+    /// possible.
     pub(super) async fn insert_named(&self, new: NewLink, request: CreateRequest) -> Result<CreatedLink, CreateError> {
         let created = match (new.link().content, self.insert(new, request.is_bulk).await) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
@@ -129,12 +130,15 @@ impl CreateLinks {
         }
     }
 
-    /// Refuses a new alias `shop/login` if `shop` belongs to another owner. It would take that link's visitors if the
-    /// link passes on longer paths, now or later.
+    /// Refuses a new alias `shop/login` if `shop` or a similar name belongs to another owner. It would take that link's
+    /// visitors if the link passes on longer paths, now or later.
     pub(super) async fn check_parents(&self, alias: &Alias, owner: OwnerId) -> Result<(), CreateError> {
         let name = alias.as_str();
-        for (slash, _) in name.match_indices('/') {
-            if let Some((parent, _)) = self.resolve.find_in_any_case(&name[..slash], &mut None).await?
+        let parents = name.match_indices('/').map(|(slash, _)| Alias::from_stored(name[..slash].to_owned()));
+        let similar: Vec<_> =
+            parents.flat_map(|parent| [parent.look_alike_form(), parent.caseless_form(), parent]).collect();
+        for parent in similar {
+            if let Some((parent, _)) = self.resolve.find_named(&parent).await?
                 && (parent.owner != owner || (owner == OwnerId::ANONYMOUS && parent.options().forward_path))
                 && self.resolve.find(name).await?.is_none()
             {
@@ -145,10 +149,14 @@ impl CreateLinks {
     }
 
     /// The caseless form is always stored, so that operators can decide later to ignore case.
-    pub(super) fn forms(&self, alias: &Alias, by_admin: bool) -> [AliasForm; 2] {
-        [
-            AliasForm { name: alias.look_alike_form(), must_be_free: !by_admin },
-            AliasForm { name: alias.caseless_form(), must_be_free: !by_admin && self.resolve.ignore_case },
-        ]
+    pub(super) fn forms(&self, alias: &Alias, by_admin: bool) -> Vec<AliasForm> {
+        let form = |name, is_exclusive: bool| AliasForm { name, must_be_free: is_exclusive && !by_admin };
+        let mut forms =
+            vec![form(alias.look_alike_form(), true), form(alias.caseless_form(), self.resolve.ignore_case)];
+        if self.resolve.ignore_case {
+            // `PAYPA1` can then be opened as `paypa1`.
+            forms.push(form(Alias::from_stored(alias.as_str().to_lowercase()).look_alike_form(), true));
+        }
+        forms
     }
 }

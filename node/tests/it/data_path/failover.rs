@@ -184,7 +184,8 @@ async fn a_node_killed_in_the_middle_of_batches_keeps_all_that_it_acknowledged()
     for (alias, url) in &*load.acknowledged.lock().await {
         assert_eq!(followed(&fleet.client(0), alias).await, *url);
     }
-    let halves = "SELECT count(*) FROM links FULL JOIN aliases ON links.key = aliases.key
+    let halves = "SELECT count(*) FROM links FULL JOIN (SELECT * FROM aliases WHERE alias NOT LIKE '% %') AS aliases
+                  ON links.key = aliases.key
                   WHERE links.alias IS DISTINCT FROM aliases.alias AND (links.alias IS NOT NULL OR links.key IS NULL)";
     assert_eq!(fleet.primary.execute_on("stint", halves), "0", "no link or alias is half-written");
     let orphans = "SELECT count(*) FROM (SELECT key FROM targets UNION ALL SELECT key FROM link_tags

@@ -28,8 +28,8 @@ const UNAVAILABLE_FOR_LEGAL_REASONS: u16 = 451;
 #[serde(deny_unknown_fields)]
 #[schema(examples(json!({ "url": "https://example.com/a/long/address", "alias": "summer1" })))]
 pub(in crate::http) struct CreateLinkRequest {
-    /// The target: at most 65,536 bytes. A valid URL is stored exactly as you send it. Spaces around it are removed, spaces
-    /// in it become `%20`, and `example.com/page` gets `https://`.
+    /// The target: at most 65,536 bytes. A valid URL is stored exactly as you send it. Spaces around it are removed,
+    /// spaces in it become `%20`, and `example.com/page` gets `https://`.
     #[schema(example = "https://example.com/a/long/address?with=parameters")]
     url: String,
     /// The last part of the short URL: 1 to 64 letters, digits, `_` and `-`, with `.` and up to three `/` between them.

@@ -66,8 +66,8 @@ struct AskPage {
     back: String,
 }
 
-/// Does something with the selected links, and returns to the page from which the form came. If a link can't be changed,
-/// the visitor is told why, and the others are changed.
+/// Does something with the selected links, and returns to the page from which the form came. If a link can't be
+/// changed, the visitor is told why, and the others are changed.
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
     CheckedForm { session, form }: CheckedForm<ActionForm>,
