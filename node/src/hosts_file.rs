@@ -15,7 +15,7 @@ use crate::domain::hosts::HostSet;
 use crate::ports::error_chain::Chain;
 
 /// How often the file is checked for changes. The rest of a second is enough to read half a million domains.
-const CHECKED_EVERY: Duration = Duration::from_millis(200);
+const CHECKED_EVERY: Duration = Duration::from_millis(100);
 
 /// A file that was read.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub enum HostsFileError {
     #[error("can't read the file {}", .0.display())]
     Io(PathBuf, #[source] io::Error),
     /// Most lines are invalid, beginning with this one. A download may have saved an error page.
-    #[error("{path} is no list of domains (see line {1}); write `example.com` or `0.0.0.0 example.com`", path = .0.display())]
+    #[error("{path} isn't a list of domains (see line {1}); write one on each line", path = .0.display())]
     Format(PathBuf, usize),
 }
 
@@ -60,7 +60,7 @@ impl HostsFile {
             let (path, apply) = (self.path.clone(), apply.clone());
             let Ok(outcome) = tokio::task::spawn_blocking(move || read(&path).map(apply)).await else { continue };
             if let Err(error) = &outcome {
-                tracing::error!(error = %Chain(error), "a list of domains is broken; its previous content still applies");
+                tracing::error!(error = %Chain(error), "a list of domains is broken; keeping its previous content");
             }
             broken.increment(i8::from(outcome.is_err()) - i8::from(was_broken));
             was_broken = outcome.is_err();
@@ -74,8 +74,9 @@ fn stamp(file: &std::fs::Metadata) -> Stamp {
 
 fn read(path: &Path) -> Result<HostSet, HostsFileError> {
     let bytes = std::fs::read(path).map_err(|error| HostsFileError::Io(path.to_owned(), error))?;
-    let (mut set, mut domains, mut invalid) = (HostSet::default(), 0, Vec::new());
-    for (number, line) in (1..).zip(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines()) {
+    let text = String::from_utf8_lossy(&bytes);
+    let (mut set, mut domains, mut invalid) = (HostSet::with_capacity(text.lines().count()), 0, Vec::new());
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
         for name in names(line) {
             if let Ok(pattern) = name.parse() {
                 set.insert(pattern);

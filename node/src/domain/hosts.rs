@@ -66,9 +66,12 @@ impl FromStr for HostPattern {
 
     fn from_str(text: &str) -> Result<Self, BadHostPattern> {
         let (dot, name) = text.trim_end_matches('.').strip_prefix('.').map_or(("", text), |name| (".", name));
-        let name = match Host::parse(name.trim_end_matches('.')).map_err(|_| BadHostPattern)? {
-            Host::Domain(name) => name,
-            address => return Ok(Self(canonical(&address.to_string()))),
+        let name = match name.trim_end_matches('.') {
+            name if is_plain_name(name) => name.to_owned(),
+            name => match Host::parse(name).map_err(|_| BadHostPattern)? {
+                Host::Domain(name) => name,
+                address => return Ok(Self(canonical(&address.to_string()))),
+            },
         };
         let is_valid = name.len() <= MAX_HOST_LENGTH
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.*".contains(&byte))
@@ -78,6 +81,11 @@ impl FromStr for HostPattern {
 }
 
 impl HostSet {
+    /// An empty set with room for this many hosts.
+    pub fn with_capacity(hosts: usize) -> Self {
+        Self { exact: HashSet::with_capacity(hosts), ..Self::default() }
+    }
+
     /// Adds a pattern.
     pub fn insert(&mut self, HostPattern(pattern): HostPattern) {
         if let Some(domain) = pattern.strip_prefix('.') {
@@ -103,6 +111,13 @@ impl HostSet {
             || host.match_indices('.').any(|(dot, _)| self.parents.contains(&host[dot + 1..]))
             || self.wildcards.iter().any(|pattern| pattern.matches(host))
     }
+}
+
+/// Whether a URL parser would leave this host as it is. Most are like this, and checking is much faster than parsing.
+pub(super) fn is_plain_name(host: &str) -> bool {
+    // If the last label is a number, the host is an IPv4 address.
+    host.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+        && host.bytes().rev().take_while(|byte| *byte != b'.').last().is_some_and(|first| first.is_ascii_lowercase())
 }
 
 /// A host as lists have it: in lower case, without a final dot, and as an IPv4 address if it is one in IPv6 notation.

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use url::Url;
 
 use self::parts::{Parts, encode, split_scheme};
-use super::hosts::canonical;
+use super::hosts::{canonical, is_plain_name};
 use super::label::Tags;
 
 /// The maximum length of a target in bytes, both as given and as stored.
@@ -113,10 +113,8 @@ impl TargetUrl {
     /// Redirects need the host, so this doesn't parse the whole URL.
     fn host(&self) -> Option<Cow<'_, str>> {
         let host = Parts::split(&self.0)?.host;
-        let is_canonical = host.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
-            && host.rsplit('.').next()?.starts_with(|first: char| first.is_ascii_lowercase());
         let parsed = || parse_host(&format!("http://{host}")).unwrap_or_else(|| canonical(host));
-        Some(if is_canonical { host.into() } else { parsed().into() })
+        Some(if is_plain_name(host) { host.into() } else { parsed().into() })
     }
 
     /// The hash for looking up links with the same target and these tags.
