@@ -4,8 +4,7 @@
 //! - [`ports`]: traits for everything that the use cases need, such as databases and caches
 //! - [`batch`]: combines requests to the database
 //! - [`service`]: the use cases. They use other components through ports, except for the cache in memory and the
-//! sources
-//!   of IDs
+//!   sources of IDs
 //! - [`storage`], [`cache`], [`ids`], [`clicks`], [`limits`]: implementations of the ports. Some of them use
 //!   [`redis_server`]
 //! - [`http`], [`resp`], [`admin`], [`tasks`]: the entry points
