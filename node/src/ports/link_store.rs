@@ -276,16 +276,15 @@ impl Rename {
 }
 
 impl LinkChange {
-    /// Whether the change is allowed. Only an admin can disable a link for legal reasons, or enable it again.
-    pub fn is_allowed(&self, content: &LinkContent) -> bool {
-        let Some(new) = &self.disabled else { return true };
-        self.by_admin || !new.iter().chain(&content.disabled).any(Disabled::is_legal)
+    /// Whether the change disables a link for legal reasons, or enables it again. Only an admin can do that.
+    pub fn needs_admin(&self, content: &LinkContent) -> bool {
+        self.disabled.as_ref().is_some_and(|new| new.iter().chain(&content.disabled).any(Disabled::is_legal))
     }
 
     /// Applies the change to a link's content. The link stays disabled if that isn't allowed to change, because an
     /// admin may have disabled it after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
-        let may_enable = self.is_allowed(content);
+        let may_enable = self.by_admin || !self.needs_admin(content);
         set(&mut content.disabled, self.disabled.filter(|_| may_enable));
         set(&mut content.url, self.url);
         set(&mut content.expires_at, self.expires_at);

@@ -118,8 +118,7 @@ impl ManageLinks {
         let _turn = if alias.is_some() { Some(self.renaming.lock().await) } else { None };
         let link = self.get(name, by.caller).await?;
         let mut content = link.content.clone().ok_or(LinkError::Deleted)?;
-        change.by_admin = false;
-        let needs_admin = !change.is_allowed(&content);
+        let needs_admin = change.needs_admin(&content);
         change.by_admin = by.caller.scopes.allow(Scope::Admin);
         if needs_admin && !change.by_admin {
             return Err(LinkError::Blocked);

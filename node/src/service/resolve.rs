@@ -155,30 +155,27 @@ impl ResolveLinks {
 
     /// Follows a link that was found. With `count`, the visit is counted if the link has a visit limit.
     ///
+    /// `None` if the link has just lost its limit. Nothing was counted, and the caller must find and check the link
+    /// again, because its target or password may have changed too.
+    ///
     /// # Errors
     /// [`BatchError`] if the store is needed and doesn't respond.
-    pub async fn follow(&self, mut found: Option<(Arc<Link>, Tier)>, count: bool) -> Result<Follow, BatchError> {
-        for _ in 0..ATTEMPTS {
-            let Some((link, tier)) = found else { return Ok(Follow::Missing) };
-            let limited = match link.state_at(UnixMs::from_clock(self.clock.unix_ms())) {
-                LinkState::Deleted => return Ok(Follow::Deleted),
-                LinkState::Disabled(disabled) => return Ok(Follow::Disabled(disabled.clone())),
-                LinkState::Expired(at) => return Ok(Follow::Expired(at)),
-                LinkState::Scheduled(at) => return Ok(Follow::Scheduled(at)),
-                LinkState::Live(_) => false,
-                LinkState::Limited(_) => true,
-            };
-            if !limited {
-                return Ok(Follow::To { link, limited, tier });
-            }
-            match self.admit(link.key, count).await? {
-                VisitOutcome::Counted => return Ok(Follow::To { link, limited, tier }),
-                VisitOutcome::UsedUp => return Ok(Follow::UsedUp),
-                VisitOutcome::NotLimited => self.refresh(link.key).await?,
-            }
-            found = self.find_key(link.key).await?;
-        }
-        Err(StoreError::Corrupt { what: "a link that changes with every read" }.into())
+    pub async fn follow(&self, link: Arc<Link>, tier: Tier, count: bool) -> Result<Option<Follow>, BatchError> {
+        Ok(Some(match link.state_at(UnixMs::from_clock(self.clock.unix_ms())) {
+            LinkState::Deleted => Follow::Deleted,
+            LinkState::Disabled(disabled) => Follow::Disabled(disabled.clone()),
+            LinkState::Expired(at) => Follow::Expired(at),
+            LinkState::Scheduled(at) => Follow::Scheduled(at),
+            LinkState::Live(_) => Follow::To { link, limited: false, tier },
+            LinkState::Limited(_) => match self.admit(link.key, count).await? {
+                VisitOutcome::Counted => Follow::To { link, limited: true, tier },
+                VisitOutcome::UsedUp => Follow::UsedUp,
+                VisitOutcome::NotLimited => {
+                    self.refresh(link.key).await?;
+                    return Ok(None);
+                }
+            },
+        }))
     }
 
     /// The link with this code or alias, if it is in this node's memory and redirects all visitors alike at `now`.
@@ -242,18 +239,14 @@ impl ResolveLinks {
                 // The link may have been created after the shared read began and before this request arrived.
                 None if shared.joined => {}
                 None => return Ok(None),
-                Some((link, tier)) => {
-                    self.tiers.local().remember(&link);
-                    if link.version >= self.tiers.local().floor(key) {
-                        return Ok(Some((link, tier)));
-                    }
-                }
+                Some((link, tier)) if link.version >= self.tiers.local().floor(key) => return Ok(Some((link, tier))),
+                Some(_) => {}
             }
         }
         Ok(self.store.find(key).await?.map(|link| (Arc::new(link), self.store_tier())))
     }
 
-    /// Reads a link from the shared cache, a replica or the primary.
+    /// Reads a link from the shared cache, a replica or the primary, and caches it.
     async fn read(&self, key: Key) -> Outcome {
         if let Some(link) = self.tiers.shared_link(key).await {
             return Ok(Some((link, Tier::L2)));
@@ -345,6 +338,23 @@ impl ResolveLinks {
         }
         Ok(())
     }
+}
+
+/// Repeats `attempt` while it returns `None` because its link has changed. See [`ResolveLinks::follow`].
+///
+/// # Errors
+/// Those of `attempt`, or [`StoreError`] if the link changes every time.
+pub async fn retry_if_changed<T, E, F>(attempt: impl Fn() -> F) -> Result<T, E>
+where
+    E: From<StoreError>,
+    F: Future<Output = Result<Option<T>, E>>,
+{
+    for _ in 0..ATTEMPTS {
+        if let Some(result) = attempt().await? {
+            return Ok(result);
+        }
+    }
+    Err(StoreError::Corrupt { what: "a link that changes with every read" }.into())
 }
 
 /// The name as it would be stored. `None` if no link can have it.

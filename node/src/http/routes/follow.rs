@@ -29,7 +29,7 @@ use crate::http::state::Api;
 use crate::http::ui::message;
 use crate::http::ui::session::{parse_fields, read_fields};
 use crate::http::visitors::{is_prefetch, is_program, profile, wants_json};
-use crate::service::resolve::{Follow, Located};
+use crate::service::resolve::{Follow, Located, retry_if_changed};
 use crate::service::tiers::Tier;
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
@@ -175,35 +175,49 @@ pub(in crate::http) async fn admit(api: &Api, sender: Option<Extension<Sender>>)
 
 /// Finds a link that a visitor could follow now, or once it has started. Counts nothing.
 pub(super) async fn look_up(api: &Api, code: &str) -> Result<Arc<Link>, Problem> {
-    let (link, tier) = api.resolve.find(code).await?.ok_or_else(|| refuse(&Follow::Missing, code))?;
-    match api.resolve.follow(Some((Arc::clone(&link), tier)), false).await? {
-        Follow::To { .. } | Follow::Scheduled(_) if api.targets.blocks(&link) => {
-            Err(explained(ProblemKind::TargetBlocked))
+    retry_if_changed(|| async {
+        let (link, tier) = api.resolve.find(code).await?.ok_or_else(|| refuse(&Follow::Missing, code))?;
+        let Some(follow) = api.resolve.follow(Arc::clone(&link), tier, false).await? else { return Ok(None) };
+        match follow {
+            Follow::To { .. } | Follow::Scheduled(_) if api.targets.blocks(&link) => {
+                Err(explained(ProblemKind::TargetBlocked))
+            }
+            Follow::To { .. } | Follow::Scheduled(_) => Ok(Some(link)),
+            missed => Err(refuse(&missed, code)),
         }
-        Follow::To { .. } | Follow::Scheduled(_) => Ok(link),
-        missed => Err(refuse(&missed, code)),
-    }
+    })
+    .await
 }
 
 async fn answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Response, Problem> {
     admit(api, request.extensions.get().copied().map(Extension)).await?;
+    retry_if_changed(|| try_answer(api, request, password)).await
+}
+
+/// `None` if the link has changed in the meantime.
+async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Option<Response>, Problem> {
     let path = request.uri.path().trim_start_matches('/');
     let bare = trim_punctuation(path);
     let previewed = ["+", "%2B", "%2b"].iter().find_map(|plus| bare.strip_suffix(plus));
     let name = previewed.unwrap_or(path);
+    // Before the lookup, because a refused prefetch doesn't count as a guess. A path with a slash may be no preview.
+    if is_prefetch(&request.headers) && previewed.is_none_or(|name| name.contains('/')) {
+        return Err(explained(ProblemKind::PrefetchRefused));
+    }
     let located = api.resolve.locate(name).await.inspect_err(|_| count(api, None))?;
     let rest = located.as_ref().and_then(|located| located.rest_at).map_or("", |at| &path[at..]);
     // In a path that is passed on, such as `/wiki/C++`, a plus has no meaning.
     let is_preview = previewed.is_some() && rest.is_empty();
-    if !is_preview && is_prefetch(&request.headers) {
-        return Err(explained(ProblemKind::PrefetchRefused));
-    }
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let name = percent_decode_str(name).decode_utf8_lossy();
     let visit = Attempt { api, request, name: trim_punctuation(&name), is_preview, now };
     let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
     let (LinkState::Live(url) | LinkState::Limited(url)) = link.state_at(now) else {
-        return Err(visit.miss(&api.resolve.follow(Some((link, tier)), false).await?));
+        return match api.resolve.follow(link, tier, false).await? {
+            // The link has started at this moment.
+            None | Some(Follow::To { .. }) => Ok(None),
+            Some(missed) => Err(visit.miss(&missed)),
+        };
     };
     if api.targets.blocks(&link) {
         api.link_metrics.blocked.increment(1);
@@ -225,8 +239,8 @@ struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Counts the visit, and redirects to `url`.
-    async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Response, Problem> {
+    /// Counts the visit, and redirects to `url`. `None` if the link has changed.
+    async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
         // Programs don't get the redirect of a limited link, because they would follow it.
         let may_use_up = is_confirmed(uri)
@@ -234,8 +248,8 @@ impl Attempt<'_> {
             || (!is_program(headers) && !api.settings.confirm_limited);
         let uses_up = may_use_up && *method != Method::HEAD;
         let repeatable = headers.get(EARLY_DATA).is_some_and(|value| value == "1");
-        let follow = api.resolve.follow(Some((link, tier)), uses_up && !repeatable).await;
-        let follow = follow.inspect_err(|_| count(api, None))?;
+        let follow = api.resolve.follow(link, tier, uses_up && !repeatable).await;
+        let Some(follow) = follow.inspect_err(|_| count(api, None))? else { return Ok(None) };
         let Follow::To { link, limited, .. } = follow.clone() else { return Err(self.miss(&follow)) };
         if limited && uses_up && repeatable {
             let detail = "each visit of this link counts; send the request again without `Early-Data`";
@@ -243,21 +257,22 @@ impl Attempt<'_> {
         }
         count(api, Some(&follow));
         if limited && !may_use_up {
-            return Ok(message::confirm(api, uri.query(), link.options().forward_query));
+            return Ok(Some(message::confirm(api, uri.query(), link.options().forward_query)));
         }
         let redirect = Redirect::new(api, url, !limited && link.options().password_hash.is_none())?;
         self.record(Target::Link(link));
-        Ok(redirect.into_response(HeaderMap::new()))
+        Ok(Some(redirect.into_response(HeaderMap::new())))
     }
 
-    /// Shows that the link leads to `url`.
-    async fn preview(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Response, Problem> {
-        let link = match self.api.resolve.follow(Some((link, tier)), false).await? {
-            Follow::To { link, .. } => link,
-            missed => return Err(self.miss(&missed)),
+    /// Shows that the link leads to `url`. `None` if the link has changed.
+    async fn preview(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
+        let link = match self.api.resolve.follow(link, tier, false).await? {
+            Some(Follow::To { link, .. }) => link,
+            Some(missed) => return Err(self.miss(&missed)),
+            None => return Ok(None),
         };
         if !wants_json(&self.request.headers) {
-            return Ok(message::preview(self.api, &link, url));
+            return Ok(Some(message::preview(self.api, &link, url)));
         }
         let preview = LinkPreview {
             code: self.name.to_owned(),
@@ -266,7 +281,7 @@ impl Attempt<'_> {
             created_at: link.created_at.to_string(),
             expires_at: link.content.as_ref().and_then(|content| content.expires_at).map(|expiry| expiry.to_string()),
         };
-        Ok(([(header::CACHE_CONTROL, NO_STORE)], Json(preview)).into_response())
+        Ok(Some(([(header::CACHE_CONTROL, NO_STORE)], Json(preview)).into_response()))
     }
 
     /// Counts a link that can't be followed, and says why.

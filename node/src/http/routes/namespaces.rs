@@ -13,13 +13,10 @@ use utoipa::{IntoParams, ToSchema};
 use crate::domain::access::Scope;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Authenticated, JsonBody, Query, double_option, namespace_name};
+use crate::http::extract::{Authenticated, JsonBody, Query, double_option, namespace_name, page_size};
 use crate::http::state::IdApi;
 use crate::ports::coordination::NamespaceStatus;
 use crate::service::namespaces::{INT53_LIMIT, NamespaceError, NamespaceSettings, check_quota, refuse_own};
-
-const DEFAULT_LIMIT: usize = 100;
-const MAX_LIMIT: usize = 1000;
 
 /// A request for a namespace.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -208,10 +205,7 @@ pub(in crate::http) async fn list_namespaces(
     Query(params): Query<ListNamespacesParams>,
 ) -> Result<Json<ListNamespacesResponse>, Problem> {
     let sender = authenticated.for_ids()?;
-    let limit = params.limit.unwrap_or(DEFAULT_LIMIT);
-    if !(1..=MAX_LIMIT).contains(&limit) {
-        return Err(Problem::new(ProblemKind::InvalidQuery, format!("use a `limit` of 1 to {MAX_LIMIT}")));
-    }
+    let limit = page_size(params.limit)?;
     let page = api.namespaces.list(&sender, params.after.as_deref().unwrap_or_default(), limit).await?;
     let last = page.namespaces.last().filter(|_| page.more);
     let next_after = last.map(|namespace| namespace.name.as_str().to_owned());

@@ -191,7 +191,11 @@ impl Case {
     }
 
     async fn try_follow(&self, name: &str, count: bool) -> Result<Follow, BatchError> {
-        self.resolve.follow(self.resolve.find(name).await?, count).await
+        retry_if_changed(|| async {
+            let Some((link, tier)) = self.resolve.find(name).await? else { return Ok(Some(Follow::Missing)) };
+            self.resolve.follow(link, tier, count).await
+        })
+        .await
     }
 
     /// Checks that finished reads are removed from the map. Otherwise it would grow forever.

@@ -169,6 +169,22 @@ async fn changes_and_deletes_are_seen_by_every_node_with_redis_and_without() {
 }
 
 #[tokio::test]
+async fn a_link_that_has_just_lost_its_limit_does_not_reveal_its_old_target() {
+    let fleet = Fleet::small(1).await;
+    let client = fleet.client(0);
+    for (alias, suffix) in [("to-follow", ""), ("to-preview", "+")] {
+        client.create(&json!({ "url": "https://example.com/secret", "alias": alias, "max_visits": 1 })).await;
+        assert_eq!(followed(&client, alias).await, "https://example.com/secret");
+        // Like a change on another node, of which this one hasn't learned yet.
+        let change = "SET url = 'https://example.com/public', max_visits = NULL, visits = NULL, version = 2";
+        fleet.primary.execute_on("stint", &format!("UPDATE links {change} WHERE alias = '{alias}'"));
+        let answer = client.get_with(&format!("/{alias}{suffix}"), &[("accept", "application/json")]).await;
+        let target = if suffix.is_empty() { json!(answer.header("location")) } else { answer.json()["url"].clone() };
+        assert_eq!(target, "https://example.com/public");
+    }
+}
+
+#[tokio::test]
 async fn a_link_that_another_node_has_just_deleted_is_not_reused() {
     let fleet = Fleet::start(FleetOptions { nodes: 2, replicas: 0, ..FleetOptions::default() }).await;
     for n in 0..20 {
@@ -254,6 +270,8 @@ async fn without_the_primary_an_unknown_code_gets_503_instead_of_404() {
     let unknown = create(&other.client(), "https://example.com/unknown").await;
     let failed = client.get(&format!("/{unknown}")).await;
     failed.problem(503, "unavailable");
+    // A prefetch is refused without a lookup, which would not count against the limit for guesses.
+    client.get_with(&format!("/{unknown}"), &[("sec-purpose", "prefetch")]).await.problem(403, "prefetch-refused");
     assert_eq!(followed(&client, &cached).await, "https://example.com/cached");
     let refused = client.post("/api/v1/links", &json!({ "url": "https://example.com/new" })).await;
     refused.problem(503, "unavailable");
