@@ -2,4 +2,5 @@
 
 pub mod disabled;
 pub mod memory;
+mod packed;
 pub mod redis;

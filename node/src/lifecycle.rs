@@ -42,20 +42,8 @@ impl Tasks {
     }
 
     /// Starts `task`, as [`Spawn::spawn`] does.
-    #[expect(clippy::disallowed_methods, reason = "the one place that spawns")]
     pub fn start(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let tasks = self.clone();
-        tokio::spawn(self.tracker.track_future(async move {
-            let ended = AssertUnwindSafe(task).catch_unwind().await;
-            if ended.is_err() || !tasks.stop.is_cancelled() {
-                tracing::error!(
-                    task = name,
-                    panicked = ended.is_err(),
-                    "a background task ended unexpectedly; stopping the node"
-                );
-                tasks.failed.cancel();
-            }
-        }));
+        self.spawn(name, Box::pin(task));
     }
 
     /// Starts a task that never ends by itself. It is dropped when the tasks are asked to finish.
@@ -71,8 +59,20 @@ impl Tasks {
 }
 
 impl Spawn for Tasks {
+    #[expect(clippy::disallowed_methods, reason = "the one place that spawns")]
     fn spawn(&self, name: &'static str, task: BoxTask) {
-        self.start(name, task);
+        let tasks = self.clone();
+        tokio::spawn(self.tracker.track_future(async move {
+            let ended = AssertUnwindSafe(task).catch_unwind().await;
+            if ended.is_err() || !tasks.stop.is_cancelled() {
+                tracing::error!(
+                    task = name,
+                    panicked = ended.is_err(),
+                    "a background task ended unexpectedly; stopping the node"
+                );
+                tasks.failed.cancel();
+            }
+        }));
     }
 
     fn stopping(&self) -> CancellationToken {

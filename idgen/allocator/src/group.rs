@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
@@ -89,8 +90,8 @@ impl Group {
     ///
     /// # Errors
     /// [`OpenError`]
-    pub async fn open_single(dir: &Path, node_id: NodeId, options: GroupOptions) -> Result<Self, OpenError> {
-        Self::run_single(Storage::open(dir, node_id, &options)?, options).await
+    pub fn open_single(dir: &Path, node_id: NodeId, options: GroupOptions) -> BoxFuture<'_, Result<Self, OpenError>> {
+        Box::pin(async move { Self::run_single(Storage::open(dir, node_id, &options)?, options).await })
     }
 
     /// Runs a group of one and waits until it can grant IDs.

@@ -7,6 +7,9 @@
 //! - [`remote`]: the client with which nodes call the allocators
 //! - [`rpc`], [`transport`]: what processes send each other, and how they connect
 //! - [`ports`]: traits for the clock, randomness and tasks, and [`ports::coordination::Allocator`], which nodes use
+//!
+//! The functions that start a group return boxed futures. An `async fn` is compiled by the crate that calls it, which
+//! would add all of openraft to each build of `stint`.
 
 mod admin_log;
 pub mod audit;

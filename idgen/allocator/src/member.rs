@@ -6,6 +6,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use http::HeaderMap;
 use openraft::storage::RaftLogStorage;
@@ -19,6 +20,7 @@ use super::network::Peers;
 use super::rpc::{CLUSTER, Caller, ClusterSecret, Hello, Incarnation, Refusal, RefusalKind, SECRET, SENDER, TARGET};
 use super::transport::{Connections, Dial};
 use super::types::{NodeId, TypeConfig};
+use crate::log_store::LogStore;
 use crate::ports::coordination::Availability;
 
 /// How often the peers are asked while the cluster is being founded.
@@ -209,6 +211,13 @@ impl Availability for AllocatorMember {
             format!("the allocator is not available: this allocator doesn't belong to a cluster yet: {why}")
         };
         self.group().ok_or_else(outside)?.availability()
+    }
+}
+
+impl MemberTask<LogStore> {
+    /// [`MemberTask::run`] for a log on disk.
+    pub fn run_on_disk(self) -> BoxFuture<'static, Result<std::convert::Infallible, MemberFailure>> {
+        Box::pin(self.run())
     }
 }
 

@@ -50,22 +50,23 @@ impl RpcServer {
                 () = self.connections.stopping().cancelled() => return,
             };
             match accepted {
-                Ok((connection, from)) => {
-                    let (tls, member) = (self.tls.clone(), Arc::clone(&self.member));
-                    let handshakes = Arc::clone(&self.handshakes);
-                    self.connections.spawn(async move {
-                        match handshake(connection, tls).await {
-                            Ok(connection) => serve(connection, from, member).await,
-                            Err(error) => handshakes.note(from.ip(), &*error),
-                        }
-                    });
-                }
+                Ok((connection, from)) => self.spawn(connection, from),
                 Err(error) => {
                     tracing::warn!(%error, "can't accept a connection");
                     sleep(PAUSE).await;
                 }
             }
         }
+    }
+
+    fn spawn(&self, connection: Connection, from: SocketAddr) {
+        let (tls, member, handshakes) = (self.tls.clone(), Arc::clone(&self.member), Arc::clone(&self.handshakes));
+        self.connections.spawn(async move {
+            match handshake(connection, tls).await {
+                Ok(connection) => serve(connection, from, member).await,
+                Err(error) => handshakes.note(from.ip(), &*error),
+            }
+        });
     }
 }
 

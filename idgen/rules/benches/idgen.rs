@@ -16,7 +16,7 @@ use stint_idgen::allocator::{
 use stint_idgen::{CodeKey, IdRange, Key, KeyCodec, Lane, Pool};
 
 const ROUNDS: usize = 11;
-const DRAWS: u64 = 2_000_000;
+const DRAWS: u64 = 20_000_000;
 const CODES: u64 = 50_000;
 const GRANTS: u64 = 20_000;
 /// Enough namespaces to reach the total limit of remembered grants before any namespace reaches its own.
@@ -131,19 +131,20 @@ fn each<T, R>(inputs: &[T], work: impl Fn(&T) -> R) -> f64 {
     })
 }
 
-/// The time in nanoseconds until each thread has drawn its share.
+/// The time in nanoseconds that the slowest thread needs for its share.
 fn on_threads(threads: u64, draw: impl Fn() -> Option<u64> + Sync) -> f64 {
-    let start = Barrier::new(usize::try_from(threads).expect("a few threads") + 1);
+    let start = Barrier::new(usize::try_from(threads).expect("a few threads"));
     let work = || {
         start.wait();
-        for _ in 0..DRAWS {
-            black_box(draw().expect("the pool holds enough"));
-        }
+        timed(|| {
+            for _ in 0..DRAWS {
+                black_box(draw().expect("the pool holds enough"));
+            }
+        })
     };
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        start.wait();
-        timed(|| workers.into_iter().for_each(|worker| worker.join().expect("workers do not panic")))
+        workers.into_iter().map(|worker| worker.join().expect("workers do not panic")).fold(0.0, f64::max)
     })
 }
 

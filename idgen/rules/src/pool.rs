@@ -31,22 +31,18 @@ const MAX_SUB_BLOCK: u32 = 1_024;
 pub struct Pool {
     blocks: Blocks,
     /// When a thread ends, the next thread in its slot continues with its sub-block.
-    sub_blocks: ThreadLocal<Slot>,
+    sub_blocks: ThreadLocal<SubBlock>,
 }
 
-/// The sub-block of one thread. It has its own cache lines, because threads that write to the same line slow each other
-/// down.
+/// A part of a block that belongs to one thread. It has its own cache lines, because threads that write to the same
+/// line slow each other down.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-struct Slot(Cell<SubBlock>);
-
-/// A part of a block that belongs to one thread.
-#[derive(Clone, Copy, Debug, Default)]
 struct SubBlock {
     /// The number of the block that it belongs to, or 0 for none.
-    seq: u32,
-    next: u64,
-    end: u64,
+    seq: Cell<u32>,
+    next: Cell<u64>,
+    end: Cell<u64>,
 }
 
 impl Pool {
@@ -59,11 +55,7 @@ impl Pool {
     /// The next ID for this thread. `None` if no IDs are left, or after [`Pool::close`].
     #[inline]
     pub fn next(&self) -> Option<u64> {
-        let Slot(cell) = self.sub_blocks.get_or_default();
-        let mut sub_block = cell.get();
-        let id = sub_block.draw(&self.blocks, sub_block_len);
-        cell.set(sub_block);
-        id
+        self.sub_blocks.get_or_default().draw(&self.blocks, sub_block_len)
     }
 
     /// Returns up to `count` consecutive IDs, limited by what is left of the current block. `None` if no IDs are left,
@@ -104,14 +96,22 @@ impl Pool {
 impl SubBlock {
     /// The next ID. If this sub-block is used up or no longer valid, it claims a new one with `size(length of the
     /// block)` IDs.
-    fn draw(&mut self, blocks: &Blocks, size: impl Fn(u32) -> u32) -> Option<u64> {
-        if self.next == self.end || !blocks.is_valid(self.seq) {
-            let claim = blocks.claim(size)?;
-            *self = Self { seq: claim.seq, next: claim.range.start(), end: claim.range.end() };
+    #[inline]
+    fn draw(&self, blocks: &Blocks, size: impl Fn(u32) -> u32) -> Option<u64> {
+        if self.next == self.end || !blocks.is_valid(self.seq.get()) {
+            self.refill(blocks, size)?;
         }
-        let id = self.next;
-        self.next += 1;
-        Some(id)
+        Some(self.next.replace(self.next.get() + 1))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn refill(&self, blocks: &Blocks, size: impl Fn(u32) -> u32) -> Option<()> {
+        let claim = blocks.claim(size)?;
+        self.seq.set(claim.seq);
+        self.next.set(claim.range.start());
+        self.end.set(claim.range.end());
+        Some(())
     }
 }
 

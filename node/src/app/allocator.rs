@@ -100,7 +100,7 @@ fn listen(background: &Tasks, server: RpcServer, listener: TcpListener) -> anyho
 /// Runs the member. If it can't continue, the process ends, so that an operator or supervisor notices.
 fn run(background: &Tasks, task: MemberTask<LogStore>, failure: Arc<OnceLock<String>>, data_dir: PathBuf) {
     background.start_endless("allocator", async move {
-        let Err(error) = task.run().await;
+        let Err(error) = task.run_on_disk().await;
         let cause = Chain(&error);
         let _ = failure.set(match &error {
             MemberFailure::Open(_) => format!(

@@ -12,9 +12,9 @@ use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
 
+use super::packed::{pack, unpack};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
 use crate::domain::link::Link;
 use crate::domain::target_url::UrlHash;
 use crate::ports::clock::Clock;
@@ -25,11 +25,15 @@ const FLOOR_KEPT: Duration = Duration::from_mins(1);
 /// A link with up to this many bytes of text counts as one entry. Longer links count as several, so that
 /// the cache's memory is limited.
 const BYTES_PER_ENTRY: usize = 256;
+/// How many links are also kept unpacked. They take about 6 MB.
+const POPULAR_LINKS: usize = 16_384;
 
 /// Links, aliases and targets in this process's memory.
 #[derive(Debug)]
 pub struct MemoryLinkCache {
-    links: Cache<Key, Entry, BySize>,
+    links: Cache<Key, Packed, BySize>,
+    /// The most followed links again, ready to use. Like this, they take three times as much memory.
+    popular: Cache<Key, Entry, BySize>,
     aliases: Cache<Alias, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
     floors: Mutex<Floors>,
@@ -41,7 +45,12 @@ pub struct MemoryLinkCache {
 struct Entry {
     link: Arc<Link>,
     stored_at: Duration,
+    weight: u64,
 }
+
+/// A link's version, the time at which it was stored, and the link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Packed(Box<[u8]>);
 
 /// How many entries a link counts as.
 #[derive(Clone, Copy, Debug)]
@@ -57,8 +66,10 @@ impl MemoryLinkCache {
     /// A cache for up to `entries` ordinary links, or fewer long ones, and for as many aliases and targets. Links
     /// expire after `ttl`.
     pub fn new(entries: usize, ttl: Duration, clock: Arc<dyn Clock>) -> Self {
+        let popular = entries.min(POPULAR_LINKS);
         Self {
             links: Cache::with_weighter(entries, entries as u64, BySize),
+            popular: Cache::with_weighter(popular, popular as u64, BySize),
             aliases: Cache::new(entries),
             targets: Cache::new(entries),
             floors: Mutex::default(),
@@ -69,8 +80,18 @@ impl MemoryLinkCache {
 
     /// A cached link. It can be deleted (a tombstone).
     pub fn link(&self, key: Key) -> Option<Arc<Link>> {
-        let entry = self.links.get(&key)?;
-        (self.clock.monotonic() < entry.stored_at + self.ttl).then_some(entry.link)
+        let is_fresh = |entry: &Entry| self.clock.monotonic() < entry.stored_at + self.ttl;
+        if let Some(entry) = self.popular.get(&key) {
+            return is_fresh(&entry).then_some(entry.link);
+        }
+        let packed = self.links.get(&key)?;
+        let entry = packed.unpack(key).filter(is_fresh)?;
+        // The link may have been replaced or removed in the meantime. All of that happens under this lock.
+        let _floors = self.floors();
+        if self.links.peek(&key) == Some(packed) {
+            self.popular.insert(key, entry.clone());
+        }
+        Some(entry.link)
     }
 
     /// Stores a link that was read, unless a newer version was recorded in the meantime.
@@ -95,15 +116,15 @@ impl MemoryLinkCache {
     pub fn note_version(&self, key: Key, version: i64) {
         let mut floors = self.floors();
         floors.raise(key, version, self.clock.monotonic());
-        if self.links.get(&key).is_some_and(|entry| entry.link.version < version) {
-            self.links.remove(&key);
-        }
+        self.links.remove_if(&key, |packed| packed.unpack(key).is_none_or(|entry| entry.link.version < version));
+        self.popular.remove(&key);
     }
 
     /// Removes everything except the floors, because cached changes may have been undone.
     pub fn clear(&self) {
         let _floors = self.floors();
         self.links.clear();
+        self.popular.clear();
         self.aliases.clear();
         self.targets.clear();
     }
@@ -139,20 +160,34 @@ impl MemoryLinkCache {
         self.floors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn put(&self, link: &Arc<Link>) {
-        self.links.insert(link.key, Entry { link: Arc::clone(link), stored_at: self.clock.monotonic() });
+    fn put(&self, link: &Link) {
+        self.links.insert(link.key, Packed::new(link, self.clock.monotonic()));
+        self.popular.remove(&link.key);
+    }
+}
+
+impl Packed {
+    fn new(link: &Link, stored_at: Duration) -> Self {
+        let start = postcard::to_extend(&(link.version, stored_at), Vec::with_capacity(BYTES_PER_ENTRY));
+        // Copied, because shrinking a vector may keep all of its memory.
+        Self(pack(link, start.expect("numbers always have a postcard form")).as_slice().into())
+    }
+
+    fn unpack(&self, key: Key) -> Option<Entry> {
+        let ((version, stored_at), body) = postcard::take_from_bytes(&self.0).ok()?;
+        Some(Entry { link: Arc::new(unpack(key, version, body)?), stored_at, weight: BySize.weight(&key, self) })
+    }
+}
+
+impl Weighter<Key, Packed> for BySize {
+    fn weight(&self, _: &Key, Packed(bytes): &Packed) -> u64 {
+        1 + (bytes.len() / BYTES_PER_ENTRY) as u64
     }
 }
 
 impl Weighter<Key, Entry> for BySize {
     fn weight(&self, _: &Key, entry: &Entry) -> u64 {
-        let Some(content) = &entry.link.content else { return 1 };
-        let title = content.title.as_ref().map_or(0, |title| title.as_str().len());
-        let tags: usize = content.tags.iter().map(str::len).sum();
-        let reason = content.disabled.as_ref().and_then(Disabled::reason).map_or(0, str::len);
-        let options = content.options.to_stored().map_or(0, |json| 2 * json.len());
-        let names: usize = entry.link.naming.former_codes.iter().map(|name| name.as_str().len()).sum();
-        1 + ((content.url.as_str().len() + options + names + title + tags + reason) / BYTES_PER_ENTRY) as u64
+        entry.weight
     }
 }
 
@@ -212,6 +247,22 @@ mod tests {
         assert!(cache.link(link(1).key).is_some());
         clock.advance(Duration::from_secs(1));
         assert!(cache.link(link(1).key).is_none());
+    }
+
+    #[test]
+    fn a_popular_link_is_unpacked_once_and_follows_every_change() {
+        let (cache, _) = cache();
+        let key = link(1).key;
+        cache.remember(&link(1));
+        assert!(Arc::ptr_eq(&cache.link(key).unwrap(), &cache.link(key).unwrap()));
+        cache.note_change(&link(2));
+        assert_eq!(cache.link(key), Some(link(2)));
+        cache.note_version(key, 3);
+        assert_eq!(cache.link(key), None);
+        cache.remember(&link(3));
+        assert_eq!(cache.link(key), Some(link(3)));
+        cache.clear();
+        assert_eq!(cache.link(key), None);
     }
 
     #[test]

@@ -18,17 +18,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::{FutureExt as _, join};
 use redis::RedisError;
 use redis::aio::MultiplexedConnection;
 use stint_idgen::Key;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use self::scripts::Scripts;
 use self::trust::{Epoch, Session, Trust, TrustScope};
 use self::value::{Stamp, Value};
 use self::writes::{Waiting, Write};
+use crate::batch::Batcher;
 use crate::cache::memory::MemoryLinkCache;
 use crate::domain::alias::Alias;
 use crate::domain::link::Link;
@@ -45,6 +47,8 @@ pub use hints::listen;
 const FLOOR_KEPT: Duration = Duration::from_mins(10);
 /// How many changes one call of the script records. It blocks Redis for well under a millisecond.
 const CHANGES_PER_CALL: usize = 200;
+/// How many full batches are read at the same time. This only matters if Redis is far away.
+const CONCURRENT_READS: usize = 4;
 /// How many writes may wait. A busy node stores about as many in a second.
 const QUEUE_LENGTH: usize = 4096;
 
@@ -55,8 +59,19 @@ const PREFIX: &str = "st:";
 #[derive(Debug)]
 pub struct RedisLinkCache {
     shared: Arc<Shared>,
+    reads: Batcher<Read, Fetched>,
     queue: mpsc::Sender<Waiting>,
 }
+
+/// A request for the value under a name.
+#[derive(Debug)]
+struct Read {
+    name: Vec<u8>,
+    since: Instant,
+}
+
+/// A value, and what the node trusted when it was read. `None` for a miss.
+type Fetched = Option<(TrustScope, Vec<u8>)>;
 
 /// What reading, writing and recording changes share.
 #[derive(Debug)]
@@ -84,8 +99,8 @@ pub fn prefix_of(deployment: &str) -> String {
 }
 
 impl RedisLinkCache {
-    /// A cache on `server` for names that begin with `prefix`, and a worker that must be spawned. The worker writes
-    /// what is queued, and ends when `stop` is cancelled. `floors` is the node's own cache in memory.
+    /// A cache on `server` for names that begin with `prefix`, and a worker that must be spawned. The worker reads and
+    /// writes in batches, and ends when `stop` is cancelled. `floors` is the node's own cache in memory.
     pub fn new(
         server: RedisServer,
         prefix: &str,
@@ -99,8 +114,34 @@ impl RedisLinkCache {
         let names = Names { prefix: prefix.as_bytes().to_owned() };
         let (trust, scripts) = (Trust::default(), Scripts::default());
         let shared = Arc::new(Shared { server, trust, scripts, names, floors, metrics, clock, entropy });
+        let reading = Arc::clone(&shared);
+        let (reads, reader) = Batcher::new(stop.clone(), CONCURRENT_READS, move |reads: Vec<Read>| {
+            let shared = Arc::clone(&reading);
+            async move { Ok(shared.fetch(&reads).await.unwrap_or_else(|| vec![None; reads.len()])) }
+        });
         let writer = writes::write(Arc::clone(&shared), waiting, stop);
-        (Self { shared, queue }, writer)
+        (Self { shared, reads, queue }, join(reader, writer).map(drop))
+    }
+
+    /// Looks up a value, if it can be trusted, and counts a hit or miss.
+    async fn find<T>(
+        &self,
+        name: &[u8],
+        counters: &CacheReads,
+        decode: impl FnOnce(&TrustScope, &[u8]) -> Option<T>,
+    ) -> Option<T> {
+        let trust = &self.shared.trust;
+        let found = if trust.scope().is_some()
+            && let Ok(Some((scope, bytes))) =
+                self.reads.submit(Read { name: name.to_owned(), since: Instant::now() }).await
+            && trust.scope() == Some(scope)
+        {
+            decode(&scope, &bytes)
+        } else {
+            None
+        };
+        if found.is_some() { &counters.hits } else { &counters.misses }.increment(1);
+        found
     }
 
     /// Queues a write. Drops it if the queue is full or the node doesn't trust Redis now: the value is then read from
@@ -118,23 +159,8 @@ impl RedisLinkCache {
 }
 
 impl Shared {
-    /// Looks up a value, if it can be trusted, and counts a hit or miss.
-    async fn find<T>(
-        &self,
-        name: &[u8],
-        reads: &CacheReads,
-        read: impl FnOnce(&TrustScope, &[u8]) -> Option<T>,
-    ) -> Option<T> {
-        let found = match self.fetch(name).await {
-            Some((scope, Some(bytes))) => read(&scope, &bytes),
-            Some((_, None)) | None => None,
-        };
-        if found.is_some() { &reads.hits } else { &reads.misses }.increment(1);
-        found
-    }
-
-    /// Reads the bytes under a name. `None` if the node doesn't trust Redis, or stopped trusting it during the read.
-    async fn fetch(&self, name: &[u8]) -> Option<(TrustScope, Option<Vec<u8>>)> {
+    /// Reads the values with one command. `None` if the node doesn't trust Redis.
+    async fn fetch(&self, reads: &[Read]) -> Option<Vec<Fetched>> {
         let scope = self.trust.scope()?;
         let Ok((mut connection, generation)) = self.server.connection_with_generation().await else {
             // The next connection has another generation, so nothing in the current session can be trusted any more.
@@ -146,24 +172,19 @@ impl Shared {
             return None;
         }
         let mut command = redis::cmd("MGET");
-        command.arg(self.names.epoch()).arg(name);
-        let asked = timeout(
-            self.server.timeouts().redirect,
-            command.query_async::<(Option<Vec<u8>>, Option<Vec<u8>>)>(&mut connection),
-        );
-        match asked.await.unwrap_or_else(|_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into())) {
-            Ok((epoch, bytes)) if epoch.as_deref() == Some(&scope.session.epoch) => {
-                (self.trust.scope() == Some(scope)).then_some((scope, bytes))
-            }
-            Ok(_) => {
-                self.lose(scope.session);
-                None
-            }
-            Err(error) => {
-                self.failed(scope.session, &error);
-                None
-            }
+        for read in reads {
+            command.arg(&read.name);
         }
+        let asked = command.arg(self.names.epoch()).query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
+        // The first request has waited longest.
+        let answer = timeout_at(reads.first()?.since + self.server.timeouts().redirect, asked).await;
+        let answer = answer.unwrap_or_else(|_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()));
+        let mut values = answer.inspect_err(|error| self.failed(scope.session, error)).ok()?;
+        if values.pop().flatten().as_deref() != Some(&scope.session.epoch) {
+            self.lose(scope.session);
+            return None;
+        }
+        Some(values.into_iter().map(|bytes| Some((scope, bytes?))).collect())
     }
 
     /// Records changes, in calls of limited size. Returns true if all of them were certainly recorded in the current
@@ -250,13 +271,13 @@ impl SharedCache for RedisLinkCache {
             (stamp, Value::Link(link)) if scope.includes_link(stamp) => Some(Arc::from(link)),
             _ => None,
         };
-        self.shared.find(&name, &self.shared.metrics.links, read).await
+        self.find(&name, &self.shared.metrics.links, read).await
     }
 
     async fn alias(&self, alias: &Alias) -> Option<Key> {
         let name = self.shared.names.alias(alias);
         let read = |scope: &TrustScope, bytes: &[u8]| read_key(&name, scope, bytes);
-        self.shared.find(&name, &self.shared.metrics.aliases, read).await
+        self.find(&name, &self.shared.metrics.aliases, read).await
     }
 
     fn put_link(&self, link: &Arc<Link>, as_of: FeedPosition) {

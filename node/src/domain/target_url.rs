@@ -131,11 +131,19 @@ impl TargetUrl {
     ///
     /// The host is the one that a browser would use. For example, `0x7f.1` becomes `127.0.0.1`.
     pub fn authority(&self) -> Option<(String, u16)> {
+        let parts = Parts::split(&self.0);
+        // Most URLs are like this, and parsing them is a large part of creating a link.
+        if let Some(Parts { host, port: None, .. }) = parts
+            && self.scheme() == "https"
+            && is_plain_name(host)
+        {
+            return Some((host.to_owned(), 443));
+        }
         if let Ok(parsed) = Url::parse(&self.0) {
             return Some((canonical(parsed.host_str()?), parsed.port_or_known_default()?));
         }
-        let parts = Parts::split(&self.0)?;
-        Some((canonical(parts.host), parts.port?.parse().ok()?))
+        let Parts { host, port, .. } = parts?;
+        Some((canonical(host), port?.parse().ok()?))
     }
 
     /// The path as browsers interpret it, or `/` if there is none.

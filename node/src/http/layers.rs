@@ -33,7 +33,7 @@ pub(super) const FOLLOW_LONGER: &str = "/{code}/{*path}";
 /// Errors under this path are never HTML: many HTTP libraries accept HTML by default, but programs can't use it.
 const API: &str = "/api/";
 /// The route for creating a link.
-const LINKS: &str = "/api/v1/links";
+pub(super) const LINKS: &str = "/api/v1/links";
 /// The front page, whose form creates a link too.
 const HOME: &str = "/";
 /// The routes for changing the cluster's members.

@@ -1,5 +1,5 @@
-//! Answers the two most frequent requests in front of the router, whose own work would take longer than they do: a
-//! redirect from memory, and a request for IDs. Responses, metrics and clicks are the same on both ways.
+//! Answers the most frequent requests in front of the router, which would add a large part to their cost: redirects,
+//! new links, and requests for IDs. Responses, metrics and clicks are the same as through the router.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,15 +7,17 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
-use axum::handler::Handler as _;
+use axum::handler::Handler;
 use axum::http::{Method, Request, header};
 use axum::response::Response;
+use futures_util::future::{BoxFuture, FutureExt as _};
 use hyper::body::Incoming;
 use tower::ServiceExt as _;
 
-use super::layers::{Exchange, FOLLOW, handle_route};
-use super::routes::{follow, ids};
+use super::layers::{Exchange, FOLLOW, LINKS, handle_route};
+use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
+use crate::domain::alias::is_reserved;
 
 /// The route for issuing IDs.
 const IDS: &str = "/api/v1/ids";
@@ -50,17 +52,36 @@ impl Routes {
         Some(response)
     }
 
-    /// Answers any request.
-    pub(super) async fn answer(&self, request: Request<Incoming>, peer: SocketAddr) -> Response {
+    /// Answers any request. Each kind has its own box, because a single future would be as large as the largest one.
+    pub(super) fn answer(&self, request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
-        if let Some(api) = self.ids.as_ref().filter(|_| request.method() == Method::POST && request.uri().path() == IDS)
-// The router adds the headers for CORS.
-&& !request.headers().contains_key(header::ORIGIN)
-        {
-            return handle_route(api, IDS, request, |request| ids::issue_ids.call(request, Arc::clone(api))).await;
+        // Only the router adds the headers for CORS.
+        if !request.headers().contains_key(header::ORIGIN) {
+            match (request.method(), request.uri().path(), &self.ids, &self.links) {
+                (&Method::POST, IDS, Some(api), _) => return call(ids::issue_ids, IDS, api, request),
+                (&Method::POST, LINKS, _, Some(api)) => return call(links::create_link, LINKS, api, request),
+                (&Method::GET, path, _, Some(api)) if is_simple_name(path) => {
+                    return call(follow::follow, FOLLOW, api, request);
+                }
+                _ => {}
+            }
         }
-        let Ok(response) = self.router.clone().oneshot(request).await;
-        response
+        Box::pin(self.router.clone().oneshot(request).map(|Ok(response)| response))
     }
+}
+
+/// Calls the handler of a route, as the router would.
+fn call<'a, T: 'a, A: AsRef<IdApi> + Send + Sync>(
+    handler: impl Handler<T, Arc<A>>,
+    route: &'static str,
+    api: &'a Arc<A>,
+    request: Request<Body>,
+) -> BoxFuture<'a, Response> {
+    Box::pin(handle_route(A::as_ref(api), route, request, |request| handler.call(request, Arc::clone(api))))
+}
+
+/// Whether the path has one segment, which isn't one of Stint's own.
+fn is_simple_name(path: &str) -> bool {
+    path.strip_prefix('/').is_some_and(|name| !name.is_empty() && !name.contains('/') && !is_reserved(name))
 }

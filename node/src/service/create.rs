@@ -235,7 +235,7 @@ impl CreateLinks {
             return Ok(CreatedLink { link, created: false });
         }
         // The rare cases are boxed, because a bulk request has a thousand of these futures at a time.
-        let refused = match self.complete(request.clone(), reuse).await {
+        let refused = match self.complete(&request, reuse).await {
             Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
             Ok(new) => return self.insert(new, request.is_bulk).await,
             Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_))) if reuse && request.tags.is_empty() => {
@@ -295,7 +295,7 @@ impl CreateLinks {
     }
 
     /// Checks the request, and gives the link its key.
-    async fn complete(&self, mut request: CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
+    async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
         let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
         self.check_targets(request.url.as_ref(), &request.options.rules, restored_by_admin)?;
         CreateError::check_period(request.options.valid_from, request.expires_at)?;
@@ -303,16 +303,17 @@ impl CreateLinks {
         if let Some(expiry) = request.expires_at.filter(|expiry| *expiry <= now && request.restored.is_none()) {
             return Err(CreateError::ExpiryPassed(expiry));
         }
-        if let Some(password) = request.password {
-            let hash = Box::pin(self.passwords.hash(password)).await?;
-            request.options.update(|options| options.password_hash = Some(hash));
+        let mut options = request.options.clone();
+        if let Some(password) = &request.password {
+            let hash = Box::pin(self.passwords.hash(password.clone())).await?;
+            options.update(|options| options.password_hash = Some(hash));
         }
         let key_of = |name: &Alias| match self.codec.place_alias(name.as_str()) {
             AliasPlace::Key(key) => Some(key),
             AliasPlace::Table => None,
         };
         let named_key = request.alias.as_ref().and_then(key_of);
-        let restored = request.restored.unwrap_or_default();
+        let restored = request.restored.clone().unwrap_or_default();
         if let Some(alias) = request.alias.as_ref().filter(|alias| alias.as_str().contains('/') && !restored.by_admin) {
             Box::pin(self.check_parents(alias, request.owner)).await?;
         }
@@ -329,20 +330,20 @@ impl CreateLinks {
             nonce: request.alias.as_ref().map(|_| self.nonce()),
             forms: chosen.flat_map(|name| self.forms(name, restored.by_admin)).collect(),
             naming: Naming { former_codes: restored.former_codes, ..Naming::default() }.into(),
-            alias: request.alias.filter(|_| named_key.is_none()),
+            alias: request.alias.clone().filter(|_| named_key.is_none()),
             owner: request.owner,
-            url: request.url,
+            url: request.url.clone(),
             created_at: restored.created_at.unwrap_or(now).min(now),
             requested_at: now,
             expires_at: request.expires_at,
             max_visits: request.max_visits,
             visits: restored.visits,
-            title: request.title,
-            tags: request.tags,
-            disabled: request.disabled,
-            options: request.options,
+            title: request.title.clone(),
+            tags: request.tags.clone(),
+            disabled: request.disabled.clone(),
+            options,
             reuse,
-            idempotency: request.idempotency,
+            idempotency: request.idempotency.clone(),
         })
     }
 
@@ -373,7 +374,12 @@ impl CreateLinks {
             };
             let link = Arc::new(link);
             if !is_bulk {
-                self.tiers.remember(&link, as_of);
+                // A client may ask for an existing link very often, so only new links are sent to Redis.
+                if created {
+                    self.tiers.remember(&link, as_of);
+                } else {
+                    self.tiers.local().remember(&link);
+                }
                 if let Some(alias) = &link.alias {
                     self.tiers.remember_alias(alias, link.key, as_of);
                 }

@@ -99,6 +99,7 @@ impl Blocks {
     }
 
     /// Whether threads can still draw from sub-blocks of block `seq`.
+    #[inline]
     pub(super) fn is_valid(&self, seq: u32) -> bool {
         u64::from(seq) >= self.valid_from.load(Ordering::Acquire)
     }

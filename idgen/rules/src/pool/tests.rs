@@ -25,7 +25,7 @@ fn ids(blocks: &[(u64, u64)]) -> Vec<u64> {
 }
 
 /// Draws from sub-blocks with two IDs, and sometimes takes a batch.
-fn consume(pool: &Pool, sub_block: &mut SubBlock, turn: usize) -> Vec<u64> {
+fn consume(pool: &Pool, sub_block: &SubBlock, turn: usize) -> Vec<u64> {
     if turn % 3 == 2 {
         pool.take(3).map_or_else(Vec::new, |range| (range.start()..range.end()).collect())
     } else {
@@ -36,9 +36,9 @@ fn consume(pool: &Pool, sub_block: &mut SubBlock, turn: usize) -> Vec<u64> {
 fn spawn_consumer(pool: &Arc<Pool>, turns: usize) -> JoinHandle<Vec<u64>> {
     let pool = Arc::clone(pool);
     thread::spawn(move || {
-        let mut sub_block = SubBlock::default();
-        let mut got: Vec<u64> = (0..turns).flat_map(|turn| consume(&pool, &mut sub_block, turn)).collect();
-        got.extend(sub_block.next..sub_block.end);
+        let sub_block = SubBlock::default();
+        let mut got: Vec<u64> = (0..turns).flat_map(|turn| consume(&pool, &sub_block, turn)).collect();
+        got.extend(sub_block.next.get()..sub_block.end.get());
         got
     })
 }
@@ -90,10 +90,10 @@ fn discarded_ids_are_never_issued() {
             .map(|_| {
                 let (pool, discarded) = (Arc::clone(&pool), Arc::clone(&discarded));
                 thread::spawn(move || {
-                    let mut sub_block = SubBlock::default();
+                    let sub_block = SubBlock::default();
                     let draw = |turn| {
                         let was_discarded = discarded.load(Ordering::SeqCst);
-                        let got = consume(&pool, &mut sub_block, turn);
+                        let got = consume(&pool, &sub_block, turn);
                         assert!(!was_discarded || got.iter().all(|&id| id >= 30), "{got:?} were discarded");
                         got
                     };
@@ -119,7 +119,7 @@ fn the_reported_use_is_final_after_a_close() {
         let closer = {
             let pool = Arc::clone(&pool);
             thread::spawn(move || {
-                let mut sub_block = SubBlock::default();
+                let sub_block = SubBlock::default();
                 let got = sub_block.draw(&pool.blocks, |_| 2);
                 pool.close();
                 assert_eq!((sub_block.draw(&pool.blocks, |_| 2), pool.take(1)), (None, None));

@@ -254,9 +254,9 @@ fn start_caches(
         Some(server) => {
             let (clock, entropy) = (Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
             let (stop, prefix) = (background.stopping(), prefix_of(deployment));
-            let (cache, writer) =
+            let (cache, worker) =
                 RedisLinkCache::new(server.clone(), &prefix, Arc::clone(&local), metrics.clone(), clock, entropy, stop);
-            background.start("shared cache writer", writer);
+            background.start("shared cache", worker);
             background.start_endless("change hints", listen(server, Arc::clone(&hints)));
             Arc::new(cache)
         }

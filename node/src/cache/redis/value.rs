@@ -5,18 +5,11 @@
 //! `scripts` read timeline, version and seq at these offsets. The checksum includes the name, so a value under the
 //! wrong name is a miss too.
 
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use stint_idgen::Key;
 
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::sparse::Sparse;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
+use crate::cache::packed::{pack, unpack};
+use crate::domain::link::Link;
 use crate::ports::change_feed::FeedPosition;
 
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
@@ -48,52 +41,10 @@ pub(super) enum Value {
     Key(Key),
 }
 
-#[derive(Serialize, Deserialize)]
-struct LinkBody<'a> {
-    #[serde(borrow)]
-    alias: Option<&'a str>,
-    owner: i64,
-    created_at: i64,
-    #[serde(borrow)]
-    content: Option<ContentBody<'a>>,
-    naming: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct ContentBody<'a> {
-    url: &'a str,
-    expires_at: Option<i64>,
-    limit: Option<(i64, i64)>,
-    title: Option<&'a str>,
-    #[serde(borrow)]
-    tags: Vec<&'a str>,
-    /// Whether the link is disabled for legal reasons, and the reason for visitors.
-    #[serde(borrow)]
-    disabled: Option<(bool, Option<&'a str>)>,
-    options: Option<String>,
-}
-
 /// Encodes a link that is stored under `name`.
 pub(super) fn encode_link(name: &[u8], link: &Link, as_of: FeedPosition) -> Vec<u8> {
-    let content = link.content.as_ref().map(|content| ContentBody {
-        url: content.url.as_str(),
-        expires_at: content.expires_at.map(UnixMs::get),
-        limit: content.limit.map(|limit| (limit.max, limit.visits)),
-        title: content.title.as_ref().map(Title::as_str),
-        tags: content.tags.iter().collect(),
-        disabled: content.disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
-        options: content.options.to_stored(),
-    });
-    let alias = link.alias.as_ref().map(Alias::as_str);
-    let body = LinkBody {
-        alias,
-        owner: link.owner.0,
-        created_at: link.created_at.get(),
-        content,
-        naming: link.naming.to_stored(),
-    };
     let start = header(LINK, Stamp { version: link.version, as_of });
-    sealed(name, postcard::to_extend(&body, start).expect("a link in memory always has a postcard form"))
+    sealed(name, pack(link, start))
 }
 
 /// Encodes a key that is stored under `name`.
@@ -121,40 +72,11 @@ pub(super) fn decode(name: &[u8], key: Option<Key>, bytes: &[u8]) -> Option<(Sta
     let stamp = Stamp { version, as_of: FeedPosition { timeline, seq } };
     let value = match start[1] {
         FLOOR => Value::Floor,
-        LINK => Value::Link(Box::new(read_link(key?, version, body)?)),
+        LINK => Value::Link(Box::new(unpack(key?, version, body)?)),
         KEY => Value::Key(Key::new(i64::from_be_bytes(body.try_into().ok()?))?),
         _ => return None,
     };
     Some((stamp, value))
-}
-
-fn read_link(key: Key, version: i64, body: &[u8]) -> Option<Link> {
-    let body: LinkBody<'_> = postcard::from_bytes(body).ok()?;
-    let content = match body.content {
-        None => None,
-        Some(content) => Some(LinkContent {
-            url: TargetUrl::from_stored(content.url),
-            options: Sparse::from_stored(content.options.as_deref())?,
-            expires_at: content.expires_at.map(UnixMs::new).transpose().ok()?,
-            limit: content.limit.map(|(max, visits)| VisitLimit { max, visits }),
-            title: content.title.map(|title| Title::from_stored(title.to_owned())),
-            tags: Tags::from_stored(content.tags.into_iter().map(str::to_owned).collect()),
-            disabled: content
-                .disabled
-                .map(|(is_legal, reason)| Disabled::new(is_legal, reason.map(str::to_owned)))
-                .transpose()
-                .ok()?,
-        }),
-    };
-    Some(Link {
-        key,
-        alias: body.alias.map(|alias| Alias::from_stored(alias.to_owned())),
-        owner: OwnerId(body.owner),
-        version,
-        created_at: UnixMs::new(body.created_at).ok()?,
-        naming: Sparse::from_stored(body.naming.as_deref())?,
-        content,
-    })
 }
 
 fn header(kind: u8, stamp: Stamp) -> Vec<u8> {
@@ -182,6 +104,12 @@ fn checksum_of(name: &[u8], content: &[u8]) -> [u8; CHECKSUM] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::access::OwnerId;
+    use crate::domain::disabled::Disabled;
+    use crate::domain::label::Tags;
+    use crate::domain::link::{LinkContent, VisitLimit};
+    use crate::domain::sparse::Sparse;
+    use crate::domain::timestamp::UnixMs;
 
     const AT: FeedPosition = FeedPosition { timeline: 3, seq: 77 };
 

@@ -87,8 +87,7 @@ impl Connections {
         let service = service_fn(|mut request: Request<Incoming>| {
             let response = match self.routes.redirect(&mut request, peer) {
                 Some(response) => Either::Left(ready(response)),
-                // Boxed, because otherwise each redirect would copy this large future.
-                None => Either::Right(Box::pin(self.routes.answer(request, peer))),
+                None => Either::Right(self.routes.answer(request, peer)),
             };
             response.map(|response| Ok::<_, Infallible>(self.finish(response)))
         });

@@ -119,7 +119,7 @@ impl CreateLinks {
     async fn add_name(&self, link: &Link, name: Alias, by_admin: bool) -> Result<(), CreateError> {
         let restored = Some(Restored { by_admin, ..Restored::default() });
         let request = CreateRequest { alias: Some(name), restored, ..CreateRequest::new(link.owner, None) };
-        let mut pointer = self.complete(request, false).await?;
+        let mut pointer = self.complete(&request, false).await?;
         pointer.naming.update(|naming| naming.points_to = Some(link.key));
         match self.insert(pointer, false).await {
             Err(CreateError::AliasTaken(name)) => {

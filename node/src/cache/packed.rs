@@ -1,0 +1,92 @@
+//! A link in as few bytes as possible (postcard), for both caches. Its key and version are not included.
+//!
+//! After a change here, raise `FORMAT` in `redis/value.rs`.
+
+use serde::{Deserialize, Serialize};
+use stint_idgen::Key;
+
+use crate::domain::access::OwnerId;
+use crate::domain::alias::Alias;
+use crate::domain::disabled::Disabled;
+use crate::domain::label::{Tags, Title};
+use crate::domain::link::{Link, LinkContent, VisitLimit};
+use crate::domain::sparse::Sparse;
+use crate::domain::target_url::TargetUrl;
+use crate::domain::timestamp::UnixMs;
+
+#[derive(Serialize, Deserialize)]
+struct LinkBody<'a> {
+    #[serde(borrow)]
+    alias: Option<&'a str>,
+    owner: i64,
+    created_at: i64,
+    #[serde(borrow)]
+    content: Option<ContentBody<'a>>,
+    naming: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ContentBody<'a> {
+    url: &'a str,
+    expires_at: Option<i64>,
+    limit: Option<(i64, i64)>,
+    title: Option<&'a str>,
+    #[serde(borrow)]
+    tags: Vec<&'a str>,
+    /// Whether the link is disabled for legal reasons, and the reason for visitors.
+    #[serde(borrow)]
+    disabled: Option<(bool, Option<&'a str>)>,
+    options: Option<String>,
+}
+
+/// Appends the link to `start`.
+pub(super) fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
+    let content = link.content.as_ref().map(|content| ContentBody {
+        url: content.url.as_str(),
+        expires_at: content.expires_at.map(UnixMs::get),
+        limit: content.limit.map(|limit| (limit.max, limit.visits)),
+        title: content.title.as_ref().map(Title::as_str),
+        tags: content.tags.iter().collect(),
+        disabled: content.disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
+        options: content.options.to_stored(),
+    });
+    let alias = link.alias.as_ref().map(Alias::as_str);
+    let body = LinkBody {
+        alias,
+        owner: link.owner.0,
+        created_at: link.created_at.get(),
+        content,
+        naming: link.naming.to_stored(),
+    };
+    postcard::to_extend(&body, start).expect("a link in memory always has a postcard form")
+}
+
+/// Reads what [`pack`] has appended. `None` if it is something else.
+pub(super) fn unpack(key: Key, version: i64, body: &[u8]) -> Option<Link> {
+    let body: LinkBody<'_> = postcard::from_bytes(body).ok()?;
+    let content = match body.content {
+        None => None,
+        Some(content) => Some(LinkContent {
+            url: TargetUrl::from_stored(content.url),
+            options: Sparse::from_stored(content.options.as_deref())?,
+            expires_at: content.expires_at.map(UnixMs::new).transpose().ok()?,
+            limit: content.limit.map(|(max, visits)| VisitLimit { max, visits }),
+            title: content.title.map(|title| Title::from_stored(title.to_owned())),
+            tags: Tags::from_stored(content.tags.into_iter().map(str::to_owned).collect()),
+            disabled: content
+                .disabled
+                .map(|(is_legal, reason)| Disabled::new(is_legal, reason.map(str::to_owned)))
+                .transpose()
+                .ok()?,
+        }),
+    };
+    Some(Link {
+        key,
+        alias: body.alias.map(|alias| Alias::from_stored(alias.to_owned())),
+        owner: OwnerId(body.owner),
+        version,
+        created_at: UnixMs::new(body.created_at).ok()?,
+        naming: Sparse::from_stored(body.naming.as_deref())?,
+        content,
+    })
+}
