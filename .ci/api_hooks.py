@@ -1,10 +1,44 @@
-"""Teaches Schemathesis to send NDJSON."""
+"""Teaches Schemathesis NDJSON, and the rules of the API that a schema can't describe."""
 
 import json
+import re
 
 import schemathesis
+
+# Why a request that fits its schema may still be refused, as patterns for "type field: detail". Any other refusal means
+# that the document lacks a constraint.
+RULES = [
+    # URLs, hosts, aliases and hashes have a syntax that only a parser can check.
+    r"^(invalid-url|invalid-alias|alias-reserved) ",
+    r" (rules\[\d+\]\.url|address|pattern|restore\.(drawn_code|former_codes|password_hash)):",
+    r"at least one visible character",
+    # The description lists or names the possible values.
+    r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
+    # It depends on the time, or on what is stored.
+    r"use a time (in the future|between the years)|`until` must",
+    r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` must be",
+    # One field depends on another.
+    r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from): (?!invalid)",
+    r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
+    r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`",
+]
 
 
 @schemathesis.serializer("application/x-ndjson")
 def one_line(_context, row):
     return row if isinstance(row, bytes) else json.dumps(row).encode() + b"\n"
+
+
+@schemathesis.deserializer("application/x-ndjson")
+def last_line(_context, response):
+    if not response.content:
+        raise NotImplementedError("there is no line to check")
+    return json.loads(response.content.splitlines()[-1])
+
+
+@schemathesis.check
+def refusal_has_a_known_reason(_context, response, case):
+    if case.meta and case.meta.generation.mode.is_positive and response.status_code in (400, 422):
+        problem = response.json()
+        refusal = f"{problem['type'].rsplit('/')[-1]} {problem.get('field', '')}: {problem['detail']}"
+        assert any(re.search(rule, refusal) for rule in RULES), f"the document allows this request: {refusal}"

@@ -22,6 +22,13 @@ class Failed(Exception):
     """A part of the benchmark can't be measured. The message says why."""
 
 
+def blocklist(directory):
+    """Writes a file with half a million blocked domains, and returns its path."""
+    hosts = directory / "hosts"
+    hosts.write_text("".join(f"0.0.0.0 login.site-{number}.example\n" for number in range(500_000)))
+    return hosts
+
+
 def free_port():
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))

@@ -27,6 +27,8 @@ const FLOOR_KEPT: Duration = Duration::from_mins(1);
 const BYTES_PER_ENTRY: usize = 256;
 /// How many links are also kept unpacked. They take about 6 MB.
 const POPULAR_LINKS: usize = 16_384;
+/// For how many links there is room from the start.
+const MAX_RESERVED: usize = 4_000_000;
 
 /// Links, aliases and targets in this process's memory.
 #[derive(Debug)]
@@ -67,8 +69,11 @@ impl MemoryLinkCache {
     /// expire after `ttl`.
     pub fn new(entries: usize, ttl: Duration, clock: Arc<dyn Clock>) -> Self {
         let popular = entries.min(POPULAR_LINKS);
+        let links = Cache::with_weighter(entries, entries as u64, BySize);
+        // Growing would leave the smaller tables behind. Until they are used, most of the pages take no memory.
+        links.reserve(entries.min(MAX_RESERVED));
         Self {
-            links: Cache::with_weighter(entries, entries as u64, BySize),
+            links,
             popular: Cache::with_weighter(popular, popular as u64, BySize),
             aliases: Cache::new(entries),
             targets: Cache::new(entries),

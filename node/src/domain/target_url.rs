@@ -23,6 +23,8 @@ use super::label::Tags;
 pub const MAX_TARGET_LENGTH: usize = 65_536;
 /// Schemes whose URLs must have a host.
 const WEB_SCHEMES: [&str; 3] = ["http", "https", "ftp"];
+/// The beginning of a URL for an Android app.
+const INTENT: &str = "intent:";
 /// Schemes that run code or read files in the visitor's browser. No setting allows them.
 pub const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
 
@@ -102,8 +104,8 @@ impl TargetUrl {
     /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a
     /// second one, for visitors without the app.
     pub fn hosts(&self) -> impl Iterator<Item = Cow<'_, str>> {
-        let parameters = if self.scheme().eq_ignore_ascii_case("intent") { &self.0 } else { "" };
-        let fallbacks = parameters.split_terminator(';').filter_map(|parameter| {
+        let is_intent = self.0.get(..INTENT.len()).is_some_and(|start| start.eq_ignore_ascii_case(INTENT));
+        let fallbacks = is_intent.then(|| self.0.split(';')).into_iter().flatten().filter_map(|parameter| {
             let parameter = percent_decode_str(parameter).decode_utf8_lossy();
             parse_host(parameter.strip_prefix("S.browser_fallback_url=")?).map(Cow::Owned)
         });
@@ -112,9 +114,19 @@ impl TargetUrl {
 
     /// Redirects need the host, so this doesn't parse the whole URL.
     fn host(&self) -> Option<Cow<'_, str>> {
+        if let Some(host) = self.plain_https_host() {
+            return Some(host.into());
+        }
         let host = Parts::split(&self.0)?.host;
         let parsed = || parse_host(&format!("http://{host}")).unwrap_or_else(|| canonical(host));
         Some(if is_plain_name(host) { host.into() } else { parsed().into() })
+    }
+
+    /// The host of an HTTPS URL, if it is a plain name without a user or port. Most URLs are like this.
+    fn plain_https_host(&self) -> Option<&str> {
+        let rest = self.0.strip_prefix("https://")?;
+        let host = &rest[..rest.bytes().position(|byte| byte == b'/').unwrap_or(rest.len())];
+        is_plain_name(host).then_some(host)
     }
 
     /// The hash for looking up links with the same target and these tags.
@@ -131,19 +143,14 @@ impl TargetUrl {
     ///
     /// The host is the one that a browser would use. For example, `0x7f.1` becomes `127.0.0.1`.
     pub fn authority(&self) -> Option<(String, u16)> {
-        let parts = Parts::split(&self.0);
-        // Most URLs are like this, and parsing them is a large part of creating a link.
-        if let Some(Parts { host, port: None, .. }) = parts
-            && self.scheme() == "https"
-            && is_plain_name(host)
-        {
+        if let Some(host) = self.plain_https_host() {
             return Some((host.to_owned(), 443));
         }
         if let Ok(parsed) = Url::parse(&self.0) {
             return Some((canonical(parsed.host_str()?), parsed.port_or_known_default()?));
         }
-        let Parts { host, port, .. } = parts?;
-        Some((canonical(host), port?.parse().ok()?))
+        let parts = Parts::split(&self.0)?;
+        Some((canonical(parts.host), parts.port?.parse().ok()?))
     }
 
     /// The path as browsers interpret it, or `/` if there is none.

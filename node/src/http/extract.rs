@@ -7,10 +7,11 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{FromRequest, FromRequestParts, MatchedPath, OptionalFromRequestParts, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, HeaderName, header};
 use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 use stint_idgen::allocator::NamespaceName;
 
 use super::error::{Problem, ProblemKind};
@@ -25,6 +26,8 @@ use crate::service::limits::{Allowance, Excess};
 
 /// How many characters of a parser's message are returned. The message may quote the request.
 const LONGEST_DETAIL: usize = 300;
+const API_KEY: HeaderName = HeaderName::from_static("x-api-key");
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// A JSON body.
 pub(super) struct JsonBody<T>(pub(super) T);
@@ -77,6 +80,33 @@ pub(super) fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Probl
         Problem::new(ProblemKind::MalformedBody, format!("the body is not valid UTF-8 at byte {at}"))
     })?;
     check_object(text)?;
+    parse_json(text).or_else(|problem| {
+        // JSON Schema counts `60.0` as an integer, and many languages write the result of a calculation like this.
+        if problem.detail().starts_with("invalid type: floating point")
+            && let Ok(mut value) = serde_json::from_str(text)
+        {
+            make_integers(&mut value);
+            return parse_json(&value.to_string());
+        }
+        Err(problem)
+    })
+}
+
+/// Turns whole floating-point numbers into integers, unless they are so large that they may have been rounded.
+fn make_integers(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(make_integers),
+        Value::Number(number) => {
+            let whole = number.as_f64().and_then(|number| number.to_string().parse::<u64>().ok());
+            if let Some(whole) = whole.filter(|whole| *whole < 10_u64.pow(14)) {
+                *value = whole.into();
+            }
+        }
+        _ => {}
+    }
+}
+
+fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     let mut reader = serde_json::Deserializer::from_str(text);
     let value = serde_path_to_error::deserialize(&mut reader).map_err(refuse_json)?;
     reader.end().map_err(|error| Problem::new(ProblemKind::MalformedBody, error.to_string()))?;
@@ -387,7 +417,7 @@ pub(super) fn presented_key(headers: &HeaderMap) -> Result<Option<&str>, Problem
         let fits = scheme.eq_ignore_ascii_case("bearer") && !key.trim().is_empty();
         return if fits { Ok(Some(key.trim())) } else { Err(malformed()) };
     }
-    match headers.get("x-api-key") {
+    match headers.get(API_KEY) {
         Some(value) => {
             let key = value.to_str().map_err(|_| malformed())?.trim();
             if key.is_empty() { Err(malformed()) } else { Ok(Some(key)) }
@@ -398,7 +428,7 @@ pub(super) fn presented_key(headers: &HeaderMap) -> Result<Option<&str>, Problem
 
 /// The `Idempotency-Key` header, if there is one.
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
-    let mut values = headers.get_all("idempotency-key").iter();
+    let mut values = headers.get_all(IDEMPOTENCY_KEY).iter();
     let Some(value) = values.next() else { return Ok(None) };
     let key = value.to_str().ok().filter(|key| (1..=255).contains(&key.len()) && values.next().is_none());
     key.map(Some).ok_or_else(|| {

@@ -17,7 +17,7 @@ use crate::service::limits::{Allowance, Excess, RateLimits};
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
-const FORWARDED_FOR: &str = "x-forwarded-for";
+const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
 /// The rate limits, and what is needed to tell clients apart.
 #[derive(Debug)]

@@ -373,13 +373,9 @@ impl CreateLinks {
                 }
             };
             let link = Arc::new(link);
-            if !is_bulk {
-                // A client may ask for an existing link very often, so only new links are sent to Redis.
-                if created {
-                    self.tiers.remember(&link, as_of);
-                } else {
-                    self.tiers.local().remember(&link);
-                }
+            // One of several nodes can't reuse links from its caches, and would write to Redis for each repeat.
+            if !is_bulk && (created || !self.tiers.has_other_nodes()) {
+                self.tiers.remember(&link, as_of);
                 if let Some(alias) = &link.alias {
                     self.tiers.remember_alias(alias, link.key, as_of);
                 }

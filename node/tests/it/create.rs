@@ -190,3 +190,16 @@ async fn consecutive_codes_show_no_order() {
     let chi_square: f64 = all.map(|count| (count - 50.0).powi(2) / 50.0).sum();
     assert!(chi_square < 125.0, "the first character is not uniform: chi-square {chi_square}");
 }
+
+#[tokio::test]
+async fn a_whole_number_may_be_written_with_a_fraction_of_zero() {
+    let node = TestNode::start().await;
+    let create = async |visits: f64| {
+        node.client().post("/api/v1/links", &json!({ "url": "https://example.com/", "max_visits": visits })).await
+    };
+    assert_eq!(create(60.0).await.json()["max_visits"], 60);
+    // The last one may have been rounded.
+    for visits in [60.5, -1.0, 1e15] {
+        create(visits).await.problem(422, "invalid-field");
+    }
+}

@@ -84,7 +84,7 @@ pub(in crate::http) struct AddMemberRequest {
     #[schema(example = 4, minimum = 1)]
     node_id: u64,
     /// The address at which the other members reach it, `host:port`.
-    #[schema(example = "allocator-4:7101")]
+    #[schema(pattern = "^.+:[0-9]+$", example = "allocator-4:7101")]
     address: String,
 }
 

@@ -41,7 +41,7 @@ pub(in crate::http) enum IdFormat {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct IssueIdsRequest {
     /// The namespace of the IDs.
-    #[schema(example = "orders")]
+    #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     namespace: String,
     /// How many IDs: 1 to 100,000, or up to 10,000,000 as `ranges` (not for `snowflake`).
     #[serde(default = "one")]

@@ -23,7 +23,7 @@ use crate::service::namespaces::{INT53_LIMIT, NamespaceError, NamespaceSettings,
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct CreateNamespaceRequest {
     /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
-    #[schema(example = "orders")]
+    #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     name: String,
     /// The first ID, before `offset` is added.
     #[schema(default = 1)]

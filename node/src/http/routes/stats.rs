@@ -12,7 +12,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 
 use self::table::table;
-use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, StatsView};
+use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, StatsView, UnfilteredParams};
 use crate::domain::access::Scope;
 use crate::domain::statistics::subject::Subject;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
@@ -58,7 +58,7 @@ pub(in crate::http) async fn show_stats(
     get,
     path = "/api/v1/stats/missing",
     tag = "Statistics",
-    params(StatsParams),
+    params(UnfilteredParams),
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 200, description = "The statistics",

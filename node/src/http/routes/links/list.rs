@@ -37,6 +37,7 @@ pub(in crate::http) struct ListLinksParams {
     /// Only links with this tag.
     tag: Option<String>,
     /// The number of an owner, or `all`. Only for API keys with the scope `admin`. The default is the key's own owner.
+    #[param(pattern = "^(all|[+-]?[0-9]+)$")]
     owner: Option<String>,
     /// Whether deleted links are listed as well. Only with `owner=all`.
     deleted: Option<bool>,

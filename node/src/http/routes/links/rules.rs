@@ -29,11 +29,11 @@ pub(in crate::http) struct RuleBody {
     devices: Vec<String>,
     /// The visitor's preferred language is one of these. `de` also matches `de-AT`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(max_items = 64, example = json!(["de"]))]
+    #[schema(max_length = 10, pattern = "^[A-Za-z0-9]{2,3}(-[A-Za-z0-9]+)*$", max_items = 64, example = json!(["de"]))]
     languages: Vec<String>,
     /// The visitor is in one of these countries, such as `DE` (ISO 3166-1).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(max_items = 64, example = json!([]))]
+    #[schema(pattern = "^[A-Za-z]{2}$", max_items = 64, example = json!([]))]
     countries: Vec<String>,
     /// When the rule begins to apply, RFC 3339 with a time zone.
     #[serde(skip_serializing_if = "Option::is_none")]

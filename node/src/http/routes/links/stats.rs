@@ -17,7 +17,7 @@ use crate::domain::statistics::subject::Subject;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Name, Query};
-use crate::http::routes::stats::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse};
+use crate::http::routes::stats::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
 use crate::http::routes::stats::{answer, live};
 use crate::http::state::Api;
 use crate::ports::click_store::ClickTotals;
@@ -61,7 +61,7 @@ pub(in crate::http) struct DayClicks {
     get,
     path = "/api/v1/links/{code}/stats",
     tag = "Links",
-    params(("code" = String, Path, description = "A code or alias"), StatsParams),
+    params(("code" = String, Path, description = "A code or alias"), UnfilteredParams),
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 200, description = "The clicks. With `format=csv`, a table with the columns `group`, `value`, \

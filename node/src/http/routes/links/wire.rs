@@ -34,17 +34,19 @@ pub(in crate::http) struct CreateLinkRequest {
     url: String,
     /// The last part of the short URL: 1 to 64 letters, digits, `_` and `-`, with `.` and up to three `/` between them.
     /// By default, a code is generated.
-    #[schema(example = "summer1")]
+    #[schema(min_length = 1, max_length = 64, example = "summer1")]
     pub(in crate::http) alias: Option<String>,
     /// When the link expires, RFC 3339 with a time zone.
     #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
     pub(in crate::http) expires_at: Option<String>,
     /// How often the link can be followed.
-    #[schema(minimum = 1)]
+    #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
     max_visits: Option<u64>,
     /// A title, at most 300 characters.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$")]
     title: Option<String>,
     /// Tags, at most 20 of at most 64 characters each.
+    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]{1,64}$")]
     pub(in crate::http) tags: Option<Vec<String>>,
     /// Creates the link disabled. Visitors get a page with the reason instead of the redirect.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,7 +57,7 @@ pub(in crate::http) struct CreateLinkRequest {
     valid_from: Option<String>,
     /// The password that visitors need, at most 300 characters.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "hide")]
-    #[schema(format = Password, example = json!(null))]
+    #[schema(min_length = 1, max_length = 300, format = Password, example = json!(null))]
     password: Option<String>,
     /// Whether the query of a visitor's request is added to the target.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -81,10 +83,10 @@ pub(in crate::http) struct CreateLinkRequest {
 pub(in crate::http) struct DisabledBody {
     /// The status that visitors get: 410, or 451 if a law or a court forbids the link. The default is 410. Only an API
     /// key with the scope `admin` can use 451, and change it later.
-    #[schema(example = 410)]
+    #[schema(minimum = 410, maximum = 451, example = 410)]
     pub(in crate::http) status: Option<u16>,
     /// What visitors read, at most 300 characters. By default, they read a general text.
-    #[schema(example = "The sale is over.")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$", example = "The sale is over.")]
     pub(in crate::http) reason: Option<String>,
 }
 
@@ -125,19 +127,22 @@ pub(in crate::http) struct UpdateLinkRequest {
     pub(in crate::http) expires_at: Option<Option<String>>,
     /// The new visit limit. Earlier visits still count. Null removes the limit, and the number of visits.
     #[serde(default, deserialize_with = "double_option")]
-    #[schema(minimum = 1)]
+    #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
     pub(in crate::http) max_visits: Option<Option<u64>>,
     /// The new title. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$")]
     pub(in crate::http) title: Option<Option<String>>,
     /// The new tags, which replace all old ones. Null removes them.
     #[serde(default, deserialize_with = "double_option")]
+    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]{1,64}$")]
     pub(in crate::http) tags: Option<Option<Vec<String>>>,
     /// Disables the link, so that visitors get a page with the reason instead of the redirect. Null enables it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(value_type = Option<DisabledBody>)]
     pub(in crate::http) disabled: Option<Option<DisabledBody>>,
     /// The new name. The former ones keep leading to the link.
+    #[schema(min_length = 1, max_length = 64)]
     pub(in crate::http) alias: Option<String>,
     /// When the link begins to work, RFC 3339 with a time zone. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
@@ -145,7 +150,7 @@ pub(in crate::http) struct UpdateLinkRequest {
     pub(in crate::http) valid_from: Option<Option<String>>,
     /// The new password. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
-    #[schema(format = Password)]
+    #[schema(min_length = 1, max_length = 300, format = Password)]
     pub(in crate::http) password: Option<Option<String>>,
     /// Whether the query of a visitor's request is added to the target.
     #[serde(default, deserialize_with = "double_option")]

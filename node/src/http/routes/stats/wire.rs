@@ -6,6 +6,7 @@ use jiff::Zoned;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
+use utoipa::openapi::path::{Parameter, ParameterIn};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::domain::access::Caller;
@@ -53,11 +54,22 @@ pub(in crate::http) struct StatsParams {
     /// `json` (default), or `csv` for spreadsheets.
     #[param(inline)]
     format: Option<StatsFormat>,
-    /// Only links with this tag. Not for a single link.
+    /// Only links with this tag.
     tag: Option<String>,
     /// The number of an owner, or `all`. Only for API keys with the scope `admin`. The default is the key's own owner.
-    /// Not for a single link.
+    #[param(pattern = "^(all|[+-]?[0-9]+)$")]
     owner: Option<String>,
+}
+
+/// Documents [`StatsParams`] for the routes that refuse `tag` and `owner`.
+pub(in crate::http) struct UnfilteredParams;
+
+impl IntoParams for UnfilteredParams {
+    fn into_params(place: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let mut parameters = StatsParams::into_params(place);
+        parameters.retain(|parameter| !matches!(parameter.name.as_str(), "tag" | "owner"));
+        parameters
+    }
 }
 
 /// The length of an interval.
