@@ -15,7 +15,7 @@ RULES = [
     # The description lists or names the possible values.
     r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
     # It depends on the time, or on what is stored.
-    r"use a time (in the future|between the years)|`until` must",
+    r"use a time in the future|between the years",
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` must be",
     # One field depends on another.
     r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from): (?!invalid)",

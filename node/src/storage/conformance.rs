@@ -97,6 +97,7 @@ macro_rules! conforms {
         }
         $crate::storage::conformance::conforms! { $fresh, searching:
             any_part_of_any_field_is_found_in_any_script
+            a_text_with_common_and_rare_parts_must_match_as_a_whole
             matches_are_paged_newest_first
             a_link_is_found_only_by_its_current_text
         }

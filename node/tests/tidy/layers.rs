@@ -29,7 +29,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
     ("hosts_file", &["domain", "ports", "metrics"]),
     ("redis_server", &["ports"]),
     ("storage", &["domain", "ports", "batch", "metrics"]),
-    ("cache", &["domain", "ports", "metrics", "redis_server"]),
+    ("cache", &["domain", "ports", "batch", "metrics", "redis_server"]),
     ("clicks", &["domain", "ports", "metrics", "redis_server"]),
     ("limits", &["domain", "ports", "redis_server"]),
     ("ids", &["domain", "ports", "batch", "metrics", "redis_server"]),

@@ -133,3 +133,21 @@ pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: 
     assert_eq!(found(store, None, None, "Summer", 10).await, [1]);
     assert_eq!(found(store, None, None, "example.com", 10).await, [3, 1]);
 }
+
+/// Postgres looks up only the rare parts of such a text, unless too many links have them.
+pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
+    let target = |number| match number {
+        1 | 2 => "https://common.example/rare",
+        3 => "https://other.example/rare",
+        4..=10 => "https://common.example/often",
+        _ => "https://common.example/",
+    };
+    insert(store, (1..=60).map(|number| NewLink { url: Some(url(target(number))), ..new(number) })).await;
+    index_all(store).await;
+    for limit in [1, 100] {
+        assert_eq!(found(store, None, None, "common.example/rare", limit).await, [2, 1]);
+        assert_eq!(found(store, None, None, "common.example/often", limit).await, [10, 9, 8, 7, 6, 5, 4]);
+    }
+    assert_eq!(found(store, Some(77), None, "common.example/rare", 100).await, [0; 0]);
+    assert_eq!(found(store, None, Some("tag"), "common.example/rare", 100).await, [0; 0]);
+}

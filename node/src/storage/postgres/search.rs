@@ -4,6 +4,8 @@
 //! sorted to find the newest. So a search first looks through the newest links one by one, and uses the index only for
 //! older ones. A text that isn't among the newest is rare enough to sort all its matches.
 
+mod rare_parts;
+
 use std::cmp::Reverse;
 
 use async_trait::async_trait;
@@ -56,11 +58,13 @@ const NEWEST: [&str; 2] = of_newest!(
 /// When the oldest of them was created. No row if there are no older ones.
 const OLDEST: [&str; 2] = of_newest!("SELECT min(created_at)", "HAVING count(*) = $4");
 /// The matches among older links. Without MATERIALIZED, Postgres might go through all links in order and compare each.
+/// `$9` has the keys of all links with the text, if they are known.
 const OLDER: &str = "
     WITH found AS MATERIALIZED (
         SELECT key, created_at FROM link_search AS link
-        WHERE text LIKE $5 AND ($1::integer IS NULL OR owner_id = $1) AND (created_at, key) < ($2, $3)
-          AND created_at <= $4 AND ($8::text IS NULL OR text LIKE $8)
+        WHERE CASE WHEN $9::bigint[] IS NULL THEN text LIKE $5 AND ($8::text IS NULL OR text LIKE $8)
+                   ELSE key = ANY($9) END
+          AND ($1::integer IS NULL OR owner_id = $1) AND (created_at, key) < ($2, $3) AND created_at <= $4
           AND ($6::text IS NULL OR EXISTS (
               SELECT FROM link_tags AS tagged WHERE tagged.owner_id = link.owner_id AND tagged.tag = $6
                  AND tagged.created_at = link.created_at AND tagged.key = link.key))
@@ -171,6 +175,7 @@ async fn search(pool: PgPool, query: &ListQuery, term: &str) -> Result<Vec<Link>
             let older = sqlx::query_scalar::<_, i64>(OLDER).persistent(false).bind(owner).bind(created_at).bind(key);
             let older = older.bind(oldest).bind(pattern(term)).bind(&query.tag).bind(limit);
             let older = older.bind(query.tag.as_deref().map(|tag| pattern(&tag_term(tag))));
+            let older = older.bind(rare_parts::find(&mut transaction, &to_letters(term)).await?);
             keys.extend(older.fetch_all(&mut *transaction).await?);
         }
     }
