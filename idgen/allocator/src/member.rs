@@ -6,8 +6,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use http::HeaderMap;
 use openraft::storage::RaftLogStorage;
 use tokio::sync::{SetOnce, mpsc, oneshot};

@@ -22,19 +22,19 @@ use crate::ports::clock::Clock;
 /// How long a floor is kept: much longer than any read of the store may take.
 const FLOOR_KEPT: Duration = Duration::from_mins(1);
 
-/// A link with up to this many bytes of text counts as one entry. Longer links count as several, so that
+/// A packed link below this many bytes counts as one entry. Longer links count as several, so that
 /// the cache's memory is limited.
 const BYTES_PER_ENTRY: usize = 256;
 /// How many links are also kept unpacked. They take about 6 MB.
 const POPULAR_LINKS: usize = 16_384;
-/// For how many links there is room from the start.
+/// Space is reserved at startup for at most this many links.
 const MAX_RESERVED: usize = 4_000_000;
 
 /// Links, aliases and targets in this process's memory.
 #[derive(Debug)]
 pub struct MemoryLinkCache {
     links: Cache<Key, Packed, BySize>,
-    /// The most followed links again, ready to use. Like this, they take three times as much memory.
+    /// Unpacked copies of the most followed links. Each takes three times as much memory.
     popular: Cache<Key, Entry, BySize>,
     aliases: Cache<Alias, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
@@ -70,7 +70,7 @@ impl MemoryLinkCache {
     pub fn new(entries: usize, ttl: Duration, clock: Arc<dyn Clock>) -> Self {
         let popular = entries.min(POPULAR_LINKS);
         let links = Cache::with_weighter(entries, entries as u64, BySize);
-        // Growing would leave the smaller tables behind. Until they are used, most of the pages take no memory.
+        // With this, no request waits while a large table grows. Pages take no memory until they are used.
         links.reserve(entries.min(MAX_RESERVED));
         Self {
             links,
@@ -91,9 +91,10 @@ impl MemoryLinkCache {
         }
         let packed = self.links.get(&key)?;
         let entry = packed.unpack(key).filter(is_fresh)?;
-        // The link may have been replaced or removed in the meantime. All of that happens under this lock.
-        let _floors = self.floors();
-        if self.links.peek(&key) == Some(packed) {
+        // The lock keeps the link from being replaced or removed after the check. A visitor doesn't wait for it.
+        if let Ok(_floors) = self.floors.try_lock()
+            && self.links.peek(&key) == Some(packed)
+        {
             self.popular.insert(key, entry.clone());
         }
         Some(entry.link)

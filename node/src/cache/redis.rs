@@ -23,7 +23,7 @@ use redis::RedisError;
 use redis::aio::MultiplexedConnection;
 use stint_idgen::Key;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use self::scripts::Scripts;
@@ -59,15 +59,8 @@ const PREFIX: &str = "st:";
 #[derive(Debug)]
 pub struct RedisLinkCache {
     shared: Arc<Shared>,
-    reads: Batcher<Read, Fetched>,
+    reads: Batcher<Vec<u8>, Fetched>,
     queue: mpsc::Sender<Waiting>,
-}
-
-/// A request for the value under a name.
-#[derive(Debug)]
-struct Read {
-    name: Vec<u8>,
-    since: Instant,
 }
 
 /// A value, and what the node trusted when it was read. `None` for a miss.
@@ -115,9 +108,9 @@ impl RedisLinkCache {
         let (trust, scripts) = (Trust::default(), Scripts::default());
         let shared = Arc::new(Shared { server, trust, scripts, names, floors, metrics, clock, entropy });
         let reading = Arc::clone(&shared);
-        let (reads, reader) = Batcher::new(stop.clone(), CONCURRENT_READS, move |reads: Vec<Read>| {
+        let (reads, reader) = Batcher::new(stop.clone(), CONCURRENT_READS, move |names: Vec<Vec<u8>>| {
             let shared = Arc::clone(&reading);
-            async move { Ok(shared.fetch(&reads).await.unwrap_or_else(|| vec![None; reads.len()])) }
+            async move { Ok(shared.fetch(&names).await.unwrap_or_else(|| vec![None; names.len()])) }
         });
         let writer = writes::write(Arc::clone(&shared), waiting, stop);
         (Self { shared, reads, queue }, join(reader, writer).map(drop))
@@ -130,10 +123,11 @@ impl RedisLinkCache {
         counters: &CacheReads,
         decode: impl FnOnce(&TrustScope, &[u8]) -> Option<T>,
     ) -> Option<T> {
-        let trust = &self.shared.trust;
+        let Shared { trust, server, .. } = &*self.shared;
+        // This limit includes the wait for the previous batch, so exceeding it is a miss, and no failure of Redis.
         let found = if trust.scope().is_some()
-            && let Ok(Some((scope, bytes))) =
-                self.reads.submit(Read { name: name.to_owned(), since: Instant::now() }).await
+            && let Ok(Ok(Some((scope, bytes)))) =
+                timeout(server.timeouts().redirect, self.reads.submit(name.into())).await
             && trust.scope() == Some(scope)
         {
             decode(&scope, &bytes)
@@ -159,8 +153,8 @@ impl RedisLinkCache {
 }
 
 impl Shared {
-    /// Reads the values with one command. `None` if the node doesn't trust Redis.
-    async fn fetch(&self, reads: &[Read]) -> Option<Vec<Fetched>> {
+    /// Reads the values with one command. `None` if that fails, or if the node doesn't trust Redis.
+    async fn fetch(&self, names: &[Vec<u8>]) -> Option<Vec<Fetched>> {
         let scope = self.trust.scope()?;
         let Ok((mut connection, generation)) = self.server.connection_with_generation().await else {
             // The next connection has another generation, so nothing in the current session can be trusted any more.
@@ -172,12 +166,8 @@ impl Shared {
             return None;
         }
         let mut command = redis::cmd("MGET");
-        for read in reads {
-            command.arg(&read.name);
-        }
-        let asked = command.arg(self.names.epoch()).query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
-        // The first request has waited longest.
-        let answer = timeout_at(reads.first()?.since + self.server.timeouts().redirect, asked).await;
+        let asked = command.arg(names).arg(self.names.epoch()).query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
+        let answer = timeout(self.server.timeouts().redirect, asked).await;
         let answer = answer.unwrap_or_else(|_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()));
         let mut values = answer.inspect_err(|error| self.failed(scope.session, error)).ok()?;
         if values.pop().flatten().as_deref() != Some(&scope.session.epoch) {

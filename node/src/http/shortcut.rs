@@ -1,5 +1,5 @@
 //! Answers the most frequent requests in front of the router, which would add a large part to their cost: redirects,
-//! new links, and requests for IDs. Responses, metrics and clicks are the same as through the router.
+//! new links, and requests for IDs. Metrics, clicks and responses are the same, except for the headers for CORS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ impl Routes {
         Some(response)
     }
 
-    /// Answers any request. Each kind has its own box, because a single future would be as large as the largest one.
+    /// Answers any request. Each handler's future is boxed separately, so small ones don't pay for the largest.
     pub(super) fn answer(&self, request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));

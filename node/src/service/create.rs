@@ -373,7 +373,7 @@ impl CreateLinks {
                 }
             };
             let link = Arc::new(link);
-            // One of several nodes can't reuse links from its caches, and would write to Redis for each repeat.
+            // With several nodes, an existing link isn't cached: each repeat would write to Redis for nothing.
             if !is_bulk && (created || !self.tiers.has_other_nodes()) {
                 self.tiers.remember(&link, as_of);
                 if let Some(alias) = &link.alias {

@@ -20,8 +20,6 @@ const _: () = assert!(Key::MAX.get() < TAGS, "a link must not have the number of
 pub struct Subject(i64);
 
 impl Subject {
-    /// The lowest subject that isn't a single link.
-    pub const FIRST_GROUP: Self = Self(TAGS);
     /// Requests for codes that don't exist.
     pub const MISSING: Self = Self(i64::MAX - 1);
     /// All links.

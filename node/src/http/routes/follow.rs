@@ -200,7 +200,8 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let bare = trim_punctuation(path);
     let previewed = ["+", "%2B", "%2b"].iter().find_map(|plus| bare.strip_suffix(plus));
     let name = previewed.unwrap_or(path);
-    // Before the lookup, because a refused prefetch doesn't count as a guess. A path with a slash may be no preview.
+    // Before the lookup, because a refused prefetch doesn't count as a guess. Previews are allowed, but after a
+    // slash, the plus may belong to a path that is passed on.
     if is_prefetch(&request.headers) && previewed.is_none_or(|name| name.contains('/')) {
         return Err(explained(ProblemKind::PrefetchRefused));
     }
@@ -214,7 +215,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
     let (LinkState::Live(url) | LinkState::Limited(url)) = link.state_at(now) else {
         return match api.resolve.follow(link, tier, false).await? {
-            // The link has started at this moment.
+            // The link's start time has just passed, so try again.
             None | Some(Follow::To { .. }) => Ok(None),
             Some(missed) => Err(visit.miss(&missed)),
         };

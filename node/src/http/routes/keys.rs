@@ -32,14 +32,15 @@ const BUILT_IN_OWNERS: [&str; 2] = ["anonymous", "admin"];
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct CreateKeyRequest {
     /// What the key is for: 1 to 300 characters.
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$", example = "newsletter")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "newsletter")]
     name: String,
     /// The owner of the links that are created with the key. All keys of an owner share its links. By default, the
     /// owner has the same name as the key.
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$", example = "marketing")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "marketing")]
     owner: Option<String>,
     /// What the key allows: `links:read`, `links:write`, `links:shorten`, `ids`, `admin`.
-    #[schema(pattern = "^(links:(read|write|shorten)|ids|admin)$", min_items = 1, example = json!(["links:read", "links:write"]))]
+    #[schema(pattern = "^(links:(read|write|shorten)|ids|admin)$",
+             min_items = 1, example = json!(["links:read", "links:write"]))]
     scopes: Vec<String>,
     /// The only namespaces that the key may use. `*` stands for any text, as in `orders.*`. By default, it may use all.
     #[schema(pattern = "^[a-z0-9._*-]+$", example = json!(null))]

@@ -42,7 +42,7 @@ pub(in crate::http) enum ReportReason {
 pub(in crate::http) struct ReportRequest {
     pub(in crate::http) reason: ReportReason,
     /// What the operator should know, at most 300 characters.
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "It asks for my bank password.")]
     pub(in crate::http) comment: Option<String>,
 }
 

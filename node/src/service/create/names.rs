@@ -100,7 +100,10 @@ impl CreateLinks {
             return Ok(Some(CreatedLink { link, created: false }));
         }
         let is_public = matches!(link.state_at(self.now()), LinkState::Live(_)) && content.options.is_empty();
-        let content = Some(LinkContent { title: None, tags: Tags::default(), ..content });
+        // All fields are named, so that a new one isn't revealed by accident.
+        let LinkContent { url, expires_at, limit, disabled, options, .. } = content;
+        let content =
+            Some(LinkContent { url, expires_at, limit, disabled, options, title: None, tags: Tags::default() });
         let link = Arc::new(Link { content, naming: Sparse::default(), ..Link::clone(&link) });
         Ok(is_public.then_some(CreatedLink { link, created: false }))
     }

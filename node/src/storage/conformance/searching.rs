@@ -134,7 +134,7 @@ pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: 
     assert_eq!(found(store, None, None, "example.com", 10).await, [3, 1]);
 }
 
-/// Postgres looks up only the rare parts of such a text, unless too many links have them.
+/// Postgres looks up only the rare parts of a text, unless too many links have them.
 pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
     let target = |number| match number {
         1 | 2 => "https://common.example/rare",

@@ -27,7 +27,7 @@ use crate::service::decode_ids::{DecodeError, DecodedId, IdState, Trace};
 #[into_params(parameter_in = Query)]
 pub(in crate::http) struct DecodeParams {
     /// The namespace of the ID. `links` needs the scope `admin`.
-    #[param(pattern = "^[a-z][a-z0-9._-]{0,63}$", required = true)]
+    #[param(pattern = "^[a-z][a-z0-9._-]{0,63}$", required = true, example = "orders")]
     namespace: Option<String>,
     /// The format of the ID. An ID with letters is always read as Base62. For one with only digits, set `base62`.
     #[serde(rename = "as")]

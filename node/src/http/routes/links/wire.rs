@@ -43,10 +43,10 @@ pub(in crate::http) struct CreateLinkRequest {
     #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
     max_visits: Option<u64>,
     /// A title, at most 300 characters.
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     title: Option<String>,
     /// Tags, at most 20 of at most 64 characters each.
-    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]{1,64}$")]
+    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
     pub(in crate::http) tags: Option<Vec<String>>,
     /// Creates the link disabled. Visitors get a page with the reason instead of the redirect.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,7 +86,7 @@ pub(in crate::http) struct DisabledBody {
     #[schema(minimum = 410, maximum = 451, example = 410)]
     pub(in crate::http) status: Option<u16>,
     /// What visitors read, at most 300 characters. By default, they read a general text.
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$", example = "The sale is over.")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "The sale is over.")]
     pub(in crate::http) reason: Option<String>,
 }
 
@@ -131,11 +131,11 @@ pub(in crate::http) struct UpdateLinkRequest {
     pub(in crate::http) max_visits: Option<Option<u64>>,
     /// The new title. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,300}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     pub(in crate::http) title: Option<Option<String>>,
     /// The new tags, which replace all old ones. Null removes them.
     #[serde(default, deserialize_with = "double_option")]
-    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]{1,64}$")]
+    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
     pub(in crate::http) tags: Option<Option<Vec<String>>>,
     /// Disables the link, so that visitors get a page with the reason instead of the redirect. Null enables it.
     #[serde(default, deserialize_with = "double_option")]

@@ -66,8 +66,8 @@ struct AskPage {
     back: String,
 }
 
-/// Applies the form's action to the selected links, and returns to the page with the form. If one link fails, the others
-/// are still changed, and the error is shown.
+/// Applies the form's action to the selected links, and returns to the page with the form. If one link fails, the
+/// others are still changed, and the error is shown.
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
     CheckedForm { session, form }: CheckedForm<ActionForm>,

@@ -7,12 +7,12 @@ use std::collections::HashMap;
 
 use sqlx::PgConnection;
 
-/// The percentage of the table's pages from which it is estimated how common a trigram is. Tests have few links.
+/// The percentage of the table's pages that are sampled to estimate how common a trigram is. Tests have few links.
 const SAMPLED: f32 = if cfg!(test) { 100.0 } else { 0.1 };
 /// If this many links have the rare parts, comparing them would take longer than reading all lists.
 const TOO_MANY: u16 = if cfg!(test) { 5 } else { 5_000 };
 
-/// Reads the same pages each time, so they stay in memory. Links on one page are often similar, so most are skipped.
+/// Reads the same pages each time, so they stay in memory. Neighbours are often similar, so it uses one link in 11.
 const SAMPLE: &str =
     "SELECT left(text, 256) FROM link_search TABLESAMPLE SYSTEM ($1) REPEATABLE (0) WHERE key % 11 = 0 LIMIT 500";
 const CANDIDATES: &str = "SELECT key, strpos(text, $2) > 0 FROM link_search WHERE text LIKE $1 LIMIT $3";
@@ -27,8 +27,8 @@ pub(super) async fn find(connection: &mut PgConnection, letters: &str) -> Result
     Ok(is_complete.then(|| candidates.into_iter().filter_map(|(key, matches)| matches.then_some(key)).collect()))
 }
 
-/// A pattern for `LIKE` with the rarest trigrams: together, they occur once in two links at most. Other letters become
-/// `_`. `None` if that would leave all letters, or none.
+/// A pattern for `LIKE` with the rarest trigrams, whose counts add up to at most half the sample size. Other letters
+/// become `_`. `None` if that would leave all letters, or none.
 fn pattern(letters: &str, sample: &[String]) -> Option<String> {
     // The index ignores case.
     let lower = letters.to_ascii_lowercase();
