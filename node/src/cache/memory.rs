@@ -122,7 +122,7 @@ impl MemoryLinkCache {
     pub fn note_version(&self, key: Key, version: i64) {
         let mut floors = self.floors();
         floors.raise(key, version, self.clock.monotonic());
-        self.links.remove_if(&key, |packed| packed.unpack(key).is_none_or(|entry| entry.link.version < version));
+        self.links.remove_if(&key, |packed| packed.version().is_none_or(|cached| cached < version));
         self.popular.remove(&key);
     }
 
@@ -177,6 +177,10 @@ impl Packed {
         let start = postcard::to_extend(&(link.version, stored_at), Vec::with_capacity(BYTES_PER_ENTRY));
         // Copied, because shrinking a vector may keep all of its memory.
         Self(pack(link, start.expect("numbers always have a postcard form")).as_slice().into())
+    }
+
+    fn version(&self) -> Option<i64> {
+        postcard::from_bytes(&self.0).ok()
     }
 
     fn unpack(&self, key: Key) -> Option<Entry> {
@@ -262,6 +266,7 @@ mod tests {
         cache.remember(&link(1));
         assert!(Arc::ptr_eq(&cache.link(key).unwrap(), &cache.link(key).unwrap()));
         cache.note_change(&link(2));
+        cache.note_version(key, 2);
         assert_eq!(cache.link(key), Some(link(2)));
         cache.note_version(key, 3);
         assert_eq!(cache.link(key), None);
