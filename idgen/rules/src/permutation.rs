@@ -3,62 +3,89 @@
 //! Link keys are sequential. Without the permutation, the codes would be too, and anybody could guess them or count the
 //! links. It decides which code a link has, so it must never change.
 
-mod numerals;
-
 use std::sync::Arc;
 
 use aes::Aes128Enc;
-use fpe::ff1::FF1;
+use aes::cipher::{BlockCipherEncrypt as _, KeyInit as _};
 
 use crate::CodeKey;
-use crate::base62::{self, power};
-use numerals::Numerals;
 
-const RADIX: u32 = 62;
-const _: () = assert!(RADIX as u64 == base62::RADIX);
+const ROUNDS: u8 = 10;
 
-/// The permutations of `[0, 62^length)` for the lengths 7 to 10 with one key. Cloning is cheap.
+/// The permutations of `[0, RADIX^length)` for the lengths 7 to 10 with one key. Cloning is cheap.
 ///
-/// FF1 copies the cipher in each round and never decrypts blocks. An encryption-only cipher is half as large to copy.
+/// This is FF1 for numbers whose halves fit into 32 bits, so that each round takes one AES block and 64-bit arithmetic.
+/// Every redirect needs it. Tests compare it with NIST's samples and with the general implementation of the crate `fpe`.
 #[derive(Clone)]
-pub(crate) struct Permutation {
-    ff1: Arc<FF1<Aes128Enc>>,
+pub(crate) struct Permutation<const RADIX: u32 = 62> {
+    cipher: Arc<Aes128Enc>,
 }
 
-impl Permutation {
+/// What all rounds for one length have in common.
+struct Rounds<'a> {
+    cipher: &'a Aes128Enc,
+    /// How many values the higher and the lower half can have. If the length is odd, the higher half is the shorter one.
+    spans: [u64; 2],
+    /// How many bytes a half takes in a block: `b` in the standard.
+    half_bytes: u32,
+    /// The encrypted block `P` of the standard, with which the CBC-MAC of each round begins.
+    start: u128,
+}
+
+impl<const RADIX: u32> Permutation<RADIX> {
     pub(crate) fn new(key: &CodeKey) -> Self {
-        let ff1 = FF1::new(key.as_bytes(), RADIX).expect("62 is a radix that FF1 allows");
-        Self { ff1: Arc::new(ff1) }
+        Self { cipher: Arc::new(Aes128Enc::new(key.as_bytes().into())) }
     }
 
-    /// The value of the code at `position`.
+    /// The value of the code at `position`. This is algorithm 7 of the standard.
     ///
-    /// The caller must keep `position` below `62^length`, and `length` within 7 to 10.
+    /// The caller must keep `position` below `RADIX^length`, and `length` within 7 to 10.
     pub(crate) fn permute(&self, length: u32, position: u64) -> u64 {
-        let plain = split(length, position);
-        let permuted = self.ff1.encrypt(&[], &plain).expect("both halves are in range and long enough for FF1");
-        join(length, &permuted)
+        let rounds = self.rounds(length);
+        let (mut high, mut low) = (position / rounds.spans[1], position % rounds.spans[1]);
+        for round in 0..ROUNDS {
+            let span = rounds.spans[usize::from(round % 2)];
+            (high, low) = (low, (high + rounds.mask(round, low) % span) % span);
+        }
+        high * rounds.spans[1] + low
     }
 
-    /// The position of the code with this `value`. This is the inverse of [`Permutation::permute`], with the same
-    /// conditions.
+    /// The position of the code with this `value` (algorithm 8). This is the inverse of [`Permutation::permute`], with
+    /// the same conditions.
     pub(crate) fn invert(&self, length: u32, value: u64) -> u64 {
-        let permuted = split(length, value);
-        let plain = self.ff1.decrypt(&[], &permuted).expect("both halves are in range and long enough for FF1");
-        join(length, &plain)
+        let rounds = self.rounds(length);
+        let (mut high, mut low) = (value / rounds.spans[1], value % rounds.spans[1]);
+        for round in (0..ROUNDS).rev() {
+            let span = rounds.spans[usize::from(round % 2)];
+            (high, low) = ((low + span - rounds.mask(round, high) % span) % span, high);
+        }
+        high * rounds.spans[1] + low
+    }
+
+    fn rounds(&self, length: u32) -> Rounds<'_> {
+        let spans = [length / 2, length.div_ceil(2)].map(|digits| u64::from(RADIX).pow(digits));
+        let [_, radix @ ..] = RADIX.to_be_bytes();
+        let [.., high_length] = (length / 2).to_be_bytes();
+        // The last four bytes are the length of the tweak.
+        let mut block = [1, 2, 1, radix[0], radix[1], radix[2], ROUNDS, high_length, 0, 0, 0, 0, 0, 0, 0, 0];
+        block[8..12].copy_from_slice(&length.to_be_bytes());
+        let start = encrypt(&self.cipher, u128::from_be_bytes(block));
+        Rounds { cipher: &self.cipher, spans, half_bytes: (spans[1] - 1).ilog2() / 8 + 1, start }
     }
 }
 
-/// Splits the digits of `value` as FF1 does. If their number is odd, the first half is the shorter one.
-fn split(length: u32, value: u64) -> Numerals {
-    let low_length = length.div_ceil(2);
-    let low_span = power(low_length);
-    Numerals::new((value / low_span, length - low_length), (value % low_span, low_length))
+impl Rounds<'_> {
+    /// The number that a round adds to the other half: `y` in the standard.
+    fn mask(&self, round: u8, half: u64) -> u64 {
+        let block = u128::from(round) << (8 * self.half_bytes) | u128::from(half);
+        (encrypt(self.cipher, self.start ^ block) >> 64) as u64
+    }
 }
 
-fn join(length: u32, numerals: &Numerals) -> u64 {
-    let (high, low) = numerals.values();
-    high * power(length.div_ceil(2)) + low
+fn encrypt(cipher: &Aes128Enc, block: u128) -> u128 {
+    let mut block = block.to_be_bytes().into();
+    cipher.encrypt_block(&mut block);
+    u128::from_be_bytes(block.into())
 }
 
 #[cfg(test)]

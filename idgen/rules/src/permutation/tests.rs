@@ -1,6 +1,10 @@
 //! Tests FF1 with NIST's published vectors, and the permutation of each length.
 
+use fpe::ff1::{FF1, FlexibleNumeralString};
+use proptest::proptest;
+
 use super::*;
+use crate::base62::power;
 
 /// NIST's FF1 samples 1 to 3 (AES-128): radix, tweak, plain text, cipher text.
 /// <https://csrc.nist.gov/CSRC/media/Projects/Cryptographic-Standards-and-Guidelines/documents/examples/FF1samples.pdf>
@@ -11,52 +15,65 @@ const NIST_SAMPLES: [(u32, &[u8], &str, &str); 3] = [
     (36, b"7777pqrs777", "0123456789abcdefghi", "a9tv40mll9kdu509eum"),
 ];
 
-fn numerals(text: &str, radix: u32) -> Numerals {
-    let (high, low) = text.split_at(text.len() / 2);
-    let half = |text: &str| (u64::from_str_radix(text, radix).unwrap(), u32::try_from(text.len()).unwrap());
-    Numerals::new(half(high), half(low))
-}
-
 fn key(text: &str) -> CodeKey {
     text.parse().unwrap()
 }
 
+fn numerals(text: &str) -> Vec<u16> {
+    text.chars().map(|digit| u16::try_from(digit.to_digit(36).unwrap()).unwrap()).collect()
+}
+
+/// Encrypts with the crate `fpe`.
+fn reference(key: &CodeKey, radix: u32, tweak: &[u8], plain: Vec<u16>) -> Vec<u16> {
+    let ff1 = FF1::<Aes128Enc>::new(key.as_bytes(), radix).unwrap();
+    ff1.encrypt(tweak, &FlexibleNumeralString::from(plain)).unwrap().into()
+}
+
+fn assert_like_the_reference(key: &CodeKey, length: u32, position: u64) {
+    let digits = (0..length).rev().map(|place| u16::try_from(position / power(place) % 62).unwrap());
+    let theirs = reference(key, 62, &[], digits.collect());
+    let theirs = theirs.iter().fold(0, |value, &digit| value * 62 + u64::from(digit));
+    let permutation = <Permutation>::new(key);
+    assert_eq!(permutation.permute(length, position), theirs);
+    assert_eq!(permutation.invert(length, theirs), position);
+}
+
 #[test]
-fn the_published_ff1_samples_hold_in_both_directions() {
+fn the_published_sample_without_a_tweak_holds_in_both_directions() {
+    let (_, _, plain, cipher) = NIST_SAMPLES[0];
+    let (plain, cipher) = (plain.parse().unwrap(), cipher.parse().unwrap());
+    let permutation = Permutation::<10>::new(&key(NIST_KEY));
+    assert_eq!(permutation.permute(10, plain), cipher);
+    assert_eq!(permutation.invert(10, cipher), plain);
+}
+
+#[test]
+fn all_published_samples_hold_for_the_reference() {
     for (radix, tweak, plain, cipher) in NIST_SAMPLES {
-        let ff1 = FF1::<Aes128Enc>::new(key(NIST_KEY).as_bytes(), radix).unwrap();
-        let plain = numerals(plain, radix);
-        let cipher = numerals(cipher, radix);
-        assert_eq!(ff1.encrypt(tweak, &plain).unwrap().values(), cipher.values());
-        assert_eq!(ff1.decrypt(tweak, &cipher).unwrap().values(), plain.values());
+        assert_eq!(reference(&key(NIST_KEY), radix, tweak, numerals(plain)), numerals(cipher));
     }
 }
 
 #[test]
-fn numerals_are_encrypted_like_the_strings_of_the_crate() {
-    let code_key = key(NIST_KEY);
-    let permutation = Permutation::new(&code_key);
-    let ff1 = FF1::<Aes128Enc>::new(code_key.as_bytes(), RADIX).unwrap();
+fn the_first_and_last_positions_are_encrypted_as_by_the_reference() {
     for length in 7..=10 {
         for position in [0, 1, 61, 62, 123_456_789, power(length) / 4, power(length) - 1] {
-            let mut digits = vec![0; length as usize];
-            let mut rest = position;
-            for digit in digits.iter_mut().rev() {
-                *digit = u16::try_from(rest % 62).unwrap();
-                rest /= 62;
-            }
-            let theirs: Vec<u16> = ff1.encrypt(&[], &fpe::ff1::FlexibleNumeralString::from(digits)).unwrap().into();
-            let theirs = theirs.iter().fold(0, |value, &digit| value * 62 + u64::from(digit));
-            assert_eq!(permutation.permute(length, position), theirs);
-            assert_eq!(permutation.invert(length, theirs), position);
+            assert_like_the_reference(&key(NIST_KEY), length, position);
         }
+    }
+}
+
+proptest! {
+    #[test]
+    fn any_position_is_encrypted_as_by_the_reference(key: [u8; 16], length in 7_u32..=10, position: u64) {
+        assert_like_the_reference(&CodeKey::from_bytes(key), length, position % power(length));
     }
 }
 
 #[test]
 fn another_key_gives_other_values() {
-    let one = Permutation::new(&key(NIST_KEY));
-    let other = Permutation::new(&key(&NIST_KEY.replace('F', "E")));
+    let one = <Permutation>::new(&key(NIST_KEY));
+    let other = <Permutation>::new(&key(&NIST_KEY.replace('F', "E")));
     let same = (0..100).filter(|&position| one.permute(7, position) == other.permute(7, position)).count();
     assert_eq!(same, 0);
 }
