@@ -137,11 +137,16 @@ pub fn is_shortener(host: &str) -> bool {
 pub fn is_private(host: &str) -> bool {
     // "This network", and the shared addresses of providers and VPNs (RFC 6598).
     let is_special = |address: Ipv4Addr| matches!(address.octets(), [0, ..] | [100, 64..=127, ..]);
+    let is_local = |ip: Ipv4Addr| ip.is_loopback() || ip.is_private() || ip.is_link_local() || is_special(ip);
     match host.trim_matches(['[', ']']).parse().map(|address: IpAddr| address.to_canonical()) {
-        Ok(IpAddr::V4(ip)) => ip.is_loopback() || ip.is_private() || ip.is_link_local() || is_special(ip),
-        Ok(IpAddr::V6(ip)) => {
-            ip.is_loopback() || ip.is_unspecified() || ip.is_unique_local() || ip.is_unicast_link_local()
-        }
+        Ok(IpAddr::V4(ip)) => is_local(ip),
+        Ok(IpAddr::V6(ip)) => match ip.segments() {
+            // A gateway (NAT64) passes these on to the IPv4 address at their end.
+            [0x64, 0xff9b, .., high, low] => is_local((u32::from(high) << 16 | u32::from(low)).into()),
+            // Link-local and site-local addresses.
+            [0xfe80..=0xfeff, ..] => true,
+            _ => ip.is_loopback() || ip.is_unspecified() || ip.is_unique_local(),
+        },
         Err(_) => host == "localhost" || host.ends_with(".localhost"),
     }
 }

@@ -69,8 +69,11 @@ impl Rule {
         let allows = |wanted: &[String], actual: &[&str]| {
             wanted.is_empty() || wanted.iter().any(|wanted| actual.iter().any(|it| it.eq_ignore_ascii_case(wanted)))
         };
+        // `zh-Hant-TW` is also `zh-Hant` and `zh`.
+        let ends = visitor.language.match_indices('-').map(|(end, _)| end).take(4).chain([visitor.language.len()]);
+        let languages: Vec<&str> = ends.map(|end| &visitor.language[..end]).collect();
         allows(&self.devices, &[visitor.system, visitor.device])
-            && allows(&self.languages, &[visitor.language, visitor.language.split('-').next().unwrap_or_default()])
+            && allows(&self.languages, &languages)
             && allows(&self.countries, &[visitor.country])
             && self.from.is_none_or(|from| from <= visitor.at)
             && self.until.is_none_or(|until| visitor.at < until)
@@ -81,8 +84,7 @@ impl Rule {
 ///
 /// Visitors can't replace the target's own parameters. `None` if the path could lead above the target's own.
 pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Item = &'a str>) -> Option<TargetUrl> {
-    let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    if decode(path).split(['/', '\\', ';']).any(|segment| segment == "..") {
+    if percent_decode_str(path).decode_utf8_lossy().split(['/', '\\', ';']).any(|segment| segment == "..") {
         return None;
     }
     // Each app has its own syntax.
@@ -92,10 +94,10 @@ pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Ite
     let (url, fragment) = target.as_str().split_at(target.as_str().find('#').unwrap_or(target.as_str().len()));
     let (base, query) = url.split_at(url.find('?').unwrap_or(url.len()));
     let base = if path.is_empty() { base } else { base.trim_end_matches('/') };
-    let name = |parameter: &str| decode(parameter.split('=').next().unwrap_or_default());
-    let own: HashSet<String> = query.trim_start_matches('?').split('&').map(name).collect();
+    let own: HashSet<String> = parameter_names(query.trim_start_matches('?')).collect();
+    let is_own = |parameter| parameter_names(parameter).any(|name| own.contains(&name));
     let mut query = query.to_owned();
-    for parameter in parameters.filter(|parameter| !parameter.is_empty() && !own.contains(&name(parameter))) {
+    for parameter in parameters.filter(|parameter| !parameter.is_empty() && !is_own(*parameter)) {
         query.push(if query.is_empty() { '?' } else { '&' });
         query.push_str(parameter);
     }
@@ -103,11 +105,30 @@ pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Ite
     Some(TargetUrl::from_stored(&utf8_percent_encode(&url, CONTROLS).to_string()))
 }
 
+/// The names in a query, without the differences that some servers ignore: ASP.NET ignores case, PHP reads `a.b[]` and
+/// `a+b` as `a_b`, and older libraries also split at `;`.
+fn parameter_names(query: &str) -> impl Iterator<Item = String> {
+    query.split(['&', ';']).filter(|parameter| !parameter.is_empty()).map(|parameter| {
+        let name = percent_decode_str(parameter.split('=').next().unwrap_or_default()).decode_utf8_lossy();
+        name.split('[').next().unwrap_or_default().to_lowercase().replace(['+', ' ', '.'], "_")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_parameter_is_dropped_if_any_server_could_take_it_for_one_of_the_target() {
+        let target: TargetUrl = "https://a.example/?own=1&a+b=1".parse().unwrap();
+        for parameter in ["OWN=2", "own[]=2", "own%5Bx%5D=2", "x=1;own=2", "a%20b=2", "a.b=2", "a_b=2"] {
+            assert_eq!(forward(&target, "", [parameter].into_iter()).as_ref(), Some(&target), "{parameter}");
+        }
+        let forwarded = forward(&target, "", ["owner=2", "x=a;b;"].into_iter()).unwrap();
+        assert_eq!(forwarded.as_str(), "https://a.example/?own=1&a+b=1&owner=2&x=a;b;");
+    }
 
     proptest! {
         #[test]

@@ -15,12 +15,14 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use url::Url;
 
-use self::parts::{Parts, encode, split_scheme};
+use self::parts::{Parts, encode, is_scheme, split_scheme};
 use super::hosts::{canonical, is_plain_name};
 use super::label::Tags;
 
 /// The maximum length of a target in bytes, both as given and as stored.
 pub const MAX_TARGET_LENGTH: usize = 65_536;
+/// The longest part of a host name, in bytes. Decoding longer ones could take most of a second.
+const MAX_LABEL_LENGTH: usize = 63;
 /// Schemes whose URLs must have a host.
 const WEB_SCHEMES: [&str; 3] = ["http", "https", "ftp"];
 /// The beginning of a URL for an Android app.
@@ -64,7 +66,7 @@ pub enum TargetUrlError {
     #[error("a link can't lead to `{0}:`, which is unsafe; use a URL such as https://example.com/page")]
     UnsafeScheme(&'static str),
     /// A URL for an Android app has an unusual form.
-    #[error("write the URL as intent://host/path#Intent;…;end, with at most one web page as its fallback")]
+    #[error("write the URL as intent://host/path#Intent;scheme=https;…;end, with at most one web page as its fallback")]
     Intent,
     /// There is no host.
     #[error("the URL has no host; write it as https://host/path")]
@@ -104,12 +106,16 @@ impl TargetUrl {
     /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a
     /// second one, for visitors without the app.
     pub fn hosts(&self) -> impl Iterator<Item = Cow<'_, str>> {
+        let fallbacks = self.intent_values("S.browser_fallback_url=").filter_map(|url| parse_host(&url));
+        self.host().into_iter().chain(fallbacks.map(Cow::Owned))
+    }
+
+    /// If this is a URL for an Android app: the decoded values of the parameters that begin with `start`.
+    fn intent_values(&self, start: &str) -> impl Iterator<Item = String> {
         let is_intent = self.0.get(..INTENT.len()).is_some_and(|start| start.eq_ignore_ascii_case(INTENT));
-        let fallbacks = is_intent.then(|| self.0.split(';')).into_iter().flatten().filter_map(|parameter| {
-            let parameter = percent_decode_str(parameter).decode_utf8_lossy();
-            parse_host(parameter.strip_prefix("S.browser_fallback_url=")?).map(Cow::Owned)
-        });
-        self.host().into_iter().chain(fallbacks)
+        is_intent.then(|| self.0.split(';')).into_iter().flatten().filter_map(move |parameter| {
+            percent_decode_str(parameter).decode_utf8_lossy().strip_prefix(start).map(str::to_owned)
+        })
     }
 
     /// Redirects need the host, so this doesn't parse the whole URL.
@@ -192,7 +198,8 @@ pub fn readable(text: &str) -> String {
     let ends_label = |character: char| !character.is_ascii_alphanumeric() && character != '-';
     let read = |part: &str| {
         let label = part.trim_end_matches(ends_label);
-        let readable = label.strip_prefix("xn--").and_then(punycode::decode_to_string);
+        let encoded = label.strip_prefix("xn--").filter(|_| label.len() <= MAX_LABEL_LENGTH);
+        let readable = encoded.and_then(punycode::decode_to_string);
         readable.map_or_else(|| part.to_owned(), |readable| readable + &part[label.len()..])
     };
     decoded.split_inclusive(ends_label).map(read).collect()
@@ -205,10 +212,17 @@ fn is_web(scheme: &str) -> bool {
 /// In other forms, Android could find a host that lists of domains don't see.
 fn is_usual_intent(url: &TargetUrl) -> bool {
     let text = readable(url.as_str());
-    let mut fallbacks = text.split("browser_fallback_url=").skip(1);
-    (text.starts_with("intent:#") || url.host().is_some_and(|host| !host.is_empty()))
-        && fallbacks.next().is_none_or(|fallback| fallback.starts_with("http"))
-        && fallbacks.next().is_none()
+    let fallbacks = url.intent_values("S.browser_fallback_url=");
+    let fallbacks = fallbacks.filter(|url| url.to_lowercase().starts_with("http") && parse_host(url).is_some()).count();
+    (text.starts_with("intent:#") || Parts::split(url.as_str()).is_some_and(|parts| parts.check().is_ok()))
+        // Android puts this text in front of the host.
+        && url.intent_values("scheme=").all(|scheme| is_scheme(&scheme) && find_unsafe(&scheme).is_none())
+        && fallbacks <= 1
+        && fallbacks == text.matches("browser_fallback_url=").count()
+}
+
+fn find_unsafe(scheme: &str) -> Option<&'static str> {
+    UNSAFE_SCHEMES.into_iter().find(|known| known.eq_ignore_ascii_case(scheme))
 }
 
 fn parse_host(url: &str) -> Option<String> {
@@ -240,7 +254,7 @@ impl FromStr for TargetUrl {
         }
         let text = with_scheme(text);
         let (scheme, rest) = split_scheme(&text).ok_or(TargetUrlError::Scheme)?;
-        if let Some(scheme) = UNSAFE_SCHEMES.into_iter().find(|known| known.eq_ignore_ascii_case(scheme)) {
+        if let Some(scheme) = find_unsafe(scheme) {
             return Err(TargetUrlError::UnsafeScheme(scheme));
         }
         let stored: Arc<str> = if is_web(scheme) {

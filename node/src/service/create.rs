@@ -34,7 +34,9 @@ const TRIES: u32 = 24;
 /// How many former names a link can have. Without a limit, renaming could reserve names beyond any rate limit.
 const MAX_FORMER_CODES: usize = 10;
 
-/// A request to create a link.
+/// A request to create a link, with valid values. The API, the pages and imports all make one.
+///
+/// The store gets a [`NewLink`] instead, which has a key, and only the hash of the password.
 #[derive(Clone, Debug)]
 pub struct CreateRequest {
     /// The owner of the new link.
@@ -314,8 +316,11 @@ impl CreateLinks {
         };
         let named_key = request.alias.as_ref().and_then(key_of);
         let restored = request.restored.clone().unwrap_or_default();
-        if let Some(alias) = request.alias.as_ref().filter(|alias| alias.as_str().contains('/') && !restored.by_admin) {
-            Box::pin(self.check_parents(alias, request.owner)).await?;
+        // Only an admin may claim that a code was generated.
+        let chosen = request.alias.iter().chain(restored.drawn_code.iter().filter(|_| !restored.by_admin));
+        let chosen: Vec<&Alias> = chosen.collect();
+        for name in chosen.iter().filter(|name| name.as_str().contains('/') && !restored.by_admin) {
+            Box::pin(self.check_parents(name, request.owner)).await?;
         }
         // If a restored link has an alias, its generated code can be replaced, because users only know the alias. If
         // the code is taken, another key is drawn.
@@ -323,12 +328,10 @@ impl CreateLinks {
             Some(key) => key,
             None => self.draw().await?,
         };
-        // Only an admin is believed that a code was generated.
-        let chosen = request.alias.iter().chain(restored.drawn_code.iter().filter(|_| !restored.by_admin));
         Ok(NewLink {
             key,
             nonce: request.alias.as_ref().map(|_| self.nonce()),
-            forms: chosen.flat_map(|name| self.forms(name, restored.by_admin)).collect(),
+            forms: chosen.into_iter().flat_map(|name| self.forms(name, restored.by_admin)).collect(),
             naming: Naming { former_codes: restored.former_codes, ..Naming::default() }.into(),
             alias: request.alias.clone().filter(|_| named_key.is_none()),
             owner: request.owner,

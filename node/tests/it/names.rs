@@ -70,8 +70,13 @@ async fn aliases_can_have_slashes_dots_and_other_scripts_but_not_imitate_others(
             }
             rename(&client, "v1.2", imitation).await.problem(409, "alias-taken");
         }
+        stranger.create(&named("strangers-link", OTHER)).await;
         for below in ["paypal/login", "paypa1/login", "PayPal/login"] {
-            stranger.try_create(&named(below, OTHER)).await.problem(409, "alias-taken");
+            let as_code = json!({ "url": OTHER, "alias": "harmless-name", "restore": { "drawn_code": below } });
+            for body in [named(below, OTHER), as_code] {
+                assert!(stranger.try_create(&body).await.problem(409, "alias-taken").contains("below another link"));
+            }
+            rename(&stranger, "strangers-link", below).await.problem(409, "alias-taken");
         }
         client.try_create(&named("api/v2", URL)).await.problem(422, "alias-reserved");
         client.get("/api/v2").await.problem(404, "not-found");

@@ -47,6 +47,7 @@ async fn the_first_rule_that_matches_decides() {
         { "url": "https://a.example/ios-de", "devices": ["tv", "ios"], "languages": ["de"] },
         { "url": "https://a.example/phone", "devices": ["phone"], "from": "2020-01-01T00:00:00.000Z" },
         { "url": "https://a.example/brazil", "languages": ["pt-BR"] },
+        { "url": "https://a.example/traditional", "languages": ["zh-Hant"] },
         { "url": "https://a.example/france", "countries": ["fr"] },
     ]);
     let link = node.client().create(&json!({ "url": "https://a.example/all", "alias": "app", "rules": rules })).await;
@@ -57,6 +58,8 @@ async fn the_first_rule_that_matches_decides() {
         (vec![IPHONE, ("accept-language", "en,de;q=0.5")], "phone"),
         (vec![("accept-language", "pt-br")], "brazil"),
         (vec![("accept-language", "pt-PT")], "all"),
+        (vec![("accept-language", "zh-Hant-TW")], "traditional"),
+        (vec![("accept-language", "zh-Hans-CN")], "all"),
         (vec![("x-forwarded-for", "81.0.0.1")], "france"),
         (vec![("x-forwarded-for", "82.0.0.1")], "all"),
     ] {

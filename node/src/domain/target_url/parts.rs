@@ -59,6 +59,14 @@ impl<'a> Parts<'a> {
         if let Some(port) = self.port.filter(|port| !port.is_empty() && port.parse::<u16>().is_err()) {
             return Err(TargetUrlError::BadPort(port.to_owned()));
         }
+        // Unlike browsers, curl and most libraries take `a.example\@b.example` for a user at `b.example`.
+        if self.tail.split(['/', '?', '#']).next().is_some_and(|rest| rest.contains('@')) {
+            return Err(TargetUrlError::BadHostCharacter('\\'));
+        }
+        // A browser may decode a host that the parser refuses, so lists of domains wouldn't see where it leads.
+        if self.host.contains('%') {
+            Host::parse(self.host).map_err(TargetUrlError::BadHost)?;
+        }
         if let Some(address) = self.host.strip_prefix('[') {
             let address = address.strip_suffix(']').and_then(|address| address.parse::<Ipv6Addr>().ok());
             return address.map(drop).ok_or(TargetUrlError::BadHost(ParseError::InvalidIpv6Address));
@@ -84,10 +92,13 @@ impl<'a> Parts<'a> {
 
 /// The scheme of a URL, and the text after its colon.
 pub(super) fn split_scheme(text: &str) -> Option<(&str, &str)> {
-    text.split_once(':').filter(|(scheme, _)| {
-        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
-    })
+    text.split_once(':').filter(|(scheme, _)| is_scheme(scheme))
+}
+
+/// Whether the text has the form of a scheme's name.
+pub(super) fn is_scheme(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphabetic())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
 }
 
 /// Percent-encodes spaces and non-ASCII characters.

@@ -67,7 +67,7 @@ fn hosts_are_the_same_however_they_are_written() {
         "https://evil.example",
         "https://EVIL.example./",
         "https://good.example@evil.example:444",
-        "https://evil.example\\@good.example",
+        "https://evil.example\\good.example",
         "https://%65vil%2Eexample",
         "https://ｅvil。example",
         "intent://EVIL.example/#Intent;scheme=https;end",
@@ -79,6 +79,43 @@ fn hosts_are_the_same_however_they_are_written() {
     for text in ["intent:https://evil.example/#Intent;end", "intent:///evil.example#Intent;scheme=https;end"] {
         assert_eq!(parse(text), Err(TargetUrlError::Intent));
     }
+}
+
+#[test]
+fn a_url_is_refused_if_clients_could_find_a_host_that_the_checks_do_not_see() {
+    for host in [
+        // Chromium decodes these, although the URL parser refuses them.
+        "xn--a.%65vil.example",
+        "a%20b.%65vil.example",
+        "xn--a.%EF%BD%85vil.example",
+        // Browsers go to the host before the backslash, and curl to the one after it.
+        "good.example\\@evil.example",
+        "evil.example\\@good.example",
+        "good.example:80\\x\\@evil.example",
+    ] {
+        for text in [format!("https://{host}/"), format!("intent://{host}/#Intent;scheme=https;end")] {
+            assert!(parse(&text).is_err(), "{text}");
+        }
+    }
+    for parameter in [
+        "scheme=https://evil.example/",
+        "scheme=https%3A%2F%2Fevil.example%2F",
+        "scheme=JavaScript",
+        "scheme=https;scheme=file",
+        "S.browser_fallback_url=https://xn--a.evil.example/",
+    ] {
+        let text = format!("intent://good.example/#Intent;{parameter};end");
+        assert_eq!(parse(&text), Err(TargetUrlError::Intent), "{text}");
+    }
+    assert!(parse("https://good.example/a\\@b?c\\@d").is_ok());
+}
+
+/// The time for decoding a label grows with the square of its length.
+#[test]
+fn labels_that_are_too_long_for_a_host_are_not_decoded() {
+    let label = |length: usize| format!("xn--{}", "a".repeat(length - 4));
+    assert_ne!(readable(&label(63)), label(63));
+    assert_eq!(readable(&label(64)), label(64));
 }
 
 #[test]

@@ -284,6 +284,8 @@ impl CreateLinkRequest {
             && self.disabled.is_none()
             && self.valid_from.is_none()
             && self.password.is_none()
+            && self.forward_query != Some(true)
+            && self.forward_path != Some(true)
             && self.rules.is_none()
             && restore.password_hash.is_none();
         if is_deleted && !(is_erased && self.alias.is_some()) {
