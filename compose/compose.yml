@@ -145,8 +145,7 @@ services:
     environment:
       <<: *shortener-environment
       STINT_HTTP__PUBLIC_URL: ${STINT_PUBLIC_URL:-https://localhost}
-      # Stint accepts the client address that a request from these networks states. In `edge`, only nginx sends
-      # requests.
+      # Stint trusts X-Forwarded-For in requests from these networks. In `edge`, only nginx sends requests.
       STINT_HTTP__TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
       STINT_HTTP__LIMITS__CREATE: ${STINT_LIMIT_CREATE-6000/1m}
       STINT_HTTP__LIMITS__ANONYMOUS: ${STINT_LIMIT_ANONYMOUS-60/1m}

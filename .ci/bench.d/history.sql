@@ -1,7 +1,7 @@
 -- Adds the clicks of a year to the real ones of the last seconds, for `.ci/bench`.
 
 -- The worst case for statistics: all links together, the owner, the tags and the most followed link were as busy in each
--- quarter hour as they are now. Numbers above 2^61 are no links.
+-- quarter hour as they are now. Keys above 2^61 are not links.
 CREATE TEMPORARY TABLE busy AS
     (SELECT * FROM click_days WHERE key > 2 ^ 61 ORDER BY clicks DESC LIMIT 3)
     UNION ALL (SELECT * FROM click_days WHERE key < 2 ^ 61 ORDER BY clicks DESC LIMIT 1);

@@ -7,7 +7,7 @@ metadata:
 data:
   # The beginning of all short URLs.
   STINT_HTTP__PUBLIC_URL: https://sho.rt
-  # The networks of your ingress controller's pods. Nodes accept the client address that these state.
+  # The networks of your ingress controller's pods. Nodes trust their X-Forwarded-For header.
   STINT_HTTP__TRUSTED_PROXIES: 10.0.0.0/8
   # Longer than your ingress controller keeps idle connections to the nodes (ingress-nginx: 60 s).
   STINT_HTTP__HEADER_TIMEOUT: 75s

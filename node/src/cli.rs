@@ -69,7 +69,7 @@ pub enum Command {
     /// Create or update the schema of the Postgres database (DATABASE_URL)
     #[command(after_help = MIGRATE_EXAMPLES)]
     Migrate,
-    /// Create, list and revoke API keys
+    /// Create, list, rotate and revoke API keys
     #[command(subcommand)]
     Keys(KeysCommand),
     /// Create, show, list, delete, import and export links

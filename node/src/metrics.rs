@@ -1,4 +1,4 @@
-//! Declares every metric once: its name, help text, unit and labels. Other modules use handles, not names.
+//! Declares every metric once: its name, help text and labels. Other modules use handles, not names.
 //!
 //! Each node has its own registry instead of a global recorder, so that a test process can run several nodes. Handles
 //! are registered once and kept, because a lookup for each request would cost more than counting.
@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder, Unit};
+use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 
 pub use admin::AdminMetrics;
@@ -61,7 +61,6 @@ pub struct Registry {
 #[derive(Clone, Debug)]
 struct Declared {
     kind: &'static str,
-    unit: Unit,
     help: &'static str,
     labels: BTreeSet<&'static str>,
 }
@@ -89,7 +88,7 @@ impl Registry {
             .build_recorder();
         let recorder = Arc::new(recorder);
         let mut registry = Self { recorder, declared: Arc::default(), process: None, headroom: Arc::default() };
-        registry.describe_gauge("stint_build_info", Unit::Count, "Always 1. The label shows the version of this node.");
+        registry.describe_gauge("stint_build_info", "Always 1. The label shows the version of this node.");
         registry.gauge("stint_build_info", &[("version", env!("CARGO_PKG_VERSION"))]).set(1.0);
         registry.process = Some(ProcessMetrics::new(&registry));
         Ok(registry)
@@ -112,24 +111,24 @@ impl Registry {
         self.recorder.handle()
     }
 
-    fn describe_counter(&self, name: &'static str, unit: Unit, help: &'static str) {
-        self.declare(name, "counter", unit, help);
-        self.recorder.describe_counter(name.into(), Some(unit), help.into());
+    fn describe_counter(&self, name: &'static str, help: &'static str) {
+        self.declare(name, "counter", help);
+        self.recorder.describe_counter(name.into(), None, help.into());
     }
 
-    fn describe_gauge(&self, name: &'static str, unit: Unit, help: &'static str) {
-        self.declare(name, "gauge", unit, help);
-        self.recorder.describe_gauge(name.into(), Some(unit), help.into());
+    fn describe_gauge(&self, name: &'static str, help: &'static str) {
+        self.declare(name, "gauge", help);
+        self.recorder.describe_gauge(name.into(), None, help.into());
     }
 
-    fn describe_histogram(&self, name: &'static str, unit: Unit, help: &'static str) {
-        self.declare(name, "histogram", unit, help);
-        self.recorder.describe_histogram(name.into(), Some(unit), help.into());
+    fn describe_histogram(&self, name: &'static str, help: &'static str) {
+        self.declare(name, "histogram", help);
+        self.recorder.describe_histogram(name.into(), None, help.into());
     }
 
     /// Describes a gauge that has no labels, and registers it.
-    fn plain_gauge(&self, name: &'static str, unit: Unit, help: &'static str) -> Gauge {
-        self.describe_gauge(name, unit, help);
+    fn plain_gauge(&self, name: &'static str, help: &'static str) -> Gauge {
+        self.describe_gauge(name, help);
         self.gauge(name, &[])
     }
 
@@ -145,12 +144,12 @@ impl Registry {
         self.recorder.register_histogram(&self.key(name, labels), &METADATA)
     }
 
-    fn declare(&self, name: &'static str, kind: &'static str, unit: Unit, help: &'static str) {
+    fn declare(&self, name: &'static str, kind: &'static str, help: &'static str) {
         let mut declared = self.declared.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = declared.entry(name).or_insert_with(|| Declared { kind, unit, help, labels: BTreeSet::new() });
-        let is_same = known.kind == kind && known.unit == unit && known.help == help;
+        let known = declared.entry(name).or_insert_with(|| Declared { kind, help, labels: BTreeSet::new() });
+        let is_same = known.kind == kind && known.help == help;
         drop(declared);
-        assert!(is_same, "{name} is declared twice, with different types, units or help texts");
+        assert!(is_same, "{name} is declared twice, with different types or help texts");
     }
 
     fn key(&self, name: &'static str, labels: &[(&'static str, &str)]) -> Key {

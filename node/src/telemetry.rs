@@ -6,18 +6,19 @@ pub mod traces;
 use std::io::{self, IsTerminal};
 
 use tracing::Subscriber;
+use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::Registry;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, fmt, reload};
+use tracing_subscriber::{Layer, fmt, reload};
 
 use crate::config::{LogConfig, LogFilter, LogFormat};
 
 /// The filter of a running log, which can be changed.
 #[derive(Debug, Clone)]
 pub struct LogLevel {
-    handle: reload::Handle<EnvFilter, Registry>,
+    handle: reload::Handle<Targets, Registry>,
 }
 
 /// The filter is invalid. The previous one stays in force.
@@ -55,7 +56,7 @@ where
     } else {
         fmt::layer().json().flatten_event(true).with_writer(writer).boxed()
     };
-    let (filter, handle) = reload::Layer::new(EnvFilter::new(config.filter.as_str()));
+    let (filter, handle) = reload::Layer::new(config.filter.targets());
     (Registry::default().with(filter).with(lines), LogLevel { handle })
 }
 
@@ -72,7 +73,7 @@ impl LogLevel {
     /// [`BadFilter`]. The previous filter stays in force.
     pub fn set(&self, filter: &str) -> Result<(), BadFilter> {
         let filter: LogFilter = filter.trim().parse().map_err(|reason| BadFilter(format!("{reason}")))?;
-        self.handle.reload(EnvFilter::new(filter.as_str())).map_err(|reason| BadFilter(reason.to_string()))
+        self.handle.reload(filter.targets()).map_err(|reason| BadFilter(reason.to_string()))
     }
 }
 
@@ -141,7 +142,7 @@ mod tests {
     #[test]
     fn an_invalid_filter_is_refused_and_the_previous_one_stays() {
         logged(LogFormat::Json, false, |level| {
-            for bad in ["inof", "info,stint=loud", "a=b=c", ""] {
+            for bad in ["inof", "info,stint=loud", "a=b=c", "[request]=debug", ""] {
                 assert!(level.set(bad).is_err(), "{bad:?}");
             }
             assert_eq!(level.get(), "info");

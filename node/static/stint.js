@@ -1,4 +1,4 @@
-// Comfort for people whose browser runs scripts. Every page works without this file.
+// Optional enhancements. Every page works without this file.
 //
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
@@ -88,7 +88,7 @@ const refresh = async () => {
     document.querySelector("[data-stale]")?.removeAttribute("hidden");
     return;
   }
-  // The title says how things are.
+  // The page title shows the current status.
   if (document.title !== page.title) status.textContent = document.title = page.title;
   const focused = document.activeElement?.id;
   document.querySelector("[data-refresh]").replaceWith(fresh);

@@ -26,7 +26,7 @@ use crate::ports::entropy::Entropy;
 use crate::ports::link_store::FenceStore;
 use crate::ports::spawn::Spawn;
 use crate::service::fence::{check_code_key, check_raft_lane};
-use crate::service::health::ReservedIds;
+use crate::service::health::IdReadiness;
 use crate::service::keys::ConfiguredKeys;
 use crate::service::tiers::Tiers;
 use crate::storage::sqlite::SqliteStore;
@@ -141,7 +141,7 @@ impl DevNode {
     }
 }
 
-impl ReservedIds for RaftIds {
+impl IdReadiness for RaftIds {
     fn readiness(&self) -> Result<(), String> {
         Self::readiness(self)
     }

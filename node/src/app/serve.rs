@@ -30,7 +30,7 @@ use crate::ports::coordination::{Allocator, Availability};
 use crate::ports::error_chain::Chain;
 use crate::ports::spawn::Spawn;
 use crate::service::fence::skip_ahead;
-use crate::service::health::{Allocators, Health, ReservedIds};
+use crate::service::health::{Allocators, Health, IdReadiness};
 use crate::{http, tasks};
 
 /// A running `serve` node.
@@ -53,7 +53,7 @@ struct Reserved {
     snowflakes: Option<Arc<SnowflakeIds>>,
 }
 
-impl ReservedIds for Reserved {
+impl IdReadiness for Reserved {
     fn readiness(&self) -> Result<(), String> {
         let namespaces = self.namespaces.readiness();
         let Some(snowflakes) = self.snowflakes.as_ref().filter(|_| namespaces.is_err()) else { return namespaces };

@@ -96,7 +96,7 @@ pub(crate) struct Agent {
     pub(super) browser: Option<&'static str>,
     pub(crate) system: Option<&'static str>,
     pub(crate) device: Option<&'static str>,
-    /// Whether it is a program that nobody looks at.
+    /// Whether it is a bot or another automated client.
     pub(super) is_library: bool,
 }
 

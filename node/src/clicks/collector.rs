@@ -37,7 +37,7 @@ pub struct Visit<'a> {
     pub at: UnixMs,
     /// What the visitor asked for.
     pub target: Target,
-    /// Whether it came from a person. Chat previews, bots and HEAD requests are no people.
+    /// Whether it came from a person. Chat previews, bots and HEAD requests don't count as people.
     pub is_person: bool,
     /// What the browser said. `None` for programs, and for people who don't want to be tracked.
     pub profile: Option<Profile<'a>>,

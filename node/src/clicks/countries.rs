@@ -69,7 +69,7 @@ impl Countries {
     pub fn find(&self, address: IpAddr) -> Option<String> {
         let networks = self.networks.read().unwrap_or_else(PoisonError::into_inner);
         let found = networks.reader.lookup(address).ok()?;
-        // The files of MaxMind and DB-IP have it in the first place, and others in the second.
+        // MaxMind and DB-IP store the country code under the first path, other vendors under the second.
         let code: Option<String> = found.decode_path(&path!["country", "iso_code"]).ok().flatten();
         let code = code.or_else(|| found.decode_path(&path!["country_code"]).ok().flatten())?;
         (code.len() == 2 && code.bytes().all(|letter| letter.is_ascii_uppercase())).then_some(code)

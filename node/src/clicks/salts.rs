@@ -2,6 +2,7 @@
 //! random salt, which all nodes share, and which is deleted from the database on the next day. After that, nobody can
 //! find out to whom a hash belongs.
 
+use std::hash::{Hash as _, Hasher as _};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,9 +55,9 @@ impl Salts {
 
     /// The hash of a visitor on this day. The address of an IPv6 network is enough, because phones change the rest.
     pub(super) fn hash(&self, day: Day, sender: IpAddr, agent: &[u8]) -> u32 {
-        let mut visitor = Client::at(sender).to_string().into_bytes();
-        visitor.extend_from_slice(agent);
-        let [a, b, c, d, ..] = SipHasher24::new_with_key(&self.of(day)).hash(&visitor).to_le_bytes();
+        let mut hasher = SipHasher24::new_with_key(&self.of(day));
+        (Client::at(sender), agent).hash(&mut hasher);
+        let [a, b, c, d, ..] = hasher.finish().to_le_bytes();
         u32::from_le_bytes([a, b, c, d])
     }
 

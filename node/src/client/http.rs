@@ -1,7 +1,7 @@
 //! The HTTP client of the commands: JSON, deadlines and retries. It waits for a server that is restarting, but never
 //! repeats a request that could be carried out twice.
 //!
-//! With `reqwest`, only `connector` would become shorter. Every build would need several more crates, while the export
+//! With `reqwest`, only `connector` would become shorter, and users would wait longer for their first build. The export
 //! of traces already uses the client of hyper-util.
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::Targets;
 
 use super::text;
 use super::value::{BadValue, WebUrl};
@@ -45,13 +45,16 @@ pub enum LogFormat {
 }
 
 /// Selects which messages are logged, such as `info,stint::http=debug`. It is always valid.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogFilter(String);
+#[derive(Debug, Clone, PartialEq)]
+pub struct LogFilter {
+    text: String,
+    targets: Targets,
+}
 
 impl LogFilter {
-    /// The filter as given.
-    pub fn as_str(&self) -> &str {
-        &self.0
+    /// The level of each module.
+    pub fn targets(&self) -> Targets {
+        self.targets.clone()
     }
 }
 
@@ -75,13 +78,14 @@ impl FromStr for LogFilter {
         // The filter would accept a single word that isn't a level as the name of a module, and log nothing else.
         // `inof` would turn off the log.
         let misspelt = |part: &str| part.is_empty() || !part.contains('=') && part.parse::<LevelFilter>().is_err();
-        // The commas in `[span{a,b}]` separate fields, not directives.
-        let slip = !text.contains('[') && text.split(',').map(str::trim).any(misspelt);
-        let refused = slip || EnvFilter::builder().parse(text).is_err();
-        if refused {
-            return Err(BadValue::expected(text, "a log filter such as info or info,stint::http=debug"));
+        let parts: Vec<&str> = text.split(',').map(str::trim).collect();
+        match parts.join(",").parse() {
+            // Filters for spans, such as `[request]=debug`, would have no effect.
+            Ok(targets) if !parts.into_iter().any(misspelt) && !text.contains('[') => {
+                Ok(Self { text: text.to_owned(), targets })
+            }
+            _ => Err(BadValue::expected(text, "a log filter such as info or info,stint::http=debug")),
         }
-        Ok(Self(text.to_owned()))
     }
 }
 
@@ -97,6 +101,6 @@ impl fmt::Display for LogFormat {
 
 impl fmt::Display for LogFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)
     }
 }

@@ -20,7 +20,7 @@ const UNITS: [(&str, u64); 7] = [
     ("B", 1),
 ];
 
-/// With this limit, each action takes at least a microsecond to come back.
+/// With this limit, the allowance refills by at most one action per microsecond.
 const MAX_COUNT: u32 = 1_000_000;
 const MIN_PERIOD: Duration = Duration::from_secs(1);
 const MAX_PERIOD: Duration = Duration::from_hours(24);

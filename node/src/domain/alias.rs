@@ -21,7 +21,7 @@ pub const RESERVED_WORDS: [&str; 12] =
 
 /// Files that browsers and crawlers request by themselves, and one of Stint's own.
 const RESERVED_FILES: [&str; 4] = ["favicon.ico", "robots.txt", "sitemap.xml", "openapi.json"];
-/// What ends up behind a link that is part of a sentence. No alias ends with one of these.
+/// Punctuation that often follows a link in a sentence. No alias ends with one of these.
 const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{200b}";
 
 /// A custom name for a link, such as `spring-sale`, `2023/review`, `v1.2` or `весна`. See [`is_well_formed`].

@@ -115,7 +115,7 @@ impl Link {
         self.content.as_ref().map_or(RedirectOptions::EMPTY, |content| &content.options)
     }
 
-    /// The hashes under which the earlier version `before` may have been reused, and this one can't be.
+    /// The reuse hashes that may have applied to the earlier version `before`, but don't apply to this one.
     pub fn lost_hashes(&self, before: &Self) -> Vec<UrlHash> {
         let Some(then) = &before.content else { return Vec::new() };
         let now = self.content.as_ref().filter(|now| now.is_plain() && now.url == then.url);

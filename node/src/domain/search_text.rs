@@ -1,4 +1,4 @@
-//! What a search compares: everything that people may remember of a link, in one form for all ways of writing it.
+//! Builds the normalized text that a search matches: a link's code, alias, target, title and tags.
 
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -7,7 +7,7 @@ use super::label::Title;
 use super::link::Link;
 use super::target_url::readable;
 
-/// Shorter texts in ASCII are parts of too many links. They find only whole fields.
+/// Shorter ASCII search terms would match too many links, so they must match a whole field.
 const SHORTEST_PART: usize = 3;
 /// How many bytes of a target are searched. Longer ones contain data, which would make the index large and slow.
 const SEARCHED_BYTES: usize = 8192;

@@ -1,5 +1,6 @@
 //! The pages for people. Templates are in `node/templates`, and the files that pages load in `node/static`. A page
-//! calls the same use cases as the API, with the same checks. Everything but copying works without JavaScript.
+//! calls the same use cases as the API, with the same checks. Only copying, live updates and detecting the time zone
+//! need JavaScript.
 
 mod abuse;
 mod cluster;

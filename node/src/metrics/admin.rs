@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metrics::{Gauge, Unit};
+use metrics::Gauge;
 
 use super::{Family, Registry};
 
@@ -18,10 +18,9 @@ impl AdminMetrics {
     /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         let help = "1 if the node is ready for requests, otherwise 0. /readyz shows the reason.";
-        let ready = registry.plain_gauge("stint_ready", Unit::Count, help);
+        let ready = registry.plain_gauge("stint_ready", help);
         registry.describe_gauge(
             "stint_component_ok",
-            Unit::Count,
             "0 while /readyz reports a problem with the component, even if the node is ready; otherwise 1.",
         );
         Self { registry: registry.clone(), ready, components: Arc::default() }

@@ -1,6 +1,6 @@
 //! The shared cache, and the delay with which the node follows changes.
 
-use metrics::{Counter, Gauge, Unit};
+use metrics::{Counter, Gauge};
 
 use super::Registry;
 
@@ -39,17 +39,13 @@ pub struct CacheReads {
 impl CacheMetrics {
     /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
-        registry.describe_counter("stint_cache_hits_total", Unit::Count, "Lookups for which the cache had a value.");
-        registry.describe_counter("stint_cache_misses_total", Unit::Count, "Lookups for which the cache had no value.");
-        registry.describe_counter("stint_cache_errors_total", Unit::Count, "Failed requests to Redis.");
-        registry.describe_counter("stint_cache_dropped_writes_total", Unit::Count, "Dropped cache writes, by reason.");
-        registry.describe_gauge("stint_cache_trusted", Unit::Count, "1 while the node uses the values in Redis.");
-        registry.describe_gauge("stint_changes_lag_seconds", Unit::Seconds, "Time since the change record was read.");
-        registry.describe_gauge(
-            "stint_changes_missing",
-            Unit::Count,
-            "Skipped numbers in the change record that may still appear.",
-        );
+        registry.describe_counter("stint_cache_hits_total", "Lookups for which the cache had a value.");
+        registry.describe_counter("stint_cache_misses_total", "Lookups for which the cache had no value.");
+        registry.describe_counter("stint_cache_errors_total", "Failed requests to Redis.");
+        registry.describe_counter("stint_cache_dropped_writes_total", "Dropped cache writes, by reason.");
+        registry.describe_gauge("stint_cache_trusted", "1 while the node uses the values in Redis.");
+        registry.describe_gauge("stint_changes_lag_seconds", "Time since the change record was read.");
+        registry.describe_gauge("stint_changes_missing", "Skipped numbers in the change record that may still appear.");
         let dropped = |reason| registry.counter("stint_cache_dropped_writes_total", &[("reason", reason)]);
         let reads = |what| CacheReads {
             hits: registry.counter("stint_cache_hits_total", &[("tier", "l2"), ("what", what)]),

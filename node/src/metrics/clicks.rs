@@ -1,6 +1,6 @@
 //! Clicks: collected, sent and counted.
 
-use metrics::{Counter, Gauge, Unit};
+use metrics::{Counter, Gauge};
 
 use super::Registry;
 
@@ -32,18 +32,15 @@ impl ClickMetrics {
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_clicks_total",
-            Unit::Count,
             "Clicks, by outcome: `collected` in memory, `counted` in the database, or dropped (`shed`).",
         );
         registry.describe_counter(
             "stint_click_chunks_total",
-            Unit::Count,
             "Batches of clicks, by outcome: sent to Redis (`streamed`), read from Redis and counted (`consumed`), \
              counted without Redis (`direct`), or not counted (`damaged`, `stale`).",
         );
         registry.describe_gauge(
             "stint_click_stream_entries",
-            Unit::Count,
             "Batches of clicks that wait in Redis, updated once a second. NaN while Redis is unavailable.",
         );
         let clicks = |outcome| registry.counter("stint_clicks_total", &[("outcome", outcome)]);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use metrics::{Counter, Gauge, Unit};
+use metrics::{Counter, Gauge};
 
 use super::{Family, Registry};
 
@@ -34,29 +34,24 @@ impl DatabaseMetrics {
     pub fn new(registry: &Registry) -> Self {
         registry.describe_gauge(
             "stint_db_primary_timeline",
-            Unit::Count,
             "Timeline of the current primary. Each promotion of a replica raises it. 0 if there is no primary.",
         );
         registry.describe_counter(
             "stint_db_primary_changes_total",
-            Unit::Count,
             "How often another server or timeline became the primary since the node started.",
         );
         registry.describe_gauge(
             "stint_db_replica_lag_seconds",
-            Unit::Seconds,
             "How far the replica is behind the primary, measured by this node. If the replica is unreachable, the last \
              known value. NaN if the server is now the primary.",
         );
         registry.describe_gauge(
             "stint_db_replica_in_rotation",
-            Unit::Count,
             "1 while the node reads from the replica. 0 if the replica is unreachable, too far behind, or belongs to \
              another database. NaN if the server is now the primary.",
         );
         registry.describe_gauge(
             "stint_db_pool_connections",
-            Unit::Count,
             "Open connections, by pool (`primary`, or the number of a replica) and state (`idle`, `used`).",
         );
         Self {

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use metrics::Unit;
 use stint_idgen::Lane;
 use stint_idgen::allocator::NamespaceName;
 
@@ -37,18 +36,15 @@ pub fn document() -> Result<String, RegistryError> {
     let mut page = HEAD.to_owned();
     for (name, metric) in declared {
         let labels: Vec<_> = metric.labels.iter().map(|label| format!("`{label}`")).collect();
-        let (kind, unit, labels, help) = (metric.kind, unit(metric.unit), labels.join(", "), metric.help);
+        let (kind, unit, labels, help) = (metric.kind, unit(name), labels.join(", "), metric.help);
         let _ = writeln!(page, "| `{name}` | {kind} | {unit} | {labels} | {help} |");
     }
     Ok(page)
 }
 
-const fn unit(unit: Unit) -> &'static str {
-    match unit {
-        Unit::Seconds => "seconds",
-        Unit::Bytes => "bytes",
-        _ => "",
-    }
+/// By Prometheus's convention, a metric's name ends with its unit.
+fn unit(name: &str) -> &'static str {
+    ["seconds", "bytes"].into_iter().find(|unit| name.trim_end_matches("_total").ends_with(unit)).unwrap_or_default()
 }
 
 /// Registers the metrics of all roles. Metrics whose labels are only known at run time get one example.

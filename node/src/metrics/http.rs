@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use metrics::{Counter, Histogram, Unit};
+use metrics::{Counter, Histogram};
 
 use super::Registry;
 
@@ -30,10 +30,9 @@ struct Route {
 impl HttpMetrics {
     /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
-        registry.describe_counter("stint_http_requests_total", Unit::Count, "Requests answered on the public port.");
+        registry.describe_counter("stint_http_requests_total", "Requests answered on the public port.");
         registry.describe_histogram(
             "stint_http_request_duration_seconds",
-            Unit::Seconds,
             "Time to answer a request. Only one in 64 redirects is measured.",
         );
         Self { registry: registry.clone(), routes: Arc::default() }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use metrics::{Counter, Gauge, Histogram, Unit};
+use metrics::{Counter, Gauge, Histogram};
 use stint_idgen::Lane;
 use stint_idgen::allocator::NamespaceName;
 
@@ -35,26 +35,22 @@ pub struct IdMetrics {
 impl IdMetrics {
     /// Registers the metrics of a source.
     pub fn new(registry: &Registry, source: &'static str) -> Self {
-        registry.describe_counter("stint_ids_issued_total", Unit::Count, "Issued IDs, including link keys.");
-        registry.describe_counter("stint_id_stalls_total", Unit::Count, "Requests that waited for a block of IDs.");
+        registry.describe_counter("stint_ids_issued_total", "Issued IDs, including link keys.");
+        registry.describe_counter("stint_id_stalls_total", "Requests that waited for a block of IDs.");
         registry.describe_histogram(
             "stint_id_refill_duration_seconds",
-            Unit::Seconds,
             "Time from requesting a block of IDs to receiving it, including retries.",
         );
         registry.describe_counter(
             "stint_id_source_repairs_total",
-            Unit::Count,
             "How often the source had lost its count of IDs and was corrected. No ID was issued twice.",
         );
         registry.describe_gauge(
             "stint_id_headroom_seconds",
-            Unit::Seconds,
             "How long the reserved IDs last at the current rate, at most a day.",
         );
         registry.describe_gauge(
             "stint_id_lane_used_ratio",
-            Unit::Count,
             "Used share of the lane's codes with 7 characters. Above 1, new codes have 8 characters.",
         );
         Self {
@@ -133,7 +129,6 @@ impl FallbackMetrics {
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_id_source_switches_total",
-            Unit::Count,
             "How often new links began to get their keys from another source.",
         );
         Self { registry: registry.clone(), switches: Arc::default() }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metrics::{Counter, Gauge, Unit};
+use metrics::{Counter, Gauge};
 use stint_idgen::allocator::NamespaceName;
 
 use super::{Family, Registry};
@@ -19,13 +19,9 @@ pub struct KeyMetrics {
 impl KeyMetrics {
     /// Registers them.
     pub fn new(registry: &Registry) -> Self {
-        registry.describe_counter(
-            "stint_ids_issued_by_key_total",
-            Unit::Count,
-            "Issued IDs, by the name of the API key.",
-        );
+        registry.describe_counter("stint_ids_issued_by_key_total", "Issued IDs, by the name of the API key.");
         let help = "1 if the file of API keys can't be used, so that the node keeps the keys that it read before.";
-        let file_broken = registry.plain_gauge("stint_keys_file_broken", Unit::Count, help);
+        let file_broken = registry.plain_gauge("stint_keys_file_broken", help);
         Self { file_broken, registry: registry.clone(), issued: Arc::default() }
     }
 

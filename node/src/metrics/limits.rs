@@ -1,6 +1,6 @@
 //! Rate limits.
 
-use metrics::{Counter, Unit};
+use metrics::Counter;
 
 use super::Registry;
 
@@ -22,7 +22,7 @@ impl LimitMetrics {
     pub fn new(registry: &Registry) -> Self {
         let name = "stint_rate_limited_total";
         let help = "Requests, and rows of bulk requests, that were refused because of a rate limit.";
-        registry.describe_counter(name, Unit::Count, help);
+        registry.describe_counter(name, help);
         let refused = |policy| registry.counter(name, &[("policy", policy)]);
         Self {
             create: refused("create"),

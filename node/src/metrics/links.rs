@@ -1,6 +1,6 @@
 //! Links: created and followed.
 
-use metrics::{Counter, Gauge, Histogram, Unit};
+use metrics::{Counter, Gauge, Histogram};
 
 use super::Registry;
 
@@ -48,12 +48,11 @@ impl LinkMetrics {
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_redirects_total",
-            Unit::Count,
             "Requests to follow a link, by outcome and by the tier that had the link.",
         );
-        registry.describe_counter("stint_links_created_total", Unit::Count, "Requests to create a link, by outcome.");
-        registry.describe_histogram("stint_write_batch_links", Unit::Count, "Links written in one transaction.");
-        registry.describe_counter("stint_link_reports_total", Unit::Count, "Reports of abusive links by visitors.");
+        registry.describe_counter("stint_links_created_total", "Requests to create a link, by outcome.");
+        registry.describe_histogram("stint_write_batch_links", "Links written in one transaction.");
+        registry.describe_counter("stint_link_reports_total", "Reports of abusive links by visitors.");
         let broken = "Files with domains that can't be used, so that the node keeps what it read before.";
         let redirects =
             |tier, outcome| registry.counter("stint_redirects_total", &[("tier", tier), ("outcome", outcome)]);
@@ -75,7 +74,7 @@ impl LinkMetrics {
             create_failed: created("failed"),
             batch_size: registry.histogram("stint_write_batch_links", &[]),
             reports: registry.counter("stint_link_reports_total", &[]),
-            broken_lists: registry.plain_gauge("stint_domain_lists_broken", Unit::Count, broken),
+            broken_lists: registry.plain_gauge("stint_domain_lists_broken", broken),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use metrics::{Gauge, Recorder as _, Unit};
+use metrics::{Gauge, Recorder as _};
 use rustix::param::{clock_ticks_per_second, page_size};
 
 use super::Registry;
@@ -21,12 +21,12 @@ pub(super) struct ProcessMetrics {
 impl ProcessMetrics {
     /// Registers them.
     pub(super) fn new(registry: &Registry) -> Self {
-        let gauge = |name, unit, help| registry.plain_gauge(name, unit, help);
+        let gauge = |name, help| registry.plain_gauge(name, help);
         Self {
             cpu_seconds: cpu_seconds(registry),
-            resident_bytes: gauge("process_resident_memory_bytes", Unit::Bytes, "Resident memory of the process."),
-            open_fds: gauge("process_open_fds", Unit::Count, "Open file descriptors: connections and files."),
-            max_fds: gauge("process_max_fds", Unit::Count, "Maximum number of open file descriptors."),
+            resident_bytes: gauge("process_resident_memory_bytes", "Resident memory of the process."),
+            open_fds: gauge("process_open_fds", "Open file descriptors: connections and files."),
+            max_fds: gauge("process_max_fds", "Maximum number of open file descriptors."),
         }
     }
 
@@ -54,8 +54,8 @@ impl ProcessMetrics {
 
 fn cpu_seconds(registry: &Registry) -> Gauge {
     const HELP: &str = "CPU time that the process has used.";
-    registry.declare(CPU_SECONDS, "counter", Unit::Seconds, HELP);
-    registry.recorder.describe_gauge(CPU_SECONDS.into(), Some(Unit::Seconds), HELP.into());
+    registry.declare(CPU_SECONDS, "counter", HELP);
+    registry.recorder.describe_gauge(CPU_SECONDS.into(), None, HELP.into());
     registry.gauge(CPU_SECONDS, &[])
 }
 

@@ -1,41 +1,38 @@
 //! The allocators' group, as one member sees it.
 
-use metrics::Unit;
 use stint_allocator::metrics::{GaugePer, MemberMetrics};
 
 use super::Registry;
 
 /// Registers the metrics of a member.
 pub fn member_metrics(registry: &Registry) -> MemberMetrics {
-    let gauge = |name, unit, help| registry.plain_gauge(name, unit, help);
+    let gauge = |name, help| registry.plain_gauge(name, help);
     let counter = |name, help| {
-        registry.describe_counter(name, Unit::Count, help);
+        registry.describe_counter(name, help);
         registry.counter(name, &[])
     };
     let histogram = |name, help| {
-        registry.describe_histogram(name, Unit::Seconds, help);
+        registry.describe_histogram(name, help);
         registry.histogram(name, &[])
     };
     registry.describe_gauge(
         "stint_raft_replication_lag_entries",
-        Unit::Count,
         "Log entries that the member lacks. Only the leader knows this; other members report NaN.",
     );
     registry.describe_gauge(
         "stint_raft_member_silence_seconds",
-        Unit::Seconds,
         "Time since the member last answered the leader. Only the leader knows this; others report NaN.",
     );
     let help = "Used share of the namespace's range or of its quota, whichever is larger. At 1, no IDs are left.";
-    registry.describe_gauge("stint_id_namespace_used_ratio", Unit::Count, help);
+    registry.describe_gauge("stint_id_namespace_used_ratio", help);
     MemberMetrics {
-        is_leader: gauge("stint_raft_is_leader", Unit::Count, "1 if this member is the leader, otherwise 0."),
-        has_leader: gauge("stint_raft_has_leader", Unit::Count, "1 if this member knows a leader, otherwise 0."),
-        term: gauge("stint_raft_term", Unit::Count, "Current Raft term."),
-        last_log_index: gauge("stint_raft_last_log_index", Unit::Count, "Index of the last log entry."),
-        applied_index: gauge("stint_raft_applied_index", Unit::Count, "Index of the last applied log entry."),
-        snapshot_index: gauge("stint_raft_snapshot_index", Unit::Count, "Index of the last entry in the snapshot."),
-        voters: gauge("stint_raft_voters", Unit::Count, "Number of voters."),
+        is_leader: gauge("stint_raft_is_leader", "1 if this member is the leader, otherwise 0."),
+        has_leader: gauge("stint_raft_has_leader", "1 if this member knows a leader, otherwise 0."),
+        term: gauge("stint_raft_term", "Current Raft term."),
+        last_log_index: gauge("stint_raft_last_log_index", "Index of the last log entry."),
+        applied_index: gauge("stint_raft_applied_index", "Index of the last applied log entry."),
+        snapshot_index: gauge("stint_raft_snapshot_index", "Index of the last entry in the snapshot."),
+        voters: gauge("stint_raft_voters", "Number of voters."),
         elections: counter("stint_raft_elections_total", "How often this member has seen the Raft term change."),
         commit_duration: histogram(
             "stint_raft_commit_duration_seconds",
@@ -58,7 +55,7 @@ pub fn member_metrics(registry: &Registry) -> MemberMetrics {
             "stint_id_audit_violations_total",
             "Contradictions that the audit found. Any value except 0 is a defect: IDs may have been granted twice.",
         ),
-        worker_leases: gauge("stint_id_worker_leases", Unit::Count, "Current leases of Snowflake worker IDs."),
+        worker_leases: gauge("stint_id_worker_leases", "Current leases of Snowflake worker IDs."),
         lag: per(registry, "member", "stint_raft_replication_lag_entries"),
         silence: per(registry, "member", "stint_raft_member_silence_seconds"),
         namespace_used: per(registry, "namespace", "stint_id_namespace_used_ratio"),

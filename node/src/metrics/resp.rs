@@ -1,6 +1,6 @@
 //! Commands on the port for the Redis protocol.
 
-use metrics::{Counter, Unit};
+use metrics::Counter;
 
 use super::Registry;
 
@@ -20,7 +20,7 @@ impl RespMetrics {
     pub fn new(registry: &Registry) -> Self {
         let help =
             "Commands on the port for the Redis protocol: `ok`, `refused` (like 4xx in HTTP) or `failed` (like 5xx).";
-        registry.describe_counter("stint_resp_commands_total", Unit::Count, help);
+        registry.describe_counter("stint_resp_commands_total", help);
         let counter = |outcome| registry.counter("stint_resp_commands_total", &[("outcome", outcome)]);
         Self { ok: counter("ok"), refused: counter("refused"), failed: counter("failed") }
     }

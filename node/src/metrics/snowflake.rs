@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metrics::{Counter, Gauge, Unit};
+use metrics::{Counter, Gauge};
 
 use super::{IdMetrics, Registry};
 
@@ -50,14 +50,10 @@ impl SnowflakeMetrics {
     pub fn new(registry: &Registry) -> Self {
         registry.describe_gauge(
             "stint_snowflake_lease_remaining_seconds",
-            Unit::Seconds,
             "How long the node can create IDs with its current worker lease. 0 without a lease.",
         );
-        registry.describe_counter(
-            "stint_snowflake_discarded_total",
-            Unit::Count,
-            "IDs that were created but not issued, by reason.",
-        );
+        registry
+            .describe_counter("stint_snowflake_discarded_total", "IDs that were created but not issued, by reason.");
         let counter =
             |what: Discard| (what, registry.counter("stint_snowflake_discarded_total", &[("reason", what.name())]));
         Self {

@@ -45,8 +45,8 @@ pub struct Check {
     pub condition: Condition,
 }
 
-/// The IDs that this node has reserved in advance.
-pub trait ReservedIds: Send + Sync + Debug + 'static {
+/// Reports whether this node has reserved IDs.
+pub trait IdReadiness: Send + Sync + Debug + 'static {
     /// Whether the node can issue IDs without the allocators.
     ///
     /// # Errors
@@ -73,7 +73,7 @@ struct CachedReport {
 #[derive(Debug)]
 pub struct Allocators {
     availability: Arc<dyn Availability>,
-    reserved: Option<Arc<dyn ReservedIds>>,
+    reserved: Option<Arc<dyn IdReadiness>>,
 }
 
 /// A component that the node can work without.
@@ -127,7 +127,7 @@ impl Allocators {
     }
 
     /// For a node that keeps working while it has `reserved` IDs.
-    pub fn with_reserved_ids(availability: Arc<dyn Availability>, reserved: Arc<dyn ReservedIds>) -> Self {
+    pub fn with_reserved_ids(availability: Arc<dyn Availability>, reserved: Arc<dyn IdReadiness>) -> Self {
         Self { availability, reserved: Some(reserved) }
     }
 }

@@ -80,7 +80,7 @@ async fn compute<T: Send + 'static>(
 ) -> Result<T, PasswordsBusy> {
     let turn =
         tokio::time::timeout(LONGEST_WAIT, Arc::clone(turns).acquire_owned()).await.map_err(|_| PasswordsBusy)?;
-    // The thread keeps the turn, because it continues if the request is cancelled.
+    // The thread holds the permit, because hashing continues even if the request is cancelled.
     let computing = tokio::task::spawn_blocking(move || {
         let _turn = turn;
         work()

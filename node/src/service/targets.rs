@@ -150,7 +150,7 @@ impl Snapshot {
     }
 }
 
-/// Limits the work for one host. In URLs for apps, kilobytes of data can be in its place.
+/// Limits the work for one host. App URLs can have kilobytes of data where the host would be.
 fn tail(host: &str) -> &str {
     host.get(host.len().saturating_sub(MAX_HOST_LENGTH)..).unwrap_or(host)
 }

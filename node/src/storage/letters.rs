@@ -12,8 +12,8 @@ const DIGITS: [char; 8] = ['R', 'S', 'T', 'U', 'V', 'W', 'X', 'Y'];
 /// The text in letters. It must be in lower case, because capital letters stand for other characters. A line break
 /// becomes a space, the only character that isn't a letter or digit.
 ///
-/// A text contains another one exactly if this is true for their letters: each character has as many letters as the
-/// first one says, and no first letter is also one of the others.
+/// The encoding preserves substring matches: the first letter of a character's encoding determines its length, and such
+/// a letter never appears at a later position of an encoding.
 pub(super) fn to_letters(text: &str) -> String {
     let mut letters = String::with_capacity(text.len());
     for character in text.chars() {

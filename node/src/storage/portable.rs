@@ -63,10 +63,12 @@ where
     })
 }
 
-fn number(number: impl TryInto<i64>) -> Value<'static> {
+/// A number as a parameter.
+pub(super) fn number(number: impl TryInto<i64>) -> Value<'static> {
     Value::Number(Some(number.try_into().unwrap_or(i64::MAX)))
 }
 
-const fn text(text: &str) -> Value<'_> {
+/// A text as a parameter.
+pub(super) const fn text(text: &str) -> Value<'_> {
     Value::Text(Some(text))
 }

@@ -12,8 +12,8 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName}
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig, version};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::prelude::FromDer as _;
+use x509_cert::certificate::{CertificateInner, Raw};
+use x509_cert::der::{self, Decode as _};
 
 use super::{Connection, Dial};
 
@@ -142,13 +142,12 @@ impl Dial for TlsDialer {
     }
 }
 
-fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, x509_parser::error::X509Error> {
+fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, der::Error> {
     chain.iter().try_fold(i64::MAX, |first, certificate| {
-        let (_, certificate) = X509Certificate::from_der(certificate).map_err(|error| match error {
-            x509_parser::nom::Err::Error(error) | x509_parser::nom::Err::Failure(error) => error,
-            x509_parser::nom::Err::Incomplete(_) => x509_parser::error::X509Error::InvalidCertificate,
-        })?;
-        Ok(first.min(certificate.validity().not_after.timestamp()))
+        // `Raw` also accepts serial numbers that are longer than the standard allows, as rustls does.
+        let certificate = CertificateInner::<Raw>::from_der(certificate)?;
+        let expiry = certificate.tbs_certificate().validity().not_after.to_unix_duration();
+        Ok(first.min(expiry.as_secs().cast_signed()))
     })
 }
 

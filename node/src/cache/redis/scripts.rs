@@ -11,16 +11,20 @@ if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
 local stored = 0
 for i = 2, #KEYS do
   local value, ttl = ARGV[2 * i - 2], ARGV[2 * i - 1]
-  local there = redis.call('GET', KEYS[i])
-  local newer = true
-  if there and #there >= 22 and string.byte(there, 1) == string.byte(value, 1) then
-    local t0, v0, s0 = struct.unpack('>I4>i8>i8', there, 3)
-    local t1, v1, s1 = struct.unpack('>I4>i8>i8', value, 3)
-    if t0 ~= t1 then newer = t0 < t1 elseif v0 ~= v1 then newer = v0 < v1 else newer = s0 <= s1 end
-  end
-  if newer then
-    redis.call('SET', KEYS[i], value, 'EX', ttl)
+  if redis.call('SET', KEYS[i], value, 'EX', ttl, 'NX') then
     stored = stored + 1
+  else
+    local there = redis.call('GET', KEYS[i])
+    local newer = true
+    if there and #there >= 22 and string.byte(there, 1) == string.byte(value, 1) then
+      local t0, v0, s0 = struct.unpack('>I4>i8>i8', there, 3)
+      local t1, v1, s1 = struct.unpack('>I4>i8>i8', value, 3)
+      if t0 ~= t1 then newer = t0 < t1 elseif v0 ~= v1 then newer = v0 < v1 else newer = s0 <= s1 end
+    end
+    if newer then
+      redis.call('SET', KEYS[i], value, 'EX', ttl)
+      stored = stored + 1
+    end
   end
 end
 return stored

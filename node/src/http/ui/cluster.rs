@@ -33,7 +33,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
 #[template(path = "cluster.html")]
 struct ClusterPage {
     layout: Layout,
-    /// How the whole cluster is.
+    /// The overall status of the cluster.
     level: Level,
     /// The most important finding, or that there is none.
     verdict: Advice,

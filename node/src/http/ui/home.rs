@@ -62,7 +62,7 @@ struct ShortLink {
     strip: Option<Strip>,
 }
 
-/// The long link as a strip, with the short one as a share cut off it. Positions and widths are percentages.
+/// A bar that compares the lengths of the long and the short URL. Positions and widths are percentages.
 struct Strip {
     short: usize,
     long: usize,

@@ -120,7 +120,7 @@ pub(in crate::http) fn problem(
         let is_wrong = kind == ProblemKind::PasswordWrong;
         return before_redirect(page(kind.status(), &PasswordPage { layout: layout(api), is_wrong }));
     }
-    // The pages for owners have a link's code in their address, too, but nobody was given that address.
+    // Owners' pages also have a code in their path, but they aren't short URLs that a visitor may have mistyped.
     let is_short_url = kind == ProblemKind::LinkNotFound && !address.path().starts_with("/ui/");
     let address = is_short_url.then(|| {
         let path = percent_decode_str(address.path()).decode_utf8_lossy();

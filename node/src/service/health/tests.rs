@@ -29,7 +29,7 @@ impl Availability for Part {
     }
 }
 
-impl ReservedIds for Part {
+impl IdReadiness for Part {
     fn readiness(&self) -> Result<(), String> {
         self.check("no ids")
     }

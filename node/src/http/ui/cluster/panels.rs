@@ -11,7 +11,7 @@ use crate::service::cluster::{Member, MemberState, Overview, Replica, ReservedId
 const LISTED: usize = 10;
 const DAY: Duration = Duration::from_hours(24);
 
-/// How something is. The worst comes first.
+/// The status of a row, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Level {
     Bad,

@@ -85,7 +85,7 @@ pub(super) async fn read_lineage(connection: &mut PgConnection) -> sqlx::Result<
     Ok(check(connection).await?.lineage())
 }
 
-/// Reads what the server is that a connection leads to.
+/// Reads the role and log position of the connected server.
 pub(super) async fn check(connection: &mut PgConnection) -> sqlx::Result<Check> {
     let at = Instant::now();
     // Not prepared, so that nothing is left in the session and PgBouncer can share it.
