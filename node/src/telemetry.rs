@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn an_invalid_filter_is_refused_and_the_previous_one_stays() {
         logged(LogFormat::Json, false, |level| {
-            for bad in ["inof", "info,stint=loud", "a=b=c", "[request]=debug", ""] {
+            for bad in ["inof", "info,stint=loud", "a=b=c", "stint=", "=debug", "[request]=debug", ""] {
                 assert!(level.set(bad).is_err(), "{bad:?}");
             }
             assert_eq!(level.get(), "info");

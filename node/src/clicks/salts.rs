@@ -2,7 +2,7 @@
 //! random salt, which all nodes share, and which is deleted from the database on the next day. After that, nobody can
 //! find out to whom a hash belongs.
 
-use std::hash::{Hash as _, Hasher as _};
+use std::hash::Hasher as _;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,12 @@ impl Salts {
     /// The hash of a visitor on this day. The address of an IPv6 network is enough, because phones change the rest.
     pub(super) fn hash(&self, day: Day, sender: IpAddr, agent: &[u8]) -> u32 {
         let mut hasher = SipHasher24::new_with_key(&self.of(day));
-        (Client::at(sender), agent).hash(&mut hasher);
+        let network = match Client::at(sender) {
+            Client::V4(address) => address.into(),
+            Client::V6(network) | Client::Key(network) => network,
+        };
+        hasher.write(&network.to_be_bytes());
+        hasher.write(agent);
         let [a, b, c, d, ..] = hasher.finish().to_le_bytes();
         u32::from_le_bytes([a, b, c, d])
     }

@@ -77,7 +77,9 @@ impl FromStr for LogFilter {
     fn from_str(text: &str) -> Result<Self, BadValue> {
         // The filter would accept a single word that isn't a level as the name of a module, and log nothing else.
         // `inof` would turn off the log.
-        let misspelt = |part: &str| part.is_empty() || !part.contains('=') && part.parse::<LevelFilter>().is_err();
+        let misspelt = |part: &str| {
+            part.split('=').any(str::is_empty) || !part.contains('=') && part.parse::<LevelFilter>().is_err()
+        };
         let parts: Vec<&str> = text.split(',').map(str::trim).collect();
         match parts.join(",").parse() {
             // Filters for spans, such as `[request]=debug`, would have no effect.

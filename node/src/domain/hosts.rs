@@ -141,10 +141,10 @@ pub fn is_private(host: &str) -> bool {
     match host.trim_matches(['[', ']']).parse().map(|address: IpAddr| address.to_canonical()) {
         Ok(IpAddr::V4(ip)) => is_local(ip),
         Ok(IpAddr::V6(ip)) => match ip.segments() {
-            // A gateway (NAT64) passes these on to the IPv4 address at their end.
+            // Link-local and site-local addresses, and those of a local gateway to IPv4 (NAT64).
+            [0xfe80..=0xfeff, ..] | [0x64, 0xff9b, 1, ..] => true,
+            // A gateway passes these on to the IPv4 address at their end.
             [0x64, 0xff9b, .., high, low] => is_local((u32::from(high) << 16 | u32::from(low)).into()),
-            // Link-local and site-local addresses.
-            [0xfe80..=0xfeff, ..] => true,
             _ => ip.is_loopback() || ip.is_unspecified() || ip.is_unique_local(),
         },
         Err(_) => host == "localhost" || host.ends_with(".localhost"),

@@ -95,7 +95,13 @@ pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Ite
     let (base, query) = url.split_at(url.find('?').unwrap_or(url.len()));
     let base = if path.is_empty() { base } else { base.trim_end_matches('/') };
     let own: HashSet<String> = parameter_names(query.trim_start_matches('?')).collect();
-    let is_own = |parameter| parameter_names(parameter).any(|name| own.contains(&name));
+    // `page` would replace `page[size]` and vice versa, but `page[number]` would not.
+    let stem = |name: &str| name.split('[').next().unwrap_or_default().to_owned();
+    let stems: HashSet<String> = own.iter().map(|name| stem(name)).collect();
+    let is_own = |parameter| {
+        parameter_names(parameter)
+            .any(|name| own.contains(&name) || own.contains(&stem(&name)) || stems.contains(&name))
+    };
     let mut query = query.to_owned();
     for parameter in parameters.filter(|parameter| !parameter.is_empty() && !is_own(*parameter)) {
         query.push(if query.is_empty() { '?' } else { '&' });
@@ -105,12 +111,14 @@ pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Ite
     Some(TargetUrl::from_stored(&utf8_percent_encode(&url, CONTROLS).to_string()))
 }
 
-/// The names in a query, without the differences that some servers ignore: ASP.NET ignores case, PHP reads `a.b[]` and
-/// `a+b` as `a_b`, and older libraries also split at `;`.
+/// The names in a query, without the differences that some servers ignore: ASP.NET ignores case, PHP reads `a.b`, `a[b`
+/// and `+a+b` as `a_b`, and older libraries also split at `;`.
 fn parameter_names(query: &str) -> impl Iterator<Item = String> {
     query.split(['&', ';']).filter(|parameter| !parameter.is_empty()).map(|parameter| {
         let name = percent_decode_str(parameter.split('=').next().unwrap_or_default()).decode_utf8_lossy();
-        name.split('[').next().unwrap_or_default().to_lowercase().replace(['+', ' ', '.'], "_")
+        let name = name.split('\0').next().unwrap_or_default().trim_start_matches(['+', ' ']).to_lowercase();
+        let has_index = name.split_once('[').is_some_and(|(_, rest)| rest.contains(']'));
+        name.replace(|c| matches!(c, '+' | ' ' | '.') || (c == '[' && !has_index), "_")
     })
 }
 
@@ -122,12 +130,13 @@ mod tests {
 
     #[test]
     fn a_parameter_is_dropped_if_any_server_could_take_it_for_one_of_the_target() {
-        let target: TargetUrl = "https://a.example/?own=1&a+b=1".parse().unwrap();
-        for parameter in ["OWN=2", "own[]=2", "own%5Bx%5D=2", "x=1;own=2", "a%20b=2", "a.b=2", "a_b=2"] {
+        let target: TargetUrl = "https://a.example/?own=1&a+b=1&page[size]=1".parse().unwrap();
+        let own = ["OWN=2", "own[]=2", "own%5Bx%5D=2", "x=1;own=2", "+own=2", "own%00x=2"];
+        for parameter in own.into_iter().chain(["a%20b=2", "a.b=2", "a_b=2", "a[b=2", "page=2", "page%5Bsize%5D=2"]) {
             assert_eq!(forward(&target, "", [parameter].into_iter()).as_ref(), Some(&target), "{parameter}");
         }
-        let forwarded = forward(&target, "", ["owner=2", "x=a;b;"].into_iter()).unwrap();
-        assert_eq!(forwarded.as_str(), "https://a.example/?own=1&a+b=1&owner=2&x=a;b;");
+        let others = "owner=2&x=a;b;&page[number]=2";
+        assert_eq!(forward(&target, "", others.split('&')).unwrap().as_str(), format!("{target}&{others}"));
     }
 
     proptest! {

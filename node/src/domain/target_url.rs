@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use url::Url;
 
-use self::parts::{Parts, encode, is_scheme, split_scheme};
+use self::parts::{Parts, encode, split_scheme};
 use super::hosts::{canonical, is_plain_name};
 use super::label::Tags;
 
@@ -27,6 +27,8 @@ const MAX_LABEL_LENGTH: usize = 63;
 const WEB_SCHEMES: [&str; 3] = ["http", "https", "ftp"];
 /// The beginning of a URL for an Android app.
 const INTENT: &str = "intent:";
+/// The parameter of such a URL with a page for visitors who don't have the app.
+const FALLBACK: &str = "S.browser_fallback_url=";
 /// Schemes that run code or read files in the visitor's browser. No setting allows them.
 pub const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
 
@@ -106,7 +108,7 @@ impl TargetUrl {
     /// The hosts at which a visitor may arrive, as in [`TargetUrl::authority`]. A URL for an Android app can have a
     /// second one, for visitors without the app.
     pub fn hosts(&self) -> impl Iterator<Item = Cow<'_, str>> {
-        let fallbacks = self.intent_values("S.browser_fallback_url=").filter_map(|url| parse_host(&url));
+        let fallbacks = self.intent_values(FALLBACK).filter_map(|url| parse_host(&url));
         self.host().into_iter().chain(fallbacks.map(Cow::Owned))
     }
 
@@ -211,14 +213,27 @@ fn is_web(scheme: &str) -> bool {
 
 /// In other forms, Android could find a host that lists of domains don't see.
 fn is_usual_intent(url: &TargetUrl) -> bool {
-    let text = readable(url.as_str());
-    let fallbacks = url.intent_values("S.browser_fallback_url=");
-    let fallbacks = fallbacks.filter(|url| url.to_lowercase().starts_with("http") && parse_host(url).is_some()).count();
-    (text.starts_with("intent:#") || Parts::split(url.as_str()).is_some_and(|parts| parts.check().is_ok()))
-        // Android puts this text in front of the host.
-        && url.intent_values("scheme=").all(|scheme| is_scheme(&scheme) && find_unsafe(&scheme).is_none())
-        && fallbacks <= 1
-        && fallbacks == text.matches("browser_fallback_url=").count()
+    let has_valid_host = |url: &str| Parts::split(url).is_some_and(|parts| parts.check().is_ok());
+    let is_page =
+        |url: &str| url.split(':').next().is_some_and(is_web) && has_valid_host(url) && parse_host(url).is_some();
+    // Android puts this text in front of the host. Apps don't always follow the rules for the names of schemes.
+    let is_safe_scheme = |scheme: &str| {
+        scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-._".contains(&byte))
+            && find_unsafe(scheme).is_none()
+    };
+    let schemes: Vec<String> = url.intent_values("scheme=").collect();
+    let fallbacks: Vec<String> = url.intent_values(FALLBACK).collect();
+    let host_fits = if url.0[INTENT.len()..].starts_with('#') {
+        true
+    } else if schemes.iter().any(|scheme| is_web(scheme)) {
+        has_valid_host(url.as_str())
+    } else {
+        url.host().is_some_and(|host| !host.is_empty())
+    };
+    host_fits
+        && schemes.iter().all(|scheme| is_safe_scheme(scheme))
+        && fallbacks.len() <= 1
+        && fallbacks.iter().all(|fallback| is_page(fallback))
 }
 
 fn find_unsafe(scheme: &str) -> Option<&'static str> {

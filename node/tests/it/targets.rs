@@ -53,7 +53,7 @@ async fn private_addresses_and_shorteners_are_refused_everywhere_unless_allowed(
     let path = format!("/api/v1/links/{}", create(&client, "http://172.32.0.1/").await);
     let hosts = "10.1.2.3 192.168.0.1 172.16.0.1 169.254.169.254 0xa9.0xfe.1 2130706433 0 localhost a.LOCALHOST. \
                  [::1] [fe80::1] [fd00::1] [::ffff:10.0.0.1] [fec0::1] [64:ff9b::a00:1] \
-                 bit.ly www.TinyURL.com a.example@t.co";
+                 [64:ff9b:1::808:808] bit.ly www.TinyURL.com a.example@t.co";
     for url in hosts.split(' ').map(|host| format!("http://{host}/x")) {
         let in_rule = json!({ "url": "https://example.com/", "rules": [{ "url": url, "devices": ["ios"] }] });
         for body in [json!({ "url": url }), in_rule] {

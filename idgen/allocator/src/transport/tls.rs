@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Decode as _, Tag, Tagged as _};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig, version};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use x509_cert::certificate::{CertificateInner, Raw};
-use x509_cert::der::{self, Decode as _};
 
 use super::{Connection, Dial};
 
@@ -143,12 +143,22 @@ impl Dial for TlsDialer {
 }
 
 fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, der::Error> {
-    chain.iter().try_fold(i64::MAX, |first, certificate| {
-        // `Raw` also accepts serial numbers that are longer than the standard allows, as rustls does.
-        let certificate = CertificateInner::<Raw>::from_der(certificate)?;
-        let expiry = certificate.tbs_certificate().validity().not_after.to_unix_duration();
-        Ok(first.min(expiry.as_secs().cast_signed()))
-    })
+    chain.iter().try_fold(i64::MAX, |first, certificate| Ok(first.min(expiry(certificate)?)))
+}
+
+/// Reads `tbsCertificate.validity.notAfter` (RFC 5280). A parser for the other fields would refuse some certificates
+/// that rustls accepts.
+fn expiry(certificate: &[u8]) -> Result<i64, der::Error> {
+    let missing = || der::Error::from(der::ErrorKind::DateTime);
+    let fields: Vec<AnyRef<'_>> = Vec::<AnyRef<'_>>::from_der(certificate)?.first().ok_or_else(missing)?.decode_as()?;
+    // The sequences before it are the signature's algorithm and the issuer.
+    let validity = fields.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2).ok_or_else(missing)?;
+    let end = validity.decode_as::<Vec<AnyRef<'_>>>()?.pop().ok_or_else(missing)?;
+    let end = match end.tag() {
+        Tag::UtcTime => end.decode_as::<UtcTime>()?.to_unix_duration(),
+        _ => end.decode_as::<GeneralizedTime>()?.to_unix_duration(),
+    };
+    Ok(end.as_secs().cast_signed())
 }
 
 fn certificates(what: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {

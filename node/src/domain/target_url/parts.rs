@@ -92,13 +92,10 @@ impl<'a> Parts<'a> {
 
 /// The scheme of a URL, and the text after its colon.
 pub(super) fn split_scheme(text: &str) -> Option<(&str, &str)> {
-    text.split_once(':').filter(|(scheme, _)| is_scheme(scheme))
-}
-
-/// Whether the text has the form of a scheme's name.
-pub(super) fn is_scheme(text: &str) -> bool {
-    text.starts_with(|first: char| first.is_ascii_alphabetic())
-        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
+    text.split_once(':').filter(|(scheme, _)| {
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+            && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
+    })
 }
 
 /// Percent-encodes spaces and non-ASCII characters.

@@ -23,6 +23,10 @@ fn an_ascii_url_is_kept_byte_for_byte() {
         "http://999999999999/",
         "https://xn--a/",
         "https://under_score.example:/",
+        "intent://open#Intent;scheme=my_app;package=a.b;end",
+        "intent://track:abc#Intent;scheme=2app;end",
+        "intent://https%3A%2F%2Fa.example%2Fv.mp4#Intent;scheme=player;end",
+        "intent://a.example/?browser_fallback_url=https%3A%2F%2Fa.example#Intent;scheme=https;end",
     ] {
         assert_eq!(parse(text).as_deref(), Ok(text));
     }
@@ -103,6 +107,8 @@ fn a_url_is_refused_if_clients_could_find_a_host_that_the_checks_do_not_see() {
         "scheme=JavaScript",
         "scheme=https;scheme=file",
         "S.browser_fallback_url=https://xn--a.evil.example/",
+        "S.browser_fallback_url=https%3A%2F%2Fgood.example%5C%40evil.example%2F",
+        "S.browser_fallback_url=httpx://good.example/",
     ] {
         let text = format!("intent://good.example/#Intent;{parameter};end");
         assert_eq!(parse(&text), Err(TargetUrlError::Intent), "{text}");

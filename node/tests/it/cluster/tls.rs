@@ -32,6 +32,8 @@ impl Authority {
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         params.not_before = date_time_ymd(2000, 1, 1);
         params.not_after = date_time_ymd(last_year, 12, 31);
+        // Strict parsers refuse an extension with such a large number, but rustls accepts it.
+        params.custom_extensions = vec![rcgen::CustomExtension::from_oid_content(&[2, 25, u64::MAX], vec![5, 0])];
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap().pem();
         let files = [("CERT", certificate), ("KEY", key.serialize_pem()), ("CA", trusted.pem.clone())];
