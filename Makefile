@@ -74,7 +74,7 @@ openapi:
 metrics:
 	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_committed_page_of_metrics
 
-## Measures Stint next to nginx, PostgreSQL, Redis and etcd, in 10 minutes. More links: make bench SIZE=1000000
+## Measures Stint next to nginx, PostgreSQL, Redis and etcd, in 10 minutes after the build. More links: make bench SIZE=1000000
 bench:
 	.ci/bench
 
