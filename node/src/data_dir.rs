@@ -12,11 +12,12 @@
 //! raft/      the allocator's log and snapshots
 //! ```
 
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use stint_allocator::file_lock::FileLock;
 use stint_idgen::CodeKey;
 
 use crate::domain::access::ApiKey;
@@ -35,7 +36,7 @@ const UNFINISHED: [&str; 3] = ["FORMAT.new", "code.new", "admin.new"];
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
-    _lock: File,
+    _lock: FileLock,
 }
 
 /// The code key or the admin key.
@@ -117,7 +118,8 @@ impl DataDir {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed("create", path))?;
         // Check this before locking too, because the lock creates a file, and the directory may not be Stint's.
         has_format(path)?;
-        let lock = lock(path)?;
+        let lock = FileLock::try_acquire(&path.join("LOCK")).map_err(failed("create a lock file in", path))?;
+        let lock = lock.ok_or_else(|| DataDirError::InUse { path: path.to_owned() })?;
         let is_ours = has_format(path)?;
         remove_unfinished(path)?;
         if !is_ours {
@@ -200,18 +202,6 @@ fn check_empty(path: &Path) -> Result<(), DataDirError> {
         }
     }
     Ok(())
-}
-
-/// Locks the directory. The lock ends when the returned file is closed, at the latest when the process ends.
-fn lock(path: &Path) -> Result<File, DataDirError> {
-    let name = path.join("LOCK");
-    let options = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(&name);
-    let file = options.map_err(failed("write", &name))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(DataDirError::InUse { path: path.to_owned() }),
-        Err(TryLockError::Error(error)) => Err(failed("lock", &name)(error)),
-    }
 }
 
 fn remove_unfinished(path: &Path) -> Result<(), DataDirError> {

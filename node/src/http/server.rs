@@ -186,7 +186,9 @@ fn accept_pending(listener: tokio::net::TcpListener, connections: &Arc<Connectio
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-            Err(_) => return,
+            Err(_) => break,
         }
     }
+    // Unlike dropping the listener, this closes the port even if a child process has a copy of the descriptor.
+    let _ = net::shutdown(&listener, net::Shutdown::Read);
 }

@@ -3,10 +3,10 @@
 //! Guarantees: only one process can open the file. The file is either absent or complete, because it is created under
 //! another name and then renamed. So an empty or truncated file is damaged, and is never mistaken for a first start.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use redb::{Builder, Database, ReadableDatabase, ReadableTable, TableDefinition};
@@ -16,6 +16,7 @@ use super::super::disk::{Cluster, Identity};
 use super::super::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
 use super::job::{Job, Op};
 use super::{damage_check, original};
+use crate::file_lock::FileLock;
 use crate::ports::entropy::{Entropy, random_128};
 
 const DATABASE_FILE: &str = "raft.redb";
@@ -121,7 +122,7 @@ pub(super) struct Recovered {
 #[derive(Debug)]
 pub(super) struct Disk {
     database: Database,
-    _lock: Option<File>,
+    _lock: Option<FileLock>,
 }
 
 impl Disk {
@@ -129,7 +130,8 @@ impl Disk {
     pub(super) fn open(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(Self, Recovered), StoreError> {
         let directory = |source| StoreError::Directory { path: dir.to_owned(), source };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(directory)?;
-        let lock = lock(dir)?;
+        let lock = FileLock::try_acquire(&dir.join(LOCK_FILE)).map_err(directory)?;
+        let lock = lock.ok_or_else(|| StoreError::InUse { path: dir.to_owned() })?;
         let path = dir.join(DATABASE_FILE);
         let is_new = !path.try_exists().map_err(directory)?;
         if is_new {
@@ -295,17 +297,6 @@ fn builder() -> Builder {
     // Without this check, redb might panic much later, when it reads a page that was damaged on disk.
     builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
     builder
-}
-
-fn lock(dir: &Path) -> Result<File, StoreError> {
-    let path = dir.to_owned();
-    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(dir.join(LOCK_FILE));
-    let file = file.map_err(|source| StoreError::Directory { path: path.clone(), source })?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(StoreError::InUse { path }),
-        Err(TryLockError::Error(source)) => Err(StoreError::Directory { path, source }),
-    }
 }
 
 fn create(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(), StoreError> {

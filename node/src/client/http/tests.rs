@@ -55,9 +55,10 @@ async fn a_request_to_a_busy_server_is_repeated_with_the_same_idempotency_key() 
 
 #[tokio::test]
 async fn a_refused_connection_is_reported_in_one_line() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    drop(listener);
+    // The socket reserves the port, but doesn't listen.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let url = format!("http://{}", socket.local_addr().unwrap());
     let error = client(&url, Duration::ZERO).send(&Call::get("/"), Ok).await.unwrap_err();
     assert_eq!(error.to_string(), format!("{url} can't be reached: connection refused; is `stint` running there?"));
 }

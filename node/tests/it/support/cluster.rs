@@ -1,7 +1,6 @@
 //! A cluster of real processes on this machine: allocators, each with a directory and a log, and shorteners.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::Output;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -234,7 +233,9 @@ pub(crate) fn free_address() -> String {
     let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
     loop {
         let port = 20_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 12_000;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        // The socket doesn't listen. Otherwise, a child process that is just starting could keep the port in use.
+        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+        if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
             return format!("127.0.0.1:{port}");
         }
     }
