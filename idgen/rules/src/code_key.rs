@@ -2,7 +2,7 @@
 //!
 //! It can't be changed later, because every code would change. It never appears in logs; nodes compare its fingerprint.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::str::FromStr;
 
 use sha2::{Digest, Sha256};
@@ -41,14 +41,14 @@ impl CodeKey {
 
     /// The secret as text. Use it only for the file that stores the key, never in a log.
     pub fn expose_hex(&self) -> String {
-        hex(&self.0)
+        hex::encode(self.0)
     }
 
     /// 16 hexadecimal digits that identify the key without revealing it: the first 8 bytes of a domain-separated
     /// SHA-256.
     pub fn fingerprint(&self) -> String {
         let digest = Sha256::new().chain_update(FINGERPRINT_DOMAIN).chain_update(self.0).finalize();
-        hex(&digest[..8])
+        hex::encode(&digest[..8])
     }
 
     /// Derives a separate key for `purpose`, the same on all nodes. It reveals nothing about the code key or other
@@ -91,14 +91,6 @@ impl fmt::Display for CodeKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "<secret, fingerprint {}>", self.fingerprint())
     }
-}
-
-/// Bytes as hexadecimal digits, in lower case.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing into a string does not fail");
-        text
-    })
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
-use stint_idgen::code_key::hex;
 
 const CSS: &str = "text/css; charset=utf-8";
 
@@ -41,7 +40,7 @@ impl Brand {
         let files = built_in.chain(style).chain(logo);
         let files: Vec<_> = files.map(|(name, media_type, content)| StaticFile { name, media_type, content }).collect();
         let hash = files.iter().fold(Sha256::new(), |hash, file| hash.chain_update(&file.content));
-        Self { name, version: hex(&hash.finalize()[..8]), files }
+        Self { name, version: hex::encode(&hash.finalize()[..8]), files }
     }
 
     /// The file with this name.

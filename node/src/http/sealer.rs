@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use stint_idgen::CodeKey;
-use stint_idgen::code_key::hex;
 
 use crate::ports::entropy::Entropy;
 
@@ -36,14 +35,12 @@ impl Sealer {
         self.key
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes)
             .expect("the texts are short");
-        hex(&nonce) + &hex(&bytes)
+        hex::encode(nonce) + &hex::encode(&bytes)
     }
 
     /// The bytes in a text; `None` if the text was changed, or comes from another deployment.
     pub(super) fn open(&self, text: &str) -> Option<Vec<u8>> {
-        let (digits, []) = text.as_bytes().as_chunks::<2>() else { return None };
-        let byte = |pair: &[u8; 2]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-        let mut bytes = digits.iter().map(byte).collect::<Option<Vec<u8>>>()?;
+        let mut bytes = hex::decode(text).ok()?;
         let (nonce, sealed) = bytes.split_at_mut_checked(NONCE_LEN)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
         Some(self.key.open_in_place(nonce, Aad::empty(), sealed).ok()?.to_vec())

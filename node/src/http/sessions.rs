@@ -7,7 +7,6 @@ use std::time::Duration;
 use axum::http::{HeaderMap, HeaderValue, header};
 use sha2::{Digest, Sha256};
 use stint_idgen::CodeKey;
-use stint_idgen::code_key::hex;
 
 use super::sealer::Sealer;
 use crate::domain::access::ApiKeyHash;
@@ -59,7 +58,7 @@ impl Sessions {
         let content = self.0.open(value)?;
         let (end, key, name): (u64, [u8; 32], String) = postcard::from_bytes(&content).ok()?;
         let is_over = u64::try_from(now.get()).is_ok_and(|now| now >= end);
-        let csrf = hex(&Sha256::digest(value)[..16]);
+        let csrf = hex::encode(&Sha256::digest(value)[..16]);
         (!is_over).then_some(Ticket { key: ApiKeyHash(key), name, csrf })
     }
 }

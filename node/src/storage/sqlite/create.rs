@@ -5,7 +5,6 @@
 
 use serde_json::{Value, json};
 use sqlx::{Sqlite, SqliteConnection, Transaction};
-use stint_idgen::code_key::hex;
 
 use super::row::{LinkRow, write_tags};
 use super::{SqliteStore, begin, failed};
@@ -94,7 +93,7 @@ async fn find_targets(
     batch: &[NewLink],
     existing: &mut Existing,
 ) -> Result<Vec<i64>, StoreError> {
-    let wanted = |new: &NewLink| Some(json!([new.owner.0, hex(&new.reusable_hash()?.0)]));
+    let wanted = |new: &NewLink| Some(json!([new.owner.0, hex::encode(new.reusable_hash()?.0)]));
     let found = rows::<(i64, Vec<u8>, i64)>(
         transaction,
         "SELECT owner_id, url_hash, key FROM targets
@@ -115,13 +114,13 @@ async fn find_targets(
 async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result<(), StoreError> {
     let links = || inserts.links.iter().map(|(new, _)| *new);
     let target = |(new, reusable): &(&NewLink, Option<i64>)| {
-        reusable.and(new.reusable_hash()).map(|hash| json!([new.owner.0, hex(&hash.0), new.key.get()]))
+        reusable.and(new.reusable_hash()).map(|hash| json!([new.owner.0, hex::encode(hash.0), new.key.get()]))
     };
     let tags = |new: &NewLink| -> Vec<Value> {
         new.tags.iter().map(|tag| json!([new.owner.0, tag, new.created_at.get(), new.key.get()])).collect()
     };
     let requests = inserts.requests.iter().map(|(new, request, link, created)| {
-        let (hash, created, at) = (hex(&request.request_hash), i64::from(*created), new.requested_at.get());
+        let (hash, created, at) = (hex::encode(request.request_hash), i64::from(*created), new.requested_at.get());
         json!([new.owner.0, request.key, hash, link.get(), created, at])
     });
     let statements: [(&'static str, Vec<Value>); 5] = [
