@@ -5,6 +5,7 @@ mod columns;
 #[cfg(test)]
 mod conformance;
 mod letters;
+pub mod migrations;
 mod new_links;
 mod portable;
 pub mod postgres;

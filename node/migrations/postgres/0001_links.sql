@@ -1,48 +1,47 @@
--- The schema of shared storage. Moments are Unix milliseconds.
+-- Links, API keys and settings. Times are Unix milliseconds, unless their type is `timestamptz`.
 --
--- Migrations only expand: a node of the version before goes on working while a newer one is rolled out. What contracts
--- (drops, renames, tightens) waits for a later migration, which must also raise the setting `schema_min_version` to the
--- first schema version whose nodes no longer touch what goes away: older nodes then refuse to start.
---
--- Columns are ordered by their alignment, the widest first, so that no row holds padding. Every unique constraint
--- contains the column by which its table would be distributed over shards: `links` by key, `targets` by hash,
--- `aliases` by alias, `link_tags` and `idempotency` by owner, `changes` by seq; the rest are small, the same everywhere.
--- Names compare byte by byte (collation "C"), whatever the database's locale: case counts, and an upgrade of the
--- system's collations corrupts no index.
+-- Rules for all migrations:
+-- - Only add things, so that nodes of the previous version keep working during an upgrade. To drop, rename or restrict
+--   something, wait for a later release. Then also raise the setting `schema_min_version` to the first schema version
+--   whose nodes don't use it. Older nodes then refuse to start.
+-- - Put the widest columns first, so that rows need no padding.
+-- - Every unique constraint must contain the column by which its table would be sharded (docs/scaling.md).
+-- - Give names the collation "C". They are then compared byte by byte in any locale, and an upgrade of the operating
+--   system's collations can't corrupt their indexes.
 
 CREATE TABLE links (
-    key        bigint PRIMARY KEY, -- appended to: keys are drawn in sequence, the code hides the order
+    key        bigint PRIMARY KEY, -- sequential, so new rows go to the end of the index; codes hide the order
     created_at bigint NOT NULL,
     owner_id   integer NOT NULL,
-    url        text,    -- NULL once deleted: the row stays as a tombstone, so the key is never given again
-    -- From here on NULL in most links, which costs a bit each.
-    version    integer, -- NULL until the first change, which makes it 2
+    url        text,    -- NULL if the link is deleted; the row stays, so that the key is never reused
+    -- The other columns are NULL in most links. A NULL takes only one bit.
+    version    integer, -- NULL means 1: the link was never changed
     expires_at bigint,
     max_visits bigint,
-    visits     bigint,              -- counted only while there is a limit
-    nonce      integer,             -- of a link whose name was asked for: its creator knows it by it
-    alias      text COLLATE "C",    -- only where the alias isn't a key itself
+    visits     bigint,              -- counted only if `max_visits` is set
+    nonce      integer,             -- random, for links with an alias; lets a retry recognize its own link
+    alias      text COLLATE "C",    -- set only if the alias can't be computed from the key
     title      text,
     tags       text[] COLLATE "C"
 );
 
--- Lists: an owner's live links, newest first, by slots of 2^13 ms (8 s); what comes after the year 2527 is in the last one.
--- Links of a slot share an index entry, at 6 bytes each, and are sorted when they are read; with the whole time and the
--- key each would take 41.
+-- Migration 4 replaces this index, which groups links by periods of 8 seconds.
 CREATE INDEX links_by_owner ON links (owner_id, (least(created_at >> 13, 2147483647)::integer)) WHERE url IS NOT NULL;
 
--- Reuse: a row exactly while its link is live and plain. `hash` is of owner and URL, which are compared as well.
+-- Finds the link to reuse when an owner shortens the same URL again. Only links that can be reused have a row. Hashes
+-- can collide, so the node also compares the link itself.
 CREATE TABLE targets (
     hash bigint PRIMARY KEY,
     key  bigint NOT NULL
 );
 
+-- Aliases that can't be converted into a key.
 CREATE TABLE aliases (
     key   bigint NOT NULL,
     alias text COLLATE "C" PRIMARY KEY
 );
 
--- The primary key is the order in which a tag lists its links.
+-- Lists the links with a tag, in the order of the primary key.
 CREATE TABLE link_tags (
     created_at bigint  NOT NULL,
     key        bigint  NOT NULL,
@@ -51,7 +50,7 @@ CREATE TABLE link_tags (
     PRIMARY KEY (owner_id, tag, created_at, key)
 );
 
--- Kept for 24 hours.
+-- The results of requests with an `Idempotency-Key` header. Kept for 24 hours.
 CREATE TABLE idempotency (
     link_key        bigint  NOT NULL,
     created_at      bigint  NOT NULL,
@@ -62,16 +61,16 @@ CREATE TABLE idempotency (
     PRIMARY KEY (owner_id, idempotency_key)
 );
 
--- The oldest are looked for once a minute, among as many as a day brings.
+-- Finds expired rows, which are deleted once a minute.
 CREATE INDEX idempotency_by_age ON idempotency (created_at);
 
--- Every change of an existing link, and every creation of a link whose name was asked for; kept for an hour. Nodes
--- read its end twice a second, and what is forgotten goes at its beginning: without frequent vacuuming each look for
--- the oldest would step over all that is gone.
+-- Tells nodes what to remove from their caches. Each changed link and each new alias gets a row, which is kept for an
+-- hour. Nodes read the newest rows twice a second. Old rows are deleted all the time, so the table is vacuumed often.
+-- Otherwise, each search for the oldest row would have to skip all the deleted ones.
 CREATE TABLE changes (
     seq     bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     key     bigint NOT NULL,
-    at      timestamptz NOT NULL DEFAULT now(), -- by the database's clock, like the hour
+    at      timestamptz NOT NULL DEFAULT now(), -- the database's clock also decides when the row expires
     version integer NOT NULL
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
@@ -87,15 +86,16 @@ CREATE TABLE api_keys (
     revoked_at bigint,
     owner_id   integer  NOT NULL REFERENCES owners (id),
     scopes     smallint NOT NULL,       -- bits: 1 links:read, 2 links:write, 4 ids, 8 admin
-    hash       bytea    NOT NULL UNIQUE, -- SHA-256 of the key, which itself is never stored
+    hash       bytea    NOT NULL UNIQUE, -- SHA-256 of the key; the key itself is never stored
     name       text     NOT NULL
 );
 
--- Which source issues a lane's keys, and how far it has got: what makes a lost or foreign source impossible to miss.
--- One page fills with versions of four rows that are raised over and over; room on it keeps them there (HOT).
+-- For each lane: the source of its keys, and a high-water mark of the keys in use. With these, a node detects a source
+-- that has lost its data or belongs to another deployment.
+-- The four rows are updated often. Free space in their page allows HOT updates.
 CREATE TABLE lanes (
     mark     bigint   NOT NULL,
-    timeline integer  NOT NULL DEFAULT 0, -- of the primary that the mark was last raised on
+    timeline integer  NOT NULL DEFAULT 0, -- the primary's timeline when the mark was last raised
     lane     smallint PRIMARY KEY,
     source   text COLLATE "C" NOT NULL
 ) WITH (fillfactor = 50);
@@ -104,5 +104,7 @@ CREATE TABLE settings (
     name  text COLLATE "C" PRIMARY KEY,
     value text NOT NULL
 );
--- The lowest schema version whose nodes may work with this one.
+-- Nodes that only know an older schema version than this refuse to start.
 INSERT INTO settings (name, value) VALUES ('schema_min_version', '1');
+
+-- original checksum: 4137ce08f77521d84778f94cdbb159b827ae7e01f3c1088a5bfe7dcd888e3521bbf533da0d91f0b5ee61eb27dbcd6204

@@ -1,23 +1,24 @@
--- The schema of embedded storage. Moments are Unix milliseconds.
+-- Links, API keys and settings. Times are Unix milliseconds.
 
 CREATE TABLE links (
-    key        INTEGER PRIMARY KEY, -- appended to: keys are drawn in sequence, the code hides the order
+    key        INTEGER PRIMARY KEY, -- sequential, so new rows go to the end of the index; codes hide the order
     owner_id   INTEGER NOT NULL,
     version    INTEGER NOT NULL,
     created_at INTEGER NOT NULL,
-    url        TEXT,                -- NULL once deleted: the row stays as a tombstone, so the key is never given again
+    url        TEXT,                -- NULL if the link is deleted; the row stays, so that the key is never reused
     expires_at INTEGER,
     max_visits INTEGER,
-    visits     INTEGER,             -- counted only while there is a limit
-    alias      TEXT,                -- only where the alias isn't a key itself
+    visits     INTEGER,             -- counted only if `max_visits` is set
+    alias      TEXT,                -- set only if the alias can't be computed from the key
     title      TEXT,
     tags       TEXT                 -- a JSON array
 ) STRICT;
 
--- Lists: an owner's live links, newest first.
+-- Lists an owner's links, newest first, without the deleted ones.
 CREATE INDEX links_by_owner ON links (owner_id, created_at, key) WHERE url IS NOT NULL;
 
--- Reuse: a row exactly while its link is live and plain. `url_hash` is half a SHA-256; the URL is compared as well.
+-- Finds the link to reuse when an owner shortens the same URL again. Only links that can be reused have a row. Hashes
+-- can collide, so the node also compares the link itself.
 CREATE TABLE targets (
     owner_id INTEGER NOT NULL,
     url_hash BLOB NOT NULL,
@@ -25,6 +26,7 @@ CREATE TABLE targets (
     PRIMARY KEY (owner_id, url_hash)
 ) STRICT, WITHOUT ROWID;
 
+-- Aliases that can't be converted into a key.
 CREATE TABLE aliases (
     alias TEXT PRIMARY KEY,
     key   INTEGER NOT NULL
@@ -38,7 +40,7 @@ CREATE TABLE link_tags (
     PRIMARY KEY (owner_id, tag, created_at, key)
 ) STRICT, WITHOUT ROWID;
 
--- Kept for 24 hours.
+-- The results of requests with an `Idempotency-Key` header. Kept for 24 hours.
 CREATE TABLE idempotency (
     owner_id        INTEGER NOT NULL,
     idempotency_key TEXT NOT NULL,
@@ -61,13 +63,14 @@ CREATE TABLE api_keys (
     id         INTEGER PRIMARY KEY AUTOINCREMENT,
     owner_id   INTEGER NOT NULL REFERENCES owners (id),
     name       TEXT NOT NULL,
-    hash       BLOB NOT NULL UNIQUE, -- SHA-256 of the key, which itself is never stored
+    hash       BLOB NOT NULL UNIQUE, -- SHA-256 of the key; the key itself is never stored
     scopes     INTEGER NOT NULL,     -- bits: 1 links:read, 2 links:write, 4 ids, 8 admin
     created_at INTEGER NOT NULL,
     revoked_at INTEGER
 ) STRICT;
 
--- Which source issues a lane's keys, and how far it has got: what makes a lost or foreign source impossible to miss.
+-- For each lane: the source of its keys, and a high-water mark of the keys in use. With these, a node detects a source
+-- that has lost its data or belongs to another deployment.
 CREATE TABLE lanes (
     lane   INTEGER PRIMARY KEY,
     source TEXT NOT NULL,
@@ -78,3 +81,5 @@ CREATE TABLE settings (
     name  TEXT PRIMARY KEY,
     value TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
+
+-- original checksum: cf69946e1fca237b3b3b84a52441d3278564b09fbb4a85d931d61eb77429432d40a4025715d4a4717c9ec2df0b9fab2e

@@ -1,4 +1,4 @@
--- Clicks: how often links were followed. Days are counted from 1970-01-01, UTC.
+-- Click counts. Days are counted from 1970-01-01, UTC.
 
 CREATE TABLE click_totals (
     key    INTEGER PRIMARY KEY,
@@ -13,13 +13,15 @@ CREATE TABLE click_days (
     PRIMARY KEY (key, day)
 ) STRICT, WITHOUT ROWID;
 
--- Which chunks of clicks were counted, so that each counts once: 64 numbers of one process in a row, a bit for each.
--- Kept for 7 days after the last of them.
+-- Nodes send clicks in numbered chunks. This table records which chunks were counted, so that none counts twice. A row
+-- covers 64 consecutive chunks of one process, with one bit for each. It is kept for 7 days after its last update.
 CREATE TABLE click_chunks (
     process BLOB NOT NULL,
-    span    INTEGER NOT NULL, -- the chunks' numbers, divided by 64
+    span    INTEGER NOT NULL, -- the chunk's number, divided by 64
     seen    INTEGER NOT NULL,
-    fresh   INTEGER NOT NULL, -- the bits that the last change added: whoever made it counts those chunks
+    fresh   INTEGER NOT NULL, -- the bits that the last update set; its transaction counts those chunks
     at      INTEGER NOT NULL,
     PRIMARY KEY (process, span)
 ) STRICT, WITHOUT ROWID;
+
+-- original checksum: 6a6d079f4589e502d08b5741b014f8cd5a4501244daa64f372ed69df76e3a4ff12c15bd431fc719338ac8395faa55db8

@@ -96,7 +96,7 @@ impl SqliteStore {
             .busy_timeout(BUSY_TIMEOUT)
             .disable_statement_logging();
         let mut writer = options.clone().connect().await.map_err(|source| OpenError::Open { path: shown(), source })?;
-        sqlx_macros::migrate!("migrations/sqlite").run(&mut writer).await.map_err(|source| match source {
+        super::migrations::sqlite().run(&mut writer).await.map_err(|source| match source {
             MigrateError::VersionMissing(version) => OpenError::Newer { path: shown(), version },
             source => OpenError::Migrate { path: shown(), source },
         })?;

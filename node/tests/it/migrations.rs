@@ -2,6 +2,7 @@
 
 use sqlx::{Connection as _, PgConnection, SqliteConnection};
 use stint::domain::alias::Alias;
+use stint::storage::migrations;
 
 /// The last schema without statistics by owner.
 const EARLIER: i64 = 2;
@@ -31,6 +32,6 @@ macro_rules! check {
 #[tokio::test]
 async fn clicks_are_added_up_by_owner_and_aliases_get_their_forms() {
     let url = tokio::task::spawn_blocking(crate::support::fresh_database).await.unwrap();
-    check!(PgConnection::connect(&url), sqlx_macros::migrate!("migrations/postgres"));
-    check!(SqliteConnection::connect("sqlite::memory:"), sqlx_macros::migrate!("migrations/sqlite"));
+    check!(PgConnection::connect(&url), migrations::postgres());
+    check!(SqliteConnection::connect("sqlite::memory:"), migrations::sqlite());
 }

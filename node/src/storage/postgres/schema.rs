@@ -5,10 +5,11 @@
 //! reject the node.
 
 use sqlx::Connection as _;
-use sqlx::migrate::{MigrateError, Migrator};
+use sqlx::migrate::MigrateError;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 
 use super::connection::{code, is_server_failure};
+use crate::storage::migrations;
 
 /// The result of a migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,7 +140,7 @@ pub async fn migrate(url: &str) -> Result<MigrateReport, SchemaError> {
     let before = applied(&mut connection).await.map_err(explain(&options, "reading the schema's version"))?;
     check_same(&options, &before)?;
     check_newer(&mut connection, &options, &before).await?;
-    let mut migrations = migrations();
+    let mut migrations = migrations::postgres();
     // Newer migrations that only add things were accepted above.
     migrations.set_ignore_missing(true);
     migrations.run(&mut connection).await.map_err(|error| explain_migration(&options, error))?;
@@ -161,7 +162,7 @@ pub async fn check_schema(pool: &PgPool) -> Result<(), SchemaError> {
         return Err(SchemaError::Missing { server: address(&options) });
     };
     check_same(&options, &applied)?;
-    if migrations().iter().any(|known| applied.iter().all(|made| made.version != known.version)) {
+    if migrations::postgres().iter().any(|known| applied.iter().all(|made| made.version != known.version)) {
         return Err(SchemaError::Older { server: address(&options), version, known: newest_known() });
     }
     check_newer(&mut connection, &options, &applied).await
@@ -169,7 +170,7 @@ pub async fn check_schema(pool: &PgPool) -> Result<(), SchemaError> {
 
 /// Rejects a schema that other migrations created under the same version numbers.
 fn check_same(options: &PgConnectOptions, applied: &[Applied]) -> Result<(), SchemaError> {
-    let migrations = migrations();
+    let migrations = migrations::postgres();
     let differs = |made: &&Applied| {
         migrations.iter().any(|known| known.version == made.version && *known.checksum != *made.checksum)
     };
@@ -219,13 +220,8 @@ async fn applied(connection: &mut PgConnection) -> Result<Vec<Applied>, sqlx::Er
     }
 }
 
-/// The migrations that this program knows.
-fn migrations() -> Migrator {
-    sqlx_macros::migrate!("migrations/postgres")
-}
-
 fn newest_known() -> i64 {
-    migrations().iter().map(|migration| migration.version).max().unwrap_or_default()
+    migrations::postgres().iter().map(|migration| migration.version).max().unwrap_or_default()
 }
 
 /// Explains an error of the driver.

@@ -38,7 +38,7 @@ pub(super) async fn fresh_database() -> String {
 
 pub(super) async fn migrate(url: &str) {
     let pool = sqlx::PgPool::connect(url).await.unwrap();
-    sqlx_macros::migrate!("migrations/postgres").run(&pool).await.unwrap();
+    stint::storage::migrations::postgres().run(&pool).await.unwrap();
     pool.close().await;
 }
 

@@ -26,7 +26,7 @@ async fn fresh() -> (PgClickStore, ()) {
 async fn migrated() -> String {
     let url = tokio::task::spawn_blocking(fresh_database).await.unwrap();
     let pool = sqlx::PgPool::connect(&url).await.unwrap();
-    sqlx_macros::migrate!("migrations/postgres").run(&pool).await.unwrap();
+    crate::storage::migrations::postgres().run(&pool).await.unwrap();
     pool.close().await;
     url
 }

@@ -1,0 +1,72 @@
+//! The migrations of both databases, from `node/migrations/`.
+//!
+//! A database records the checksum of each migration's file, and is refused if the file has changed since. So that
+//! comments can still be corrected, a file can state its original checksum in its last line.
+
+use sqlx::migrate::{Migration, Migrator};
+
+/// Begins the line with the original checksum, a SHA-384 in hexadecimal digits.
+const ORIGINAL_CHECKSUM: &str = "-- original checksum: ";
+
+/// The migrations for Postgres.
+pub fn postgres() -> Migrator {
+    with_original_checksums(&sqlx_macros::migrate!("migrations/postgres"))
+}
+
+/// The migrations for SQLite.
+pub fn sqlite() -> Migrator {
+    with_original_checksums(&sqlx_macros::migrate!("migrations/sqlite"))
+}
+
+fn with_original_checksums(files: &Migrator) -> Migrator {
+    let migrations = files.iter().cloned().map(|file| match original_checksum(file.sql.as_str()) {
+        Some(checksum) => Migration { checksum: checksum.into(), ..file },
+        None => file,
+    });
+    Migrator::with_migrations(migrations.collect())
+}
+
+fn original_checksum(sql: &str) -> Option<Vec<u8>> {
+    hex::decode(sql.lines().last()?.strip_prefix(ORIGINAL_CHECKSUM)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use sha2::{Digest as _, Sha256};
+
+    use super::*;
+
+    /// The start of the checksum that databases record, and of a hash of the SQL without comments and spacing.
+    fn fingerprint(migration: &Migration) -> String {
+        let code = migration.sql.as_str().lines().map(|line| line.split_once("--").map_or(line, |(code, _)| code));
+        let words: Vec<&str> = code.flat_map(str::split_whitespace).collect();
+        let hash = Sha256::digest(words.join(" "));
+        format!("{} {} {}", migration.version, hex::encode(&migration.checksum[..8]), hex::encode(&hash[..8]))
+    }
+
+    /// If this fails, don't change the values. Put your change into a new migration, as `docs/add-a-field.md` explains.
+    #[test]
+    fn existing_migrations_keep_their_checksums_and_statements() {
+        let in_postgres = [
+            "1 4137ce08f77521d8 e34ec0f1f6f2a4fd",
+            "2 2ada9d7445fd2a2e fe9c551b917efd11",
+            "4 65860d6ecaec09bd f33f2c0e3582c92a",
+            "5 a160cfeec2c081d4 7db0e9e340cb1173",
+            "6 a8c3079b8889017c 68545e340ba47ef6",
+            "7 9860ef022b13207e 34a775414169d0d0",
+            "8 eec24610e2c99825 129b3f40f645f22e",
+        ];
+        let in_sqlite = [
+            "1 cf69946e1fca237b 3205e0ceb4697b4b",
+            "2 6a6d079f4589e502 6417c0165933ea36",
+            "4 5cc9b878886232c4 b8b95b58a07fb2b3",
+            "5 d2314a0541b3ae46 38537625490afbc8",
+            "6 54afcd43409a8d61 0295ae0078a8d568",
+            "7 fbcd6e5f095e521f 673f3246c2cf2729",
+            "8 30f10501c1b33133 251f3d1d550ad7a5",
+        ];
+        for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
+            assert_eq!(migrations.iter().take(expected.len()).map(fingerprint).collect::<Vec<_>>(), expected);
+        }
+    }
+}
