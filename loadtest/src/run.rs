@@ -3,9 +3,9 @@
 mod times;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use tokio::sync::{Barrier, Semaphore};
@@ -164,20 +164,20 @@ impl Run {
         reply: &Reply,
     ) -> Result<(Link, Outcome), Fault> {
         match reply.status {
-            201 => locked(&self.counts).add(Count::Created, 1),
-            200 => locked(&self.counts).add(Count::Reused, 1),
+            201 => self.counts.lock().add(Count::Created, 1),
+            200 => self.counts.lock().add(Count::Reused, 1),
             _ => {}
         }
         let (link, outcome) = answer::created(url, alias, reply)?;
-        locked(&self.ledger).note(&link.code, url, kind, outcome)?;
+        self.ledger.lock().note(&link.code, url, kind, outcome)?;
         Ok((link, outcome))
     }
 
     /// Checks and records the answer to a bulk request for links without options to `urls`.
     pub(crate) fn note_bulk(&self, urls: &[String], form: BulkForm, reply: &Reply) -> Result<Vec<Row>, Fault> {
         let rows = answer::bulk(urls.len(), form, reply)?;
-        let mut ledger = locked(&self.ledger);
-        let mut counts = locked(&self.counts);
+        let mut ledger = self.ledger.lock();
+        let mut counts = self.counts.lock();
         for row in &rows {
             counts.add(if row.outcome == Outcome::New { Count::Created } else { Count::Reused }, 1);
         }
@@ -191,7 +191,7 @@ impl Run {
     /// Checks and records the answer to following a link.
     pub(crate) fn note_redirect(&self, link: &Link, reply: &Reply) -> Result<(), Fault> {
         if matches!(reply.status, 301 | 302 | 307 | 308) {
-            locked(&self.counts).add(Count::Followed, 1);
+            self.counts.lock().add(Count::Followed, 1);
         }
         answer::redirected(link, self.options.redirect_status, reply)
     }
@@ -199,8 +199,8 @@ impl Run {
     /// Checks and records the answer to drawing IDs.
     pub(crate) fn note_ids(&self, count: u64, form: IdForm, reply: &Reply) -> Result<(), Fault> {
         let ranges = answer::drawn(count, form, reply)?;
-        locked(&self.counts).add(Count::Ids, count);
-        let mut ids = locked(&self.ids);
+        self.counts.lock().add(Count::Ids, count);
+        let mut ids = self.ids.lock();
         for range in ranges {
             let twice = |id| Fault::new(Kind::Duplicate, format!("the ID {id} was issued twice"));
             ids.insert(range.start, range.end).map_err(twice)?;
@@ -211,7 +211,7 @@ impl Run {
     /// Records a request, and the time to the head of its answer if there was one.
     pub(crate) fn note_request(&self, took: Option<Duration>) {
         self.requests.fetch_add(1, Ordering::Relaxed);
-        locked(&self.times).record(took);
+        self.times.lock().record(took);
     }
 
     /// Records a failed request and prints a line on stderr. `possible_counts` is what the servers may have counted
@@ -222,7 +222,7 @@ impl Run {
             self.duplicates.fetch_add(1, Ordering::Relaxed);
         }
         if fault.may_have_succeeded() {
-            let mut counts = locked(&self.counts);
+            let mut counts = self.counts.lock();
             for &(count, n) in possible_counts {
                 counts.add_unknown(count, n);
             }
@@ -232,17 +232,17 @@ impl Run {
 
     /// Marks the beginning of the load.
     pub(crate) fn begin(&self) {
-        locked(&self.times).begin();
+        self.times.lock().begin();
     }
 
     /// The counts so far.
     pub(crate) fn counts(&self) -> Counts {
-        locked(&self.counts).clone()
+        self.counts.lock().clone()
     }
 
     /// The response times so far.
     pub(crate) fn times(&self) -> Times {
-        locked(&self.times).clone()
+        self.times.lock().clone()
     }
 
     /// The numbers of requests, of failed ones, and of codes or IDs that were issued twice.
@@ -250,11 +250,6 @@ impl Run {
         let read = |number: &AtomicU64| number.load(Ordering::Relaxed);
         (read(&self.requests), read(&self.failed), read(&self.duplicates))
     }
-}
-
-/// Locks the mutex, even if a user has panicked while it held the lock.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Random letters and digits.

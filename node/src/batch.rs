@@ -146,12 +146,12 @@ where
 #[cfg(test)]
 mod tests {
     use std::pin::pin;
-    use std::sync::Mutex;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::task::Poll;
 
     use futures_util::future::join_all;
     use futures_util::poll;
+    use parking_lot::Mutex;
     use tokio::sync::Semaphore;
 
     use super::*;
@@ -177,7 +177,7 @@ mod tests {
         let (started, gate) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Semaphore::new(0)));
         let (noted, waiting) = (Arc::clone(&started), Arc::clone(&gate));
         let (batcher, worker) = Batcher::new(CancellationToken::new(), 2, move |items: Vec<usize>| {
-            noted.lock().unwrap().push(items.len());
+            noted.lock().push(items.len());
             let gate = Arc::clone(&waiting);
             async move {
                 gate.acquire().await.unwrap().forget();
@@ -189,7 +189,7 @@ mod tests {
         for (count, expected) in [(1, &[1][..]), (10, &[1]), (LARGEST_BATCH, &[1, LARGEST_BATCH])] {
             let mut more = join_all((0..count).map(|item| batcher.submit(item)));
             assert!(poll!(&mut more).is_pending() && poll!(&mut worker).is_pending());
-            assert_eq!(*started.lock().unwrap(), expected);
+            assert_eq!(*started.lock(), expected);
             requests.push(more);
         }
         gate.add_permits(3);
@@ -198,7 +198,7 @@ mod tests {
             () = worker => unreachable!("it never ends"),
         };
         assert!(outcomes.into_iter().flatten().all(|outcome| outcome.is_ok()));
-        assert_eq!(*started.lock().unwrap(), [1, LARGEST_BATCH, 10]);
+        assert_eq!(*started.lock(), [1, LARGEST_BATCH, 10]);
     }
 
     #[tokio::test]

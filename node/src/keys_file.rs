@@ -3,12 +3,12 @@
 //! The file is read again when it changes. If it then can't be used, the keys from before stay valid.
 
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
 use crate::domain::access::{ApiKey, ApiKeyHash, Caller, OwnerId, Scope, Scopes};
@@ -75,10 +75,7 @@ impl KeysFile {
         entropy: &dyn Entropy,
     ) -> Result<ApiKey, KeysFileError> {
         let key = ApiKey::from_random(random_128(entropy));
-        let mut line = Line { name, sha256: String::new(), scopes, namespaces };
-        for byte in ApiKeyHash::of(key.expose()).0 {
-            let _ = write!(line.sha256, "{byte:02x}");
-        }
+        let line = Line { name, sha256: hex::encode(ApiKeyHash::of(key.expose()).0), scopes, namespaces };
         line.key().map_err(KeysFileError::NewKey)?;
         let failed = |error| KeysFileError::Io(path.to_owned(), error);
         let mut file = std::fs::File::options().create(true).read(true).append(true).open(path).map_err(failed)?;
@@ -92,7 +89,7 @@ impl KeysFile {
 
     /// Finds the key with this hash.
     pub fn find(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
-        self.keys.read().unwrap_or_else(PoisonError::into_inner).get(&hash).cloned()
+        self.keys.read().get(&hash).cloned()
     }
 
     /// Follows the changes of the file; never returns.
@@ -115,7 +112,7 @@ impl KeysFile {
         match keys {
             Ok(keys) => {
                 tracing::info!(keys = keys.len(), "read the file of API keys");
-                *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
+                *self.keys.write() = keys;
             }
             Err(error) => {
                 tracing::error!(error = %Chain(&error), "the file of API keys is broken; the previous keys stay valid");
@@ -162,9 +159,7 @@ impl Line {
 }
 
 fn parse_hash(text: &str) -> Option<ApiKeyHash> {
-    let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-    let bytes: Vec<u8> = (0..text.len()).step_by(2).map(byte).collect::<Option<_>>()?;
-    bytes.try_into().ok().map(ApiKeyHash)
+    hex::decode(text).ok()?.try_into().ok().map(ApiKeyHash)
 }
 
 #[cfg(test)]

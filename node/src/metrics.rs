@@ -21,10 +21,11 @@ mod snowflake;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
+use parking_lot::{Mutex, RwLock};
 
 pub use admin::AdminMetrics;
 pub use cache::{CacheMetrics, CacheReads};
@@ -145,7 +146,7 @@ impl Registry {
     }
 
     fn declare(&self, name: &'static str, kind: &'static str, help: &'static str) {
-        let mut declared = self.declared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut declared = self.declared.lock();
         let known = declared.entry(name).or_insert_with(|| Declared { kind, help, labels: BTreeSet::new() });
         let is_same = known.kind == kind && known.help == help;
         drop(declared);
@@ -153,7 +154,7 @@ impl Registry {
     }
 
     fn key(&self, name: &'static str, labels: &[(&'static str, &str)]) -> Key {
-        let mut declared = self.declared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut declared = self.declared.lock();
         let known = declared.get_mut(name).expect("every metric is described before it is registered");
         known.labels.extend(labels.iter().map(|(label, _)| *label));
         drop(declared);
@@ -179,14 +180,14 @@ impl<K, H> Default for Family<K, H> {
 
 impl<K: Hash + Eq, H: Clone> Family<K, H> {
     fn find(&self, key: &K) -> Option<H> {
-        self.handles.read().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+        self.handles.read().get(key).cloned()
     }
 
     fn get(&self, key: K, register: impl FnOnce(&K) -> H) -> H {
         if let Some(handle) = self.find(&key) {
             return handle;
         }
-        let mut handles = self.handles.write().unwrap_or_else(PoisonError::into_inner);
+        let mut handles = self.handles.write();
         let handle = register(&key);
         handles.entry(key).or_insert(handle).clone()
     }

@@ -12,10 +12,11 @@ mod startup_check;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use redis::aio::{MultiplexedConnection, PubSub};
 use redis::{AsyncConnectionConfig, ErrorKind, RedisError};
 use tokio::sync::{Mutex, Notify, watch};
@@ -198,7 +199,7 @@ impl RedisServer {
         if !ends_connection(error) {
             return;
         }
-        let mut slot = self.slot_mut();
+        let mut slot = self.shared.slot.write();
         if slot.generation != generation || slot.connection.take().is_none() {
             return;
         }
@@ -219,7 +220,7 @@ impl RedisServer {
                 let is_down = self.current().is_none() && self.connect().await.is_err();
                 drop(connecting);
                 if is_down {
-                    let pause = self.slot_mut().pause;
+                    let pause = self.shared.slot.write().pause;
                     sleep(pause).await;
                 }
                 continue;
@@ -236,13 +237,13 @@ impl RedisServer {
     }
 
     fn current(&self) -> Option<(MultiplexedConnection, u64)> {
-        let slot = self.shared.slot.read().unwrap_or_else(PoisonError::into_inner);
+        let slot = self.shared.slot.read();
         slot.connection.clone().map(|connection| (connection, slot.generation))
     }
 
     /// Returns an error if callers must not connect now.
     fn may_connect(&self) -> Result<(), RedisError> {
-        let slot = self.shared.slot.read().unwrap_or_else(PoisonError::into_inner);
+        let slot = self.shared.slot.read();
         match &slot.last_failure {
             Some((until, error)) if Instant::now() < *until => Err(error.clone()),
             _ if self.shared.is_kept.load(Ordering::Relaxed) => {
@@ -254,7 +255,7 @@ impl RedisServer {
 
     async fn connect(&self) -> Result<(MultiplexedConnection, u64), RedisError> {
         let opened = timeout(self.shared.timeouts.connect, self.open_connection()).await;
-        let mut slot = self.slot_mut();
+        let mut slot = self.shared.slot.write();
         match opened.unwrap_or_else(|_| Err(too_late())) {
             Ok(connection) => {
                 slot.generation += 1;
@@ -286,11 +287,6 @@ impl RedisServer {
         redis::cmd("PING").exec_async(&mut connection).await?;
         self.shared.address.check_role(&mut connection).await?;
         Ok(connection)
-    }
-
-    fn slot_mut(&self) -> std::sync::RwLockWriteGuard<'_, Slot> {
-        // The entry is still valid if a thread panicked, because nothing between its changes panics.
-        self.shared.slot.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

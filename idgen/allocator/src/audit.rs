@@ -1,10 +1,10 @@
 //! The audit of the grants that a member has applied: it keeps the auditor's findings and the newest records.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::{TryStreamExt, stream};
+use parking_lot::Mutex;
 use stint_idgen::allocator::{AuditRecord, Auditor, Reply, Stamped, State};
 use tokio::time::sleep;
 
@@ -49,7 +49,7 @@ impl AuditLog {
     /// Records an applied log entry: its commands, and the replies to them.
     pub(super) fn observe(&self, log_index: u64, entries: &[Stamped], replies: &[Reply]) {
         let first = log_index * MAX_COMMANDS as u64;
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         for (index, (entry, reply)) in (first..).zip(entries.iter().zip(replies)) {
             inner.observe(index, entry, reply);
         }
@@ -57,21 +57,21 @@ impl AuditLog {
 
     /// Called when a snapshot has replaced entries that this member never saw.
     pub(super) fn skip_to(&self, state: &State) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         inner.past_violations += inner.auditor.violations();
         inner.auditor = Auditor::resume(state);
     }
 
     /// How many contradictions were found.
     pub fn violations(&self) -> u64 {
-        let inner = self.lock();
+        let inner = self.0.lock();
         inner.past_violations + inner.auditor.violations()
     }
 
     /// The next records after index `after`, in order; none if there are no more. Without `after`, begins with the
     /// oldest record that is kept.
     pub(super) fn read(&self, after: Option<u64>) -> Result<Vec<AuditRecord>, CoordinationError> {
-        let inner = self.lock();
+        let inner = self.0.lock();
         let from = match (after, inner.dropped) {
             (Some(after), Some(upto)) if after < upto => {
                 return Err(CoordinationError::Unavailable { source: Box::new(TooLate { upto }) });
@@ -80,11 +80,6 @@ impl AuditLog {
             (None, _) => 0,
         };
         Ok(inner.records.range(from..).take(PAGE).cloned().collect())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // A panic in `apply` stops the member permanently.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

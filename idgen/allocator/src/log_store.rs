@@ -21,13 +21,14 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use openraft::storage::{LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 pub use disk::StoreError;
@@ -135,7 +136,7 @@ impl MemberDisk for LogStore {
     async fn close(&self) {
         // If the writer has failed, it has already ended.
         let _ = self.enqueue(Op::Stop, |_, _| {}).await;
-        let ended = self.shared.writer_ended.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let ended = self.shared.writer_ended.lock().take();
         if let Some(ended) = ended
             && ended.await.is_err()
         {

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use http::HeaderMap;
 use openraft::storage::RaftLogStorage;
+use parking_lot::Mutex;
 use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
@@ -116,7 +117,7 @@ impl AllocatorMember {
 
     /// Why the node belongs to no group yet.
     pub fn waiting_for(&self) -> String {
-        self.waiting_for.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.waiting_for.lock().clone()
     }
 
     /// How this node describes itself.
@@ -199,7 +200,7 @@ impl AllocatorMember {
     }
 
     fn wait_for(&self, what: String) {
-        *self.waiting_for.lock().unwrap_or_else(PoisonError::into_inner) = what;
+        *self.waiting_for.lock() = what;
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use metrics::{Counter, Gauge, Histogram};
+use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
 
 /// Metrics of one member.
@@ -63,13 +64,13 @@ impl<K: Ord> GaugePer<K> {
 
     /// Sets the gauge of `key`.
     pub fn set(&self, key: K, value: f64) {
-        let mut gauges = self.gauges.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gauges = self.gauges.lock();
         gauges.entry(key).or_insert_with_key(|key| (self.register)(key)).set(value);
     }
 
     /// Sets all gauges to "not a number", which means that this member doesn't know the values.
     pub fn clear(&self) {
-        for gauge in self.gauges.lock().unwrap_or_else(PoisonError::into_inner).values() {
+        for gauge in self.gauges.lock().values() {
             gauge.set(f64::NAN);
         }
     }

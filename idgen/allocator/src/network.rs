@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -18,6 +18,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use parking_lot::Mutex;
 
 use super::channel::{CallError, Channel};
 use super::message::{Message, SnapshotRequest};
@@ -106,7 +107,7 @@ impl Peers {
 
     fn channel(&self, address: &str) -> Channel {
         let shared = &self.0;
-        let mut channels = lock(&shared.channels);
+        let mut channels = shared.channels.lock();
         let new = || Channel::new(address, Arc::clone(&shared.dialer), shared.connections.clone());
         channels.entry(address.to_owned()).or_insert_with(new).clone()
     }
@@ -115,12 +116,12 @@ impl Peers {
     fn log_refusal<T>(&self, target: NodeId, answer: &Result<T, CallError>) {
         match answer {
             Err(CallError::Refused { refusal, .. }) if refusal.kind.is_about_identity() => {
-                let former = lock(&self.0.refusals).insert(target, refusal.message.clone());
+                let former = self.0.refusals.lock().insert(target, refusal.message.clone());
                 if former.as_ref() != Some(&refusal.message) {
                     tracing::error!(member = target, %refusal, "a member refuses our calls");
                 }
             }
-            Ok(_) => drop(lock(&self.0.refusals).remove(&target)),
+            Ok(_) => drop(self.0.refusals.lock().remove(&target)),
             Err(_) => {}
         }
     }
@@ -206,11 +207,6 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let answer = self.call(path::TRANSFER, request.encode(), option.soft_ttl()).await;
         answer.map(|_| Ok(())).map_err(|error| rpc_error(&error))
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No code that holds these locks can panic halfway.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// openraft pauses calls to a member that is unreachable or refuses them. It repeats a lost call immediately.

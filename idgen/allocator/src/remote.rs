@@ -5,12 +5,13 @@
 //! with a cluster, the client accepts no other cluster.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::{HeaderMap, Response};
+use parking_lot::Mutex;
 use serde::Serialize;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
 use tokio::time::{Instant, sleep};
@@ -120,7 +121,7 @@ impl RemoteAllocator {
                 _ => {}
             }
             answered = Some(availability.is_ok());
-            *self.availability.lock().unwrap_or_else(PoisonError::into_inner) = availability;
+            *self.availability.lock() = availability;
             sleep(WATCH_INTERVAL).await;
         }
     }
@@ -270,7 +271,7 @@ impl Allocator for RemoteAllocator {
 
 impl Availability for RemoteAllocator {
     fn availability(&self) -> Result<(), String> {
-        self.availability.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.availability.lock().clone()
     }
 }
 

@@ -3,12 +3,13 @@
 mod calls;
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::member::AllocatorMember;
@@ -96,7 +97,7 @@ impl Handshakes {
     /// continuously.
     fn note(&self, from: IpAddr, error: &(dyn std::error::Error + 'static)) {
         let failure = (from, error.to_string());
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.as_ref() != Some(&failure) {
             tracing::warn!(%from, error = failure.1, "a TLS handshake failed");
             *last = Some(failure);

@@ -8,12 +8,13 @@ mod tests;
 
 use std::fmt::Debug;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use parking_lot::Mutex;
 use stint_idgen::allocator::State;
 
 use super::audit::AuditLog;
@@ -92,12 +93,7 @@ impl StateMachine {
 
     /// Reads the state of this member, which may be behind the leader's.
     pub fn read<T>(&self, read: impl FnOnce(&Replica) -> T) -> T {
-        read(&self.replica())
-    }
-
-    fn replica(&self) -> MutexGuard<'_, Replica> {
-        // Only `apply` could panic while it holds this lock, and openraft then stops the member.
-        self.replica.lock().unwrap_or_else(PoisonError::into_inner)
+        read(&self.replica.lock())
     }
 }
 
@@ -141,7 +137,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
-            let applied = self.replica().apply(entry, &self.audit);
+            let applied = self.replica.lock().apply(entry, &self.audit);
             if let Some(responder) = responder {
                 responder.send(applied);
             }
@@ -162,7 +158,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let replica = Replica::restore(meta, &state)?;
         self.snapshots.save(meta, state).await?;
         self.audit.skip_to(&replica.state);
-        *self.replica() = replica;
+        *self.replica.lock() = replica;
         Ok(())
     }
 

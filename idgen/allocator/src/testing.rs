@@ -1,10 +1,11 @@
 //! Shared by the cluster's tests: a clock, a source of randomness, and a disk that loses whatever was not flushed.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex};
 use redb::StorageBackend;
 use stint_idgen::allocator::{Command, Grant, HolderId, NamespaceName, NamespaceSpec, Reply};
 
@@ -114,11 +115,11 @@ impl TestDisk {
         self.state().failing = true;
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, DiskState> {
-        self.0.0.lock().unwrap()
+    fn state(&self) -> parking_lot::MutexGuard<'_, DiskState> {
+        self.0.0.lock()
     }
 
-    fn healthy(&self) -> io::Result<std::sync::MutexGuard<'_, DiskState>> {
+    fn healthy(&self) -> io::Result<parking_lot::MutexGuard<'_, DiskState>> {
         let state = self.state();
         if state.failing {
             Err(io::Error::new(io::ErrorKind::StorageFull, "no space left on device"))
@@ -154,7 +155,7 @@ impl StorageBackend for TestDisk {
         let mut state = self.healthy()?;
         state.syncing = true;
         while state.held {
-            state = self.0.1.wait(state).unwrap();
+            self.0.1.wait(&mut state);
         }
         state.syncing = false;
         state.syncs += 1;

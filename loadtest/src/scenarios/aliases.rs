@@ -8,7 +8,7 @@ use goose::goose::{GooseUser, TransactionResult};
 use super::exchange::{Call, exchange};
 use super::follow;
 use super::user::session;
-use crate::run::{Run, locked};
+use crate::run::Run;
 use crate::verify::aliases::{AliasResult, FinishedAlias};
 use crate::verify::answer::Link;
 use crate::verify::counts::Count;
@@ -20,7 +20,7 @@ use crate::wire::{CreateRequest, Reply};
 /// target.
 pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let target = session(user).target;
-    let (number, _) = locked(&run.aliases).next_request();
+    let (number, _) = run.aliases.lock().next_request();
     let alias = run.alias(number);
     let url = run.new_url();
     let request = CreateRequest { url: &url, alias: Some(&alias), reuse: None };
@@ -29,7 +29,7 @@ pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> Transa
     let check = |reply: &Reply| {
         let result = result_of(&run, &alias, &url, reply)?;
         recorded = true;
-        locked(&run.aliases).note(&alias, result)
+        run.aliases.lock().note(&alias, result)
     };
     let call = Call::post("/api/v1/links (alias)", request, &[(Count::Created, 1)]);
     let answer = exchange(&run, user, call, check).await;
@@ -39,7 +39,7 @@ pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> Transa
             if !recorded {
                 // If this was the last request for the alias, nothing follows it now, except perhaps
                 // `check_unfinished_aliases`. The run has failed in any case.
-                let _ = locked(&run.aliases).note(&alias, AliasResult::Unknown);
+                let _ = run.aliases.lock().note(&alias, AliasResult::Unknown);
             }
             return Err(error);
         }
@@ -68,7 +68,7 @@ fn link(decided: FinishedAlias) -> Option<Link> {
 
 /// Checks the aliases for which some requests were still missing when the run ended: each must have one winner too.
 pub(crate) async fn check_unfinished_aliases(run: &Run) {
-    let unfinished = locked(&run.aliases).take_unfinished();
+    let unfinished = run.aliases.lock().take_unfinished();
     for decided in unfinished {
         let link = match decided.map(link) {
             Ok(Some(link)) => link,

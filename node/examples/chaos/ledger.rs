@@ -1,7 +1,9 @@
 //! Records every range of IDs that any client received, and finds out exactly whether two of them overlap.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The issued ranges by namespace, and the draws that failed.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +38,7 @@ pub(crate) struct Failure {
 impl Ledger {
     /// Records the ranges that a holder issued.
     pub(crate) fn add(&self, namespace: &str, ranges: &[Range]) {
-        let mut entries = self.lock();
+        let mut entries = self.0.lock();
         match entries.ranges.get_mut(namespace) {
             Some(known) => known.extend(ranges),
             None => drop(entries.ranges.insert(namespace.to_owned(), ranges.to_vec())),
@@ -45,39 +47,35 @@ impl Ledger {
 
     /// Records a draw that failed.
     pub(crate) fn fail(&self, failure: Failure) {
-        self.lock().failures.push(failure);
+        self.0.lock().failures.push(failure);
     }
 
     /// The failures from index `since` on.
     pub(crate) fn failures(&self, since: usize) -> Vec<Failure> {
-        self.lock().failures[since..].to_vec()
+        self.0.lock().failures[since..].to_vec()
     }
 
     /// How many draws failed.
     pub(crate) fn failed(&self) -> usize {
-        self.lock().failures.len()
+        self.0.lock().failures.len()
     }
 
     /// How many IDs of a namespace were issued. IDs in two ranges count twice.
     pub(crate) fn ids(&self, namespace: &str) -> u64 {
-        self.lock().ranges.get(namespace).map_or(0, |ranges| ranges.iter().map(|range| range.end - range.start).sum())
+        self.0.lock().ranges.get(namespace).map_or(0, |ranges| ranges.iter().map(|range| range.end - range.start).sum())
     }
 
     /// How many IDs were issued more than once.
     pub(crate) fn duplicates(&self) -> u64 {
-        let all: Vec<Vec<Range>> = self.lock().ranges.values().cloned().collect();
+        let all: Vec<Vec<Range>> = self.0.lock().ranges.values().cloned().collect();
         all.into_iter().map(repeated).sum()
     }
 
     /// The ranges that are empty or not completely within `first..limit`.
     pub(crate) fn outside(&self, namespace: &str, first: u64, limit: u64) -> Vec<Range> {
-        let entries = self.lock();
+        let entries = self.0.lock();
         let ranges = entries.ranges.get(namespace).into_iter().flatten();
         ranges.filter(|range| range.start >= range.end || range.start < first || range.end > limit).copied().collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Requests IDs from the allocators without a pause, as several holders would, and records the longest time without an
 //! answer.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use stint::ports::coordination::Allocator as _;
 use stint::ports::entropy::{OsEntropy, random_128};
 use stint_allocator::remote::RemoteAllocator;
@@ -62,19 +63,19 @@ impl Probe {
 
     /// Starts the measurement for the next episode.
     pub(crate) fn begin(&self) {
-        let mut gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gaps = self.gaps.lock();
         *gaps = Gaps { last: Instant::now(), longest: Duration::ZERO };
     }
 
     /// The longest time without a grant since the episode began, including the current one.
     pub(crate) fn longest(&self) -> Duration {
-        let gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let gaps = self.gaps.lock();
         gaps.longest.max(gaps.last.elapsed())
     }
 
     /// The time since the last grant.
     pub(crate) fn silence(&self) -> Duration {
-        self.gaps.lock().unwrap_or_else(PoisonError::into_inner).last.elapsed()
+        self.gaps.lock().last.elapsed()
     }
 }
 
@@ -90,7 +91,7 @@ async fn ask(allocators: Arc<RemoteAllocator>, namespace: NamespaceName, ledger:
             }
             wait(PAUSE).await;
         };
-        gaps.lock().unwrap_or_else(PoisonError::into_inner).note();
+        gaps.lock().note();
         let Grant { id, range, .. } = grant;
         ledger.add(NAMESPACE, &[Range { start: range.start(), end: range.end() }]);
         // Only for the statistics: if the report is lost, the grant stays live in the allocators' accounts.

@@ -5,9 +5,10 @@
 //! version can neither cache nor use it. The floor is deleted once no such read can still be in progress.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
@@ -92,7 +93,7 @@ impl MemoryLinkCache {
         let packed = self.links.get(&key)?;
         let entry = packed.unpack(key).filter(is_fresh)?;
         // The lock keeps the link from being replaced or removed after the check. A visitor doesn't wait for it.
-        if let Ok(_floors) = self.floors.try_lock()
+        if let Some(_floors) = self.floors.try_lock()
             && self.links.peek(&key) == Some(packed)
         {
             self.popular.insert(key, entry.clone());
@@ -103,7 +104,7 @@ impl MemoryLinkCache {
     /// Stores a link that was read, unless a newer version was recorded in the meantime.
     pub fn remember(&self, link: &Arc<Link>) {
         // Holds the lock during the insert, so that no change can be recorded in between.
-        let floors = self.floors();
+        let floors = self.floors.lock();
         if link.version >= floors.get(link.key) {
             self.put(link);
         }
@@ -111,7 +112,7 @@ impl MemoryLinkCache {
 
     /// Records a committed change. `link` is the newest version.
     pub fn note_change(&self, link: &Arc<Link>) {
-        let mut floors = self.floors();
+        let mut floors = self.floors.lock();
         floors.raise(link.key, link.version, self.clock.monotonic());
         if link.version >= floors.get(link.key) {
             self.put(link);
@@ -120,7 +121,7 @@ impl MemoryLinkCache {
 
     /// Records that a link has reached this version, without its content. Older versions are removed.
     pub fn note_version(&self, key: Key, version: i64) {
-        let mut floors = self.floors();
+        let mut floors = self.floors.lock();
         floors.raise(key, version, self.clock.monotonic());
         self.links.remove_if(&key, |packed| packed.version().is_none_or(|cached| cached < version));
         self.popular.remove(&key);
@@ -128,7 +129,7 @@ impl MemoryLinkCache {
 
     /// Removes everything except the floors, because cached changes may have been undone.
     pub fn clear(&self) {
-        let _floors = self.floors();
+        let _floors = self.floors.lock();
         self.links.clear();
         self.popular.clear();
         self.aliases.clear();
@@ -137,7 +138,7 @@ impl MemoryLinkCache {
 
     /// The floor of a link: the lowest version that can still be returned.
     pub fn floor(&self, key: Key) -> i64 {
-        self.floors().get(key)
+        self.floors.lock().get(key)
     }
 
     /// The key of an alias. An alias always keeps its key.
@@ -159,11 +160,6 @@ impl MemoryLinkCache {
     /// Stores the link with which an owner shortened a target.
     pub fn remember_target(&self, owner: OwnerId, hash: UrlHash, key: Key, version: i64) {
         self.targets.insert((owner, hash), (key, version));
-    }
-
-    fn floors(&self) -> std::sync::MutexGuard<'_, Floors> {
-        // The floors are still valid if a thread panicked, because every change is one insert or removal.
-        self.floors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn put(&self, link: &Link) {

@@ -5,9 +5,10 @@
 //! fraction of a second, and is never stored or sent anywhere.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use metrics::Counter;
+use parking_lot::Mutex;
 use thread_local::ThreadLocal;
 use tokio::sync::Notify;
 
@@ -101,7 +102,7 @@ impl Collector {
 
     /// Records a visit. If there are too many, it is dropped and counted as dropped.
     pub fn record(&self, visit: Visit<'_>) {
-        let mut visits = lock(self.threads.get_or_default());
+        let mut visits = self.threads.get_or_default().lock();
         if visits.list.len() < MAX_VISITS {
             visits.add(visit);
             let is_half_full = visits.list.len() == MAX_VISITS / 2;
@@ -122,12 +123,12 @@ impl Collector {
 
 fn take_thread(thread: &Mutex<Visits>) -> Visits {
     let (visits, texts) = {
-        let visits = lock(thread);
+        let visits = thread.lock();
         (visits.list.len(), visits.texts.len())
     };
     // Allocated before the lock is taken, and with the expected size, so that no visitor waits while the list grows.
     let empty = Visits { list: Vec::with_capacity(visits), texts: Vec::with_capacity(texts) };
-    std::mem::replace(&mut *lock(thread), empty)
+    std::mem::replace(&mut *thread.lock(), empty)
 }
 
 impl Visits {
@@ -166,11 +167,6 @@ impl Visits {
             }
         }
     }
-}
-
-/// The visits are still valid if a thread panicked, because nothing between two changes can panic.
-fn lock(thread: &Mutex<Visits>) -> MutexGuard<'_, Visits> {
-    thread.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -253,7 +249,7 @@ mod tests {
                 recorded.send(()).unwrap();
             });
             locked.wait();
-            let held: Vec<_> = collector.threads.iter().map(lock).collect();
+            let held: Vec<_> = collector.threads.iter().map(Mutex::lock).collect();
             locked.wait();
             // The visitor waits for the lock. If it dropped the visit instead, it would do so in this time.
             let _ = visitor.recv_timeout(Duration::from_millis(20));

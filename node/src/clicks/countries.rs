@@ -9,10 +9,11 @@ mod tests;
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use maxminddb::{Reader, path};
+use parking_lot::RwLock;
 
 use crate::ports::error_chain::Chain;
 
@@ -67,7 +68,7 @@ impl Countries {
 
     /// The code of the country to which an address belongs, such as `DE`.
     pub fn find(&self, address: IpAddr) -> Option<String> {
-        let networks = self.networks.read().unwrap_or_else(PoisonError::into_inner);
+        let networks = self.networks.read();
         let found = networks.reader.lookup(address).ok()?;
         // MaxMind and DB-IP store the country code under the first path, other vendors under the second.
         let code: Option<String> = found.decode_path(&path!["country", "iso_code"]).ok().flatten();
@@ -92,12 +93,12 @@ impl Countries {
 
     /// Returns whether the file was changed.
     fn reload(&self) -> Result<bool, CountriesError> {
-        let known = self.networks.read().unwrap_or_else(PoisonError::into_inner).changed;
+        let known = self.networks.read().changed;
         if known.is_some() && changed(&self.path) == known {
             return Ok(false);
         }
         let networks = Networks::read(&self.path)?;
-        *self.networks.write().unwrap_or_else(PoisonError::into_inner) = networks;
+        *self.networks.write() = networks;
         Ok(true)
     }
 }

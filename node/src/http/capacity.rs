@@ -1,9 +1,10 @@
 //! Limits what requests may use on this node: memory for their bodies, and the number of bulk requests and streams at
 //! the same time.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::error::{Problem, ProblemKind};
@@ -124,7 +125,7 @@ impl Places {
 
     /// Takes a place for a request of `client`.
     pub(super) fn take(&self, client: LongClient) -> Result<Place, Problem> {
-        let (mut taken, name) = (lock(&self.taken), self.name);
+        let (mut taken, name) = (self.taken.lock(), self.name);
         let own = taken.iter().filter(|other| **other == client).count();
         if own >= self.per_client {
             let detail = format!("{own} of your {name} are in progress; wait until one of them ends");
@@ -158,15 +159,11 @@ impl BulkCapacity {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let mut taken = lock(&self.taken);
+        let mut taken = self.taken.lock();
         if let Some(at) = taken.iter().position(|client| *client == self.client) {
             taken.swap_remove(at);
         }
     }
-}
-
-fn lock(taken: &Mutex<Vec<LongClient>>) -> MutexGuard<'_, Vec<LongClient>> {
-    taken.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Checks how fast a client sends or reads a long body.

@@ -2,9 +2,9 @@
 //! the first failure is logged immediately, the others are counted, and their number is logged every ten seconds.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -94,7 +94,7 @@ impl Failures {
     }
 
     fn outages(&self) -> MutexGuard<'_, HashMap<(ProblemKind, String), Outage>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,9 +1,9 @@
 //! A circuit breaker: after one caller has waited without success, all callers fail immediately for a second. Then one
 //! caller at a time may wait again, until the source answers.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// How long all callers fail immediately.
@@ -18,7 +18,7 @@ pub(super) struct Breaker {
 impl Breaker {
     /// Whether the caller may wait, which it does for `patience` at most.
     pub(super) fn admits(&self, patience: Duration) -> bool {
-        let mut open_until = self.open_until();
+        let mut open_until = self.open_until.lock();
         let Some(until) = *open_until else { return true };
         let now = Instant::now();
         let admitted = now >= until;
@@ -30,16 +30,12 @@ impl Breaker {
 
     /// A caller has waited without success.
     pub(super) fn trip(&self) {
-        *self.open_until() = Some(Instant::now() + OPEN_FOR);
+        *self.open_until.lock() = Some(Instant::now() + OPEN_FOR);
     }
 
     /// The source has answered.
     pub(super) fn reset(&self) {
-        *self.open_until() = None;
-    }
-
-    fn open_until(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.open_until.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.open_until.lock() = None;
     }
 }
 

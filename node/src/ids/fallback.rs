@@ -6,12 +6,13 @@
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use stint_idgen::Key;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -67,13 +68,9 @@ impl FallbackKeys {
 }
 
 impl List {
-    fn failed(&self) -> MutexGuard<'_, Vec<bool>> {
-        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records that a source has failed. Returns the source to use instead, if there is one.
     fn mark_failed(&self, source: usize, error: &IdError) -> Option<usize> {
-        let mut failed = self.failed();
+        let mut failed = self.failed.lock();
         failed[source] = true;
         let next = self.choose(&failed, Some(error));
         self.source_failed.notify_one();
@@ -81,7 +78,7 @@ impl List {
     }
 
     fn mark_recovered(&self, source: usize) {
-        let mut failed = self.failed();
+        let mut failed = self.failed.lock();
         failed[source] = false;
         self.choose(&failed, None);
     }
@@ -103,7 +100,7 @@ impl List {
     }
 
     fn failed_sources(&self) -> Vec<usize> {
-        self.failed().iter().enumerate().filter(|(_, failed)| **failed).map(|(source, _)| source).collect()
+        self.failed.lock().iter().enumerate().filter(|(_, failed)| **failed).map(|(source, _)| source).collect()
     }
 
     async fn probe(&self, source: usize) {

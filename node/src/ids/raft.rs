@@ -10,10 +10,11 @@ mod holder;
 pub(super) mod tests;
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::RwLock;
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
 use stint_idgen::{IdRange, Key, Lane, Pool};
 
@@ -119,7 +120,7 @@ impl RaftIds {
     /// # Errors
     /// Why not: no IDs were drawn yet, or no namespace has reserved IDs left.
     pub fn readiness(&self) -> Result<(), String> {
-        let others = self.others.read().unwrap_or_else(PoisonError::into_inner);
+        let others = self.others.read();
         let supplies: Vec<_> = self.links.iter().chain(others.values().filter_map(|pool| pool.supply())).collect();
         let lacking = supplies.iter().find(|supply| supply.lacks_ids());
         match lacking {
@@ -131,14 +132,14 @@ impl RaftIds {
 
     /// The pool of a namespace. It is started at the first use.
     async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
-        if let Some(pool) = self.others.read().unwrap_or_else(PoisonError::into_inner).get(namespace) {
+        if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
         }
         let status = self.context.ask(self.context.allocator.status()).await?;
         let Some(known) = status.namespaces.into_iter().find(|known| known.name == *namespace) else {
             return Err(IdError::Refused(Refusal::UnknownNamespace(namespace.clone())));
         };
-        let mut others = self.others.write().unwrap_or_else(PoisonError::into_inner);
+        let mut others = self.others.write();
         let pool = others.entry(known.name).or_insert_with(|| {
             let source = if known.ordered {
                 Source::Ordered(OrderedIds::start(namespace.clone(), &self.context))
@@ -325,7 +326,7 @@ impl RaftIds {
     ) -> Result<NamespaceSpec, IdError> {
         let command = Command::UpdateNamespace { name: name.clone(), quota, max_block };
         let (spec, _) = self.context.submit_namespace(command).await?;
-        if let Some(pool) = self.others.read().unwrap_or_else(PoisonError::into_inner).get(name)
+        if let Some(pool) = self.others.read().get(name)
             && let Some(supply) = pool.supply()
         {
             supply.reopen();

@@ -11,10 +11,11 @@ mod maker;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, Refusal};
 use stint_idgen::snowflake::MAX_PER_MS;
 use stint_idgen::{Key, WorkerWindow};
@@ -161,7 +162,7 @@ impl SnowflakeIds {
     /// # Errors
     /// Why they can't.
     pub fn lease(&self) -> Result<WorkerWindow, IdError> {
-        match &*self.shared.lease() {
+        match &*self.shared.lease.lock() {
             LeaseState::Held(maker) => {
                 maker.check(&*self.shared.clock)?;
                 Ok(*maker.window())
@@ -172,22 +173,18 @@ impl SnowflakeIds {
 }
 
 impl Shared {
-    fn lease(&self) -> MutexGuard<'_, LeaseState> {
-        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set_lease(&self, lease: LeaseState) {
         if matches!(lease, LeaseState::Held(_)) {
             self.breaker.reset();
         }
-        *self.lease() = lease;
+        *self.lease.lock() = lease;
         self.changes.send_replace(());
     }
 
     /// Generates IDs until `drawn` has `count` of them, or no more can be generated for now.
     fn take(&self, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
         while drawn.len() < count {
-            let mut lease = self.lease();
+            let mut lease = self.lease.lock();
             let maker = match &mut *lease {
                 LeaseState::Held(maker) => maker,
                 LeaseState::Missing(obstacle) => return Err(obstacle.clone()),

@@ -32,7 +32,7 @@ This page is generated from the code with `make metrics`.
 pub fn document() -> Result<String, RegistryError> {
     let registry = Registry::new()?;
     register_all(&registry);
-    let declared = registry.declared.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone();
+    let declared = registry.declared.lock().clone();
     let mut page = HEAD.to_owned();
     for (name, metric) in declared {
         let labels: Vec<_> = metric.labels.iter().map(|label| format!("`{label}`")).collect();

@@ -1,10 +1,11 @@
 //! HTTP requests by route, method and status, and how long the API takes.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{Counter, Histogram};
+use parking_lot::RwLock;
 
 use super::Registry;
 
@@ -40,7 +41,7 @@ impl HttpMetrics {
 
     /// `stint_http_requests_total{route, method, status}`
     pub fn count(&self, route: &str, method: Method, status: u16) {
-        let known = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.routes.read();
         if let Some(counter) = known.get(route).and_then(|route| route.requests.get(&(method, status))) {
             return counter.increment(1);
         }
@@ -53,7 +54,7 @@ impl HttpMetrics {
 
     /// `stint_http_request_duration_seconds{route}`
     pub fn time(&self, route: &str, took: Duration) {
-        let known = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.routes.read();
         if let Some(handles) = known.get(route) {
             return handles.duration.record(took);
         }
@@ -62,7 +63,7 @@ impl HttpMetrics {
     }
 
     fn route(&self, route: &str, act: impl FnOnce(&mut Route)) {
-        let mut known = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.routes.write();
         act(known.entry(route.to_owned()).or_insert_with(|| Route {
             requests: BTreeMap::new(),
             duration: self.registry.histogram("stint_http_request_duration_seconds", &[("route", route)]),

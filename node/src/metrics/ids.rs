@@ -1,10 +1,11 @@
 //! IDs: issued, reserved, and how long requests wait for them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram};
+use parking_lot::Mutex;
 use stint_idgen::Lane;
 use stint_idgen::allocator::NamespaceName;
 
@@ -78,7 +79,7 @@ impl IdMetrics {
     pub fn set_headroom(&self, namespace: &NamespaceName, headroom: Duration) {
         const DAY: Duration = Duration::from_hours(24);
         let headroom = headroom.min(DAY);
-        let mut latest = self.registry.headroom.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut latest = self.registry.headroom.lock();
         latest.insert((namespace.clone(), self.source), headroom);
         drop(latest);
         self.headroom
@@ -113,7 +114,7 @@ impl IdMetrics {
 impl Registry {
     /// The latest values of `stint_id_headroom_seconds`, by namespace and source. A page shows them to operators.
     pub fn id_headroom(&self) -> BTreeMap<(NamespaceName, &'static str), Duration> {
-        self.headroom.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.headroom.lock().clone()
     }
 }
 

@@ -7,8 +7,10 @@
 mod tests;
 
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Availability;
@@ -101,7 +103,7 @@ impl Health {
     /// The public report. It is created at most once a second, regardless of the number of requests.
     pub fn public_report(&self) -> Arc<[Check]> {
         let now = self.clock.monotonic();
-        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached.lock();
         match &*cached {
             Some(last) if now.saturating_sub(last.at) < CACHED_FOR => Arc::clone(&last.report),
             _ => {

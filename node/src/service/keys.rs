@@ -1,9 +1,10 @@
 //! Creates, lists, rotates and revokes API keys, and finds the caller with a key.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use subtle::ConstantTimeEq;
 
@@ -107,7 +108,7 @@ impl ManageKeys {
         if let Some(record) = &record
             && record.last_used_at.is_none_or(|last| last.plus(USE_NOTED_EVERY) <= at)
         {
-            self.used.lock().unwrap_or_else(PoisonError::into_inner).insert(record.id, at);
+            self.used.lock().insert(record.id, at);
         }
         let identity = record.map(|record| Arc::new(record.into()));
         match &identity {
@@ -160,7 +161,7 @@ impl ManageKeys {
     /// # Errors
     /// [`StoreError`]. The remaining keys are noted at their next use.
     pub async fn save_uses(&self) -> Result<(), StoreError> {
-        let used = std::mem::take(&mut *self.used.lock().unwrap_or_else(PoisonError::into_inner));
+        let used = std::mem::take(&mut *self.used.lock());
         for (id, at) in used {
             self.store.note_key_use(id, at).await?;
         }

@@ -2,8 +2,9 @@
 
 use std::collections::HashMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use stint_idgen::Key;
 use tokio::sync::OnceCell;
 
@@ -48,22 +49,17 @@ impl SingleFlight {
     }
 
     fn join(&self, key: Key) -> (Waiter<'_>, bool) {
-        let mut flights = self.flights();
+        let mut flights = self.flights.lock();
         let joined = flights.contains_key(&key);
         let flight = Arc::clone(flights.entry(key).or_default());
         (Waiter { flights: self, key, flight }, joined)
     }
 
     fn clear(&self, key: Key, flight: &Arc<OnceCell<Outcome>>) {
-        let mut flights = self.flights();
+        let mut flights = self.flights.lock();
         if flights.get(&key).is_some_and(|current| Arc::ptr_eq(current, flight)) {
             flights.remove(&key);
         }
-    }
-
-    fn flights(&self) -> MutexGuard<'_, HashMap<Key, Arc<OnceCell<Outcome>>>> {
-        // A poisoned lock is safe to use, because every change of the map is a single insert or remove.
-        self.flights.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

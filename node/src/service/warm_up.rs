@@ -1,9 +1,10 @@
 //! Reserves IDs of some namespaces when the node starts. A node without traffic then still has IDs if the allocators
 //! fail together with the other nodes.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
 
 use super::health::{Component, Condition};
@@ -43,7 +44,7 @@ impl WarmUp {
                 waiting.push(name);
             }
             is_ready |= cold.is_empty();
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = match (is_ready, waiting.is_empty()) {
+            *self.0.lock() = match (is_ready, waiting.is_empty()) {
                 (false, _) => Condition::Failed(cold.join("; ")),
                 (true, false) => Condition::Degraded([missing, cold].concat()),
                 (true, true) => Condition::Healthy,
@@ -61,6 +62,6 @@ impl Component for WarmUp {
     }
 
     fn condition(&self) -> Condition {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }

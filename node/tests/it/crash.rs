@@ -1,10 +1,10 @@
 //! `kill -9` at any moment loses no acknowledged link and repeats no link key.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
 
 use axum::body::Body;
 use axum::http::Method;
+use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::support::{Client, Program, in_parallel};
@@ -19,7 +19,7 @@ async fn create_until_it_breaks(client: &Client, round: usize, acknowledged: &Mu
             let Some(answer) = client.try_send(request).await else { return };
             assert_eq!(answer.status, 201, "{answer:?}");
             let code = answer.json()["code"].as_str().unwrap().to_owned();
-            let before = acknowledged.lock().unwrap().insert(code.clone(), url);
+            let before = acknowledged.lock().insert(code.clone(), url);
             assert_eq!(before, None, "{code} was issued twice");
         }
     };
@@ -37,15 +37,15 @@ async fn a_killed_node_keeps_what_it_acknowledged_and_repeats_no_key() {
         let creating = create_until_it_breaks(&client, round, &acknowledged);
         let killing = async {
             // Each round is interrupted at a different point.
-            let enough = acknowledged.lock().unwrap().len() + 20 + 60 * round;
-            crate::support::eventually("some creates", || async { acknowledged.lock().unwrap().len() >= enough }).await;
+            let enough = acknowledged.lock().len() + 20 + 60 * round;
+            crate::support::eventually("some creates", || async { acknowledged.lock().len() >= enough }).await;
             program.kill().await;
         };
         futures_util::future::join(creating, killing).await;
     }
     let program = Program::start(&data).await;
     let visitor = program.client().with_key(None);
-    let acknowledged = acknowledged.into_inner().unwrap();
+    let acknowledged = acknowledged.into_inner();
     assert!(acknowledged.len() > 500, "{}", acknowledged.len());
     in_parallel(16, &acknowledged, |(code, url)| {
         let visitor = &visitor;

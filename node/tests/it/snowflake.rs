@@ -5,11 +5,12 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint::lifecycle::Tasks;
 use stint::metrics::{Registry, SnowflakeMetrics};
@@ -55,7 +56,7 @@ impl Allocator for SteadyAllocator {
         let (began_ms, began) = self.began;
         let passed = SystemClock.monotonic().saturating_sub(began).as_millis();
         let at_ms = began_ms + u64::try_from(passed).unwrap();
-        Ok(self.state.lock().unwrap().apply(&Stamped { at_ms, command }))
+        Ok(self.state.lock().apply(&Stamped { at_ms, command }))
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
@@ -89,7 +90,7 @@ impl Drawing {
     async fn draw(&self, ids: &SnowflakeIds, count: u64) {
         while !self.is_over.load(Ordering::Relaxed) {
             match ids.draw(count).await {
-                Ok(drawn) => self.drawn.lock().unwrap().extend(drawn),
+                Ok(drawn) => self.drawn.lock().extend(drawn),
                 Err(error) => assert!(error.retryable(), "{error:?}"),
             }
             tokio::task::yield_now().await;
@@ -97,7 +98,7 @@ impl Drawing {
     }
 
     fn so_far(&self) -> usize {
-        self.drawn.lock().unwrap().len()
+        self.drawn.lock().len()
     }
 
     /// Waits until many more IDs are drawn than one draw returns.
@@ -212,7 +213,7 @@ async fn no_id_is_given_twice_and_nothing_hangs_while_the_wall_clock_jumps() {
     drawing.is_over.store(true, Ordering::Relaxed);
     drawers.join_all().await;
     assert!(tasks.finish(DEADLINE).await);
-    let drawn = drawing.drawn.lock().unwrap();
+    let drawn = drawing.drawn.lock();
     assert_eq!(drawn.iter().collect::<HashSet<_>>().len(), drawn.len());
     println!("{ALL_WELL}");
 }

@@ -1,10 +1,11 @@
 //! Traces: which data a collector receives, and which it never does.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Bytes;
 use axum::routing::post;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::net::TcpListener;
 
@@ -16,7 +17,7 @@ const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 async fn collector() -> (String, Arc<Mutex<Vec<u8>>>) {
     let kept = Arc::<Mutex<Vec<u8>>>::default();
     let keep = Arc::clone(&kept);
-    let route = post(move |body: Bytes| async move { keep.lock().unwrap().extend_from_slice(&body) });
+    let route = post(move |body: Bytes| async move { keep.lock().extend_from_slice(&body) });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     #[expect(clippy::disallowed_methods, reason = "it ends with the test's runtime")]
@@ -40,8 +41,8 @@ async fn a_request_adds_a_span_to_its_trace_without_code_or_url() {
         assert_eq!(node.visitor().get_with("/zebra1", &headers).await.status, 302);
     }
     let trace_id = number(TRACE);
-    eventually("the span arrives", || async { contains(&kept.lock().unwrap(), &trace_id) }).await;
-    let sent = kept.lock().unwrap().clone();
+    eventually("the span arrives", || async { contains(&kept.lock(), &trace_id) }).await;
+    let sent = kept.lock().clone();
     assert!(contains(&sent, b"GET /{code}"), "a span is named by its route");
     assert!(contains(&sent, b"POST /api/v1/links"), "a request without a traceparent starts a trace");
     assert!(contains(&sent, &0x00f0_67aa_0ba9_02b7_u64.to_be_bytes()), "the caller's span is its parent");

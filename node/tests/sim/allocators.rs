@@ -4,10 +4,11 @@ use std::collections::hash_map::DefaultHasher;
 use std::convert::Infallible;
 use std::future::pending;
 use std::hash::{Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use stint::ports::coordination::Allocator;
 use stint_allocator::group::GroupOptions;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions};
@@ -65,22 +66,22 @@ impl AllocatorHost {
 
     /// Sets what the machine runs after its next start.
     pub(crate) fn set_up(&self, setup: Option<Setup>) {
-        self.seat().setup = setup;
+        self.seat.lock().setup = setup;
     }
 
     pub(crate) fn setup(&self) -> Option<Setup> {
-        self.seat().setup.clone()
+        self.seat.lock().setup.clone()
     }
 
     /// Stops the process like SIGTERM.
     pub(crate) fn stop(&self) {
-        self.seat().stop.cancel();
+        self.seat.lock().stop.cancel();
     }
 
     /// Runs the program from its start to its end. A crash can interrupt it anywhere.
     pub(crate) async fn run(self: Arc<Self>) -> turmoil::Result {
         let (setup, entropy, stop) = {
-            let mut seat = self.seat();
+            let mut seat = self.seat.lock();
             seat.stop = CancellationToken::new();
             let entropy = SeededEntropy::new(seat.random.fork());
             (seat.setup.clone(), Arc::new(entropy), seat.stop.clone())
@@ -102,7 +103,7 @@ impl AllocatorHost {
         let connections = Connections::default();
         let storage = setup.platter.open();
         let (member, task) = AllocatorMember::new(storage, Arc::new(SimDialer), connections.clone(), options);
-        self.seat().member = Arc::downgrade(&member);
+        self.seat.lock().member = Arc::downgrade(&member);
         let server = RpcServer::new(Arc::clone(&member), None, connections.clone());
         let listener = SimListener::bind().await?;
         let failure = tokio::select! {
@@ -118,7 +119,7 @@ impl AllocatorHost {
             group.step_down().await;
             group.stop().await;
         }
-        self.seat().member = Weak::new();
+        self.seat.lock().member = Weak::new();
         connections.close().await;
         pending().await
     }
@@ -142,7 +143,7 @@ impl AllocatorHost {
 
     /// The current state of the member, if it is running and belongs to a cluster.
     pub(crate) fn observe(&self, with_state: bool) -> Option<Observation> {
-        let member = self.seat().member.upgrade()?;
+        let member = self.seat.lock().member.upgrade()?;
         let group = member.group()?;
         let status = group.status().now_or_never()?.ok()?;
         let (clock_ms, state) = group.state().read(|replica| {
@@ -161,10 +162,6 @@ impl AllocatorHost {
             state,
             audit_violations: status.audit_violations,
         })
-    }
-
-    fn seat(&self) -> MutexGuard<'_, Seat> {
-        self.seat.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,11 +7,12 @@ mod log;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::storage::IOFlushed;
 use openraft::vote::RaftLeaderId;
+use parking_lot::{Mutex, MutexGuard};
 use stint_allocator::disk::{Cluster, Identity};
 use stint_allocator::group::Storage;
 use stint_allocator::types::{Entry, LogId, NodeId, SnapshotMeta, TypeConfig, Vote};
@@ -158,7 +159,7 @@ impl Platter {
     }
 
     fn contents(&self) -> MutexGuard<'_, Contents> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

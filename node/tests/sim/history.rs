@@ -7,9 +7,10 @@ use std::fmt;
 use std::fs::File;
 use std::hash::{Hash, Hasher};
 use std::io::{BufWriter, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{GrantId, HolderId, LeaseId, NamespaceName, NamespaceTotals, Reply, WorkerLease};
 use stint_idgen::snowflake::WorkerId;
@@ -174,7 +175,7 @@ impl History {
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

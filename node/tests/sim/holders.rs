@@ -4,10 +4,11 @@
 mod generator;
 mod recording_allocator;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use stint::ids::raft::{RaftIdOptions, RaftIds};
 use stint::ids::snowflake::{SnowflakeIds, SnowflakeOptions};
 use stint::metrics::{IdMetrics, Registry, SnowflakeMetrics};
@@ -88,7 +89,7 @@ impl HolderHost {
 
     /// Stops the process cleanly. A new one replaces it.
     pub(crate) fn restart(&self) {
-        self.life().stop.cancel();
+        self.life.lock().stop.cancel();
     }
 
     /// Runs one process after another until the host crashes.
@@ -101,7 +102,7 @@ impl HolderHost {
     /// Runs one process.
     async fn live(&self) {
         let (mut random, stop) = {
-            let mut life = self.life();
+            let mut life = self.life.lock();
             life.stop = CancellationToken::new();
             (life.random.fork(), life.stop.clone())
         };
@@ -177,10 +178,6 @@ impl HolderHost {
         while self.quiet.load(Ordering::Relaxed) {
             sleep(Duration::from_secs(1)).await;
         }
-    }
-
-    fn life(&self) -> MutexGuard<'_, Life> {
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,11 +1,12 @@
 //! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use stint::ports::coordination::{Allocator, MemberChange};
 use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE};
@@ -51,7 +52,7 @@ impl Operator {
 
     /// Requests a change of members. Returns a number for [`Self::outcome`].
     pub(crate) fn order(&self, change: MemberChange) -> u64 {
-        let mut orders = self.orders();
+        let mut orders = self.orders.lock();
         orders.last += 1;
         let number = orders.last;
         orders.waiting.push_back((number, change));
@@ -60,7 +61,7 @@ impl Operator {
 
     /// The result of a requested change, once it is known.
     pub(crate) fn outcome(&self, number: u64) -> Option<Result<(), String>> {
-        self.orders().outcomes.remove(&number)
+        self.orders.lock().outcomes.remove(&number)
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> turmoil::Result {
@@ -74,7 +75,7 @@ impl Operator {
         }
         self.ready.store(true, Ordering::Relaxed);
         loop {
-            let next = self.orders().waiting.pop_front();
+            let next = self.orders.lock().waiting.pop_front();
             let Some((number, change)) = next else {
                 sleep(Duration::from_millis(20)).await;
                 continue;
@@ -85,7 +86,7 @@ impl Operator {
                 Err(_) => Err("timed out".to_owned()),
             };
             self.history.record(&Event::Note(format!("{change:?}: {outcome:?}")));
-            self.orders().outcomes.insert(number, outcome);
+            self.orders.lock().outcomes.insert(number, outcome);
         }
     }
 
@@ -101,10 +102,6 @@ impl Operator {
         for some in commands.chunks(AT_ONCE) {
             join_all(some.iter().map(|command| submit_until_answered(allocator, command.clone()))).await;
         }
-    }
-
-    fn orders(&self) -> MutexGuard<'_, Orders> {
-        self.orders.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

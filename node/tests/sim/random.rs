@@ -1,9 +1,9 @@
 //! Random numbers from the seed: SplitMix64, forked so that each part of the world has its own stream.
 
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use stint::ports::entropy::Entropy;
 
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -67,7 +67,7 @@ impl SeededEntropy {
 
 impl Entropy for SeededEntropy {
     fn fill(&self, bytes: &mut [u8]) {
-        let mut random = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut random = self.0.lock();
         for chunk in bytes.chunks_mut(8) {
             chunk.copy_from_slice(&random.next().to_le_bytes()[..chunk.len()]);
         }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::join;
+use parking_lot::Mutex;
 use stint::ports::coordination::Allocator;
 use stint_allocator::remote::RemoteAllocator;
 use stint_allocator::transport::Connections;
@@ -61,7 +61,7 @@ impl RawHost {
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> turmoil::Result {
-        let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner).fork();
+        let mut random = self.random.lock().fork();
         let connections = Connections::default();
         let allocators = [0, 1].map(|_| allocators(&self.plan, &mut random, &connections));
         let holder = HolderId(u128::from(random.next()) << 64 | u128::from(random.next()));

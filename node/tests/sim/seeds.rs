@@ -5,9 +5,10 @@
 
 use std::fmt::Write;
 use std::process::Command;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
+
+use parking_lot::Mutex;
 
 use crate::world;
 
@@ -78,13 +79,13 @@ pub(crate) fn all(seeds: impl IntoIterator<Item = u64>, judge: impl Fn(u64) -> R
                 while let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
                     if let Err(why) = judge(seed) {
                         next.store(seeds.len(), Ordering::Relaxed);
-                        failure.lock().expect("no thread has panicked").get_or_insert(why);
+                        failure.lock().get_or_insert(why);
                     }
                 }
             });
         }
     });
-    if let Some(why) = failure.into_inner().expect("no thread has panicked") {
+    if let Some(why) = failure.into_inner() {
         panic!("{why}");
     }
 }

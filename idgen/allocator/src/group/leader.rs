@@ -4,7 +4,6 @@
 //! Without this, a node would get no IDs while the leader isn't in its list of addresses, for example after a member was
 //! replaced, or while it can reach only followers.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -90,7 +89,7 @@ impl Group {
         let silence = if metrics.current_leader == Some(metrics.id) {
             metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
         } else {
-            self.leader_heard.lock().unwrap_or_else(PoisonError::into_inner).map(|heard| heard.elapsed())
+            self.leader_heard.lock().map(|heard| heard.elapsed())
         };
         metrics.running_state.is_ok() && (is_alone || silence.is_some_and(|silence| silence < CONTACT_TIMEOUT))
     }
@@ -98,7 +97,7 @@ impl Group {
     /// Records that the leader of this term has contacted this member.
     pub(crate) fn record_leader_contact(&self, term: u64) {
         self.proposer.note_leader(term);
-        *self.leader_heard.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.leader_heard.lock() = Some(Instant::now());
     }
 }
 

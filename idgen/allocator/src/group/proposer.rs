@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::mem;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -21,6 +21,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
+use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, Reply, Stamped, Stamper};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -229,7 +230,7 @@ impl Proposer {
         self.check_leading()?;
         let bytes = command.encode().len();
         let (answer, receiver) = oneshot::channel();
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         queue.ticket += 1;
         let ticket = queue.ticket;
         queue.waiting.push_back(Waiting { ticket, command, bytes, answer });
@@ -242,7 +243,7 @@ impl Proposer {
 
     /// Removes a command from the queue. Returns `false` if it was already proposed.
     fn withdraw(&self, ticket: u64) -> bool {
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         let place = queue.waiting.iter().position(|waiting| waiting.ticket == ticket);
         place.is_some_and(|place| queue.waiting.remove(place).is_some())
     }
@@ -267,7 +268,7 @@ impl Proposer {
     }
 
     fn take(&self) -> Option<Vec<Waiting>> {
-        self.queue().take()
+        self.queue.lock().take()
     }
 
     /// Commits commands. Returns the replies in the same order.
@@ -356,7 +357,7 @@ impl Proposer {
     /// Returns a new stamp, and the term in which it is valid: the one in which this member leads.
     fn stamp(&self) -> Result<(u64, u64), Failure> {
         let term = self.check_leading()?;
-        let mut leadership = self.leadership.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leadership = self.leadership.lock();
         let current = match leadership.take() {
             Some(current) if current.term >= term => current,
             _ => Leadership { term, stamper: Stamper::new(self.state.read(|replica| replica.state.clock_ms())) },
@@ -381,7 +382,7 @@ impl Proposer {
 
     /// Answers all waiting commands, and waits for the entry in progress. Called after openraft has stopped.
     pub(super) async fn close(&self) {
-        let waiting = mem::take(&mut self.queue().waiting);
+        let waiting = mem::take(&mut self.queue.lock().waiting);
         answer_all(waiting.into_iter().map(|waiting| waiting.answer), &Failure::NotAppended(self.stopped()));
         self.tasks.close();
         self.tasks.wait().await;
@@ -389,10 +390,6 @@ impl Proposer {
 
     fn stopped(&self) -> ProposalError {
         self.disk.failure().map_or(ProposalError::Stopped, ProposalError::Disk)
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::super::types::Entry;
@@ -29,14 +30,12 @@ pub(super) struct Shared {
 impl Shared {
     /// What readers see.
     pub(super) fn view(&self) -> MutexGuard<'_, View> {
-        // Every change of the view is complete before its lock is released. So a panic elsewhere can't leave it
-        // inconsistent.
-        self.view.lock().unwrap_or_else(PoisonError::into_inner)
+        self.view.lock()
     }
 
     /// The open file.
     pub(super) fn disk(&self) -> io::Result<Arc<Disk>> {
-        let disk = self.disk.lock().unwrap_or_else(PoisonError::into_inner);
+        let disk = self.disk.lock();
         disk.clone().ok_or_else(|| self.closed())
     }
 
@@ -47,7 +46,7 @@ impl Shared {
 
     /// Releases the file.
     pub(super) fn release(&self) {
-        self.disk.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.disk.lock().take();
     }
 
     /// Called when a batch is on disk.

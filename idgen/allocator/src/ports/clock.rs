@@ -33,7 +33,7 @@ impl Clock for SystemClock {
 /// A clock for tests. It only changes when the test moves it, and starts at 2026-01-01T00:00:00Z.
 #[derive(Debug, Default)]
 pub struct ManualClock {
-    elapsed: std::sync::Mutex<Duration>,
+    elapsed: parking_lot::Mutex<Duration>,
 }
 
 impl ManualClock {
@@ -44,7 +44,7 @@ impl ManualClock {
     /// # Panics
     /// If another thread panicked while it moved them.
     pub fn advance(&self, by: Duration) {
-        *self.elapsed.lock().expect("no holder of this lock panics") += by;
+        *self.elapsed.lock() += by;
     }
 }
 
@@ -54,6 +54,6 @@ impl Clock for ManualClock {
     }
 
     fn monotonic(&self) -> Duration {
-        *self.elapsed.lock().expect("no holder of this lock panics")
+        *self.elapsed.lock()
     }
 }

@@ -13,11 +13,11 @@ struct MemorySnapshots(Mutex<Option<(SnapshotMeta, Vec<u8>)>>);
 
 impl SnapshotStore for MemorySnapshots {
     fn load(&self) -> io::Result<Option<(SnapshotMeta, Vec<u8>)>> {
-        Ok(self.0.lock().unwrap().clone())
+        Ok(self.0.lock().clone())
     }
 
     fn save(&self, meta: &SnapshotMeta, state: Vec<u8>) -> BoxFuture<'static, io::Result<()>> {
-        *self.0.lock().unwrap() = Some((meta.clone(), state));
+        *self.0.lock() = Some((meta.clone(), state));
         Box::pin(async { Ok(()) })
     }
 }

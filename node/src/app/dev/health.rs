@@ -1,9 +1,10 @@
 //! The health of `stint dev`. The node is ready while it can read links: if the disk is full, it can't create links,
 //! but redirects still work.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::app::api::reserved_ids;
@@ -58,7 +59,7 @@ impl Database {
         loop {
             sleep(ASKED_EVERY).await;
             let condition = condition(store).await;
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = condition;
+            *self.0.lock() = condition;
         }
     }
 }
@@ -69,7 +70,7 @@ impl Component for Database {
     }
 
     fn condition(&self) -> Condition {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

@@ -23,7 +23,7 @@
 //! number is above all numbers ever used (`storage/postgres/changes.rs`). An empty record would not show whether
 //! nothing had ever changed or all changes had been deleted.
 
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::RwLock;
 
 use super::value::Stamp;
 use crate::ports::change_feed::FeedPosition;
@@ -79,7 +79,7 @@ impl TrustScope {
 impl Trust {
     /// What is trusted, if anything.
     pub(super) fn scope(&self) -> Option<TrustScope> {
-        match *self.read() {
+        match *self.state.read() {
             TrustState::Trusted(scope) => Some(scope),
             TrustState::None | TrustState::Replaying(_) => None,
         }
@@ -87,7 +87,7 @@ impl Trust {
 
     /// The current session, trusted or not yet.
     pub(super) fn session(&self) -> Option<Session> {
-        match *self.read() {
+        match *self.state.read() {
             TrustState::None => None,
             TrustState::Replaying(session) => Some(session),
             TrustState::Trusted(scope) => Some(scope.session),
@@ -96,12 +96,12 @@ impl Trust {
 
     /// Begins a replay in this session. Until it is finished, nothing is trusted.
     pub(super) fn begin(&self, session: Session) {
-        *self.write() = TrustState::Replaying(session);
+        *self.state.write() = TrustState::Replaying(session);
     }
 
     /// Finishes the replay in this session. Returns false if it is no longer the current one.
     pub(super) fn finish(&self, session: Session, covered: FeedPosition) -> bool {
-        let mut state = self.write();
+        let mut state = self.state.write();
         let is_replaying = *state == TrustState::Replaying(session);
         if is_replaying {
             *state = TrustState::Trusted(TrustScope { session, covered });
@@ -111,21 +111,13 @@ impl Trust {
 
     /// Gives up this session, if it is still the current one.
     pub(super) fn lose(&self, session: Session) {
-        let mut state = self.write();
+        let mut state = self.state.write();
         if matches!(
             *state,
             TrustState::Replaying(lost) | TrustState::Trusted(TrustScope { session: lost, .. }) if lost == session
         ) {
             *state = TrustState::None;
         }
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, TrustState> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, TrustState> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,9 @@
 //! Tests of the requests that the `stint cluster` commands send, to a server and to the allocators.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -66,7 +67,7 @@ impl Allocator for Group {
     }
 
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError> {
-        let mut changes = self.changes.lock().unwrap();
+        let mut changes = self.changes.lock();
         changes.push(change);
         match changes.len() {
             1 => Ok(()),
@@ -104,7 +105,7 @@ async fn a_change_is_sent_to_the_allocators_and_their_answer_is_shown() {
         MemberChange::Remove { node_id: 2 },
         MemberChange::Transfer { to: None },
     ];
-    assert_eq!(*group.changes.lock().unwrap(), asked);
+    assert_eq!(*group.changes.lock(), asked);
 }
 
 #[tokio::test]

@@ -2,11 +2,12 @@
 //! function that draws keys on several nodes during failures.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use sqlx::postgres::{PgPool, PgPoolOptions};
 use stint_idgen::{IdRange, Lane};
 use tokio::sync::{Semaphore, watch};
@@ -158,13 +159,9 @@ impl MemoryMarks {
         Arc::new(Self { lanes: Mutex::default(), answers: Semaphore::new(Semaphore::MAX_PERMITS) })
     }
 
-    fn lanes(&self) -> MutexGuard<'_, HashMap<Lane, LaneMark>> {
-        self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Overwrites the lane's row.
     pub(in crate::ids) fn set(&self, lane: Lane, source: &str, mark: u64) {
-        self.lanes().insert(lane, LaneMark { source: source.to_owned(), mark });
+        self.lanes.lock().insert(lane, LaneMark { source: source.to_owned(), mark });
     }
 }
 
@@ -175,11 +172,11 @@ impl FenceStore for MemoryMarks {
     }
 
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError> {
-        Ok(self.lanes().get(&lane).cloned())
+        Ok(self.lanes.lock().get(&lane).cloned())
     }
 
     async fn claim_lane(&self, lane: Lane, source: &str) -> Result<LaneMark, StoreError> {
-        Ok(self.lanes().entry(lane).or_insert_with(|| LaneMark { source: source.to_owned(), mark: 0 }).clone())
+        Ok(self.lanes.lock().entry(lane).or_insert_with(|| LaneMark { source: source.to_owned(), mark: 0 }).clone())
     }
 
     async fn replace_lane_source(&self, _: Lane, _: &str) -> Result<(), StoreError> {
@@ -198,7 +195,7 @@ impl BlockStore for MemoryMarks {
     }
 
     async fn take_block(&self, lane: Lane, source: &str, want: u64) -> Result<Option<IdRange>, StoreError> {
-        let taken = self.lanes().get_mut(&lane).filter(|known| known.source == source).map(|known| {
+        let taken = self.lanes.lock().get_mut(&lane).filter(|known| known.source == source).map(|known| {
             known.mark += want;
             IdRange::new(known.mark - want, known.mark).unwrap()
         });

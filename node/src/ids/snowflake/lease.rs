@@ -207,14 +207,14 @@ impl Shared {
 
     /// The time window of the current lease.
     fn window(&self) -> Option<WorkerWindow> {
-        match &*self.lease() {
+        match &*self.lease.lock() {
             LeaseState::Held(maker) => Some(*maker.window()),
             LeaseState::Missing(_) => None,
         }
     }
 
     fn renew(&self, renewed: &WorkerLease, sent_at: Duration) {
-        if let LeaseState::Held(maker) = &mut *self.lease() {
+        if let LeaseState::Held(maker) = &mut *self.lease.lock() {
             maker.renew(renewed, sent_at);
         }
         self.changes.send_replace(());

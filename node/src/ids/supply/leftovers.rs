@@ -5,8 +5,8 @@
 //! [`Leftovers::take`] and its blocks ascend. So the kept IDs can be returned when the node stops.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::{BlockUse, IdRange, Pool};
 
 /// The leftovers of one pool, in order.
@@ -61,7 +61,7 @@ impl Leftovers {
     }
 
     fn kept(&self) -> MutexGuard<'_, VecDeque<IdRange>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

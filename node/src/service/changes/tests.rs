@@ -2,9 +2,9 @@
 //! control the time.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 
 use super::*;
 use crate::domain::access::OwnerId;
@@ -29,7 +29,7 @@ struct Record {
 impl ChangeFeed for Record {
     async fn beginning(&self) -> Result<FeedPosition, StoreError> {
         let timeline = self.timeline.load(Ordering::Relaxed);
-        let oldest = self.changes.lock().unwrap().keys().next().copied();
+        let oldest = self.changes.lock().keys().next().copied();
         Ok(FeedPosition { timeline, seq: oldest.map_or(0, |oldest| oldest - 1) })
     }
 
@@ -37,8 +37,8 @@ impl ChangeFeed for Record {
         if self.is_down.load(Ordering::Relaxed) {
             return Err(StoreError::Unavailable { operation: "test", source: Arc::new(std::io::Error::other("down")) });
         }
-        self.asked.lock().unwrap().push((after, missing.to_owned()));
-        let mut changes = self.changes.lock().unwrap();
+        self.asked.lock().push((after, missing.to_owned()));
+        let mut changes = self.changes.lock();
         let wanted = changes.values().filter(|change| change.seq > after || missing.contains(&change.seq));
         let timeline = self.timeline.load(Ordering::Relaxed);
         let page = ChangePage { timeline, changes: wanted.take(limit).copied().collect() };
@@ -69,12 +69,8 @@ struct Shared {
 }
 
 impl Shared {
-    fn calls(&self) -> MutexGuard<'_, Vec<Call>> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn take(&self) -> Vec<Call> {
-        std::mem::take(&mut *self.calls())
+        std::mem::take(&mut *self.calls.lock())
     }
 
     fn set_down(&self, is_down: bool) {
@@ -98,7 +94,7 @@ impl SharedCache for Shared {
     fn put_alias(&self, _: &Alias, _: Key, _: FeedPosition) {}
 
     async fn note_changes(&self, timeline: u32, changes: &[(Key, i64)]) -> bool {
-        self.calls().push(Call::Note(timeline, changes.iter().map(|(key, _)| key.get()).collect()));
+        self.calls.lock().push(Call::Note(timeline, changes.iter().map(|(key, _)| key.get()).collect()));
         !self.fails_to_note.load(Ordering::Relaxed)
     }
 
@@ -112,13 +108,13 @@ impl SharedCache for Shared {
         self.is_trusted.store(false, Ordering::Relaxed);
         let is_up = !self.is_down.load(Ordering::Relaxed);
         if is_up {
-            self.calls().push(Call::Begin);
+            self.calls.lock().push(Call::Begin);
         }
         is_up
     }
 
     async fn finish_replay(&self, covered: FeedPosition) -> bool {
-        self.calls().push(Call::Finish(covered));
+        self.calls.lock().push(Call::Finish(covered));
         self.is_trusted.store(true, Ordering::Relaxed);
         true
     }
@@ -147,7 +143,7 @@ impl Case {
     /// Makes changes visible. Change number n gives the link with key n the version n + 1.
     fn commit(&self, seqs: &[i64]) {
         let change = |seq: &i64| (*seq, Change { seq: *seq, key: Key::new(*seq).unwrap(), version: seq + 1 });
-        self.record.changes.lock().unwrap().extend(seqs.iter().map(change));
+        self.record.changes.lock().extend(seqs.iter().map(change));
     }
 
     fn on_timeline(&self, timeline: u32) {
@@ -251,7 +247,7 @@ async fn a_missing_number_is_not_requested_after_the_record_would_have_deleted_i
     for minutes in 0..=45 {
         case.update(minutes * 60).await;
     }
-    assert_eq!(case.record.asked.lock().unwrap().last(), Some(&(3, vec![])));
+    assert_eq!(case.record.asked.lock().last(), Some(&(3, vec![])));
 }
 
 #[tokio::test]
@@ -302,7 +298,7 @@ async fn a_new_timeline_clears_the_cache_and_an_old_one_is_ignored() {
     case.update(0).await;
     case.local.remember(&link(50));
     case.shared.take();
-    case.record.changes.lock().unwrap().clear();
+    case.record.changes.lock().clear();
     case.commit(&[1]);
     case.on_timeline(2);
     assert!(case.update(1).await);

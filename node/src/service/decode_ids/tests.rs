@@ -1,8 +1,7 @@
 //! Tests of decoding IDs, with an allocator that always gives the same answer.
 
-use std::sync::Mutex;
-
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::{Command, GrantId, HolderId, NamespaceTotals, Reply};
 
@@ -32,7 +31,7 @@ impl Allocator for FixedAllocator {
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        self.asked.lock().unwrap().push(id);
+        self.asked.lock().push(id);
         Ok((*namespace == self.namespace.name).then(|| self.origin.clone()))
     }
 
@@ -118,7 +117,7 @@ async fn digits_are_read_as_decimal_unless_base62_is_requested() {
     for bad in ["", "-1", "1 ", "é", "99999999999999999999", "zzzzzzzzzzzz"] {
         assert!(matches!(decode.decode(&name, bad, false).await, Err(DecodeError::Malformed)), "{bad}");
     }
-    assert!(!allocator.asked.lock().unwrap().contains(&63), "the allocator is not asked for IDs outside the namespace");
+    assert!(!allocator.asked.lock().contains(&63), "the allocator is not asked for IDs outside the namespace");
 }
 
 #[tokio::test]
@@ -132,7 +131,7 @@ async fn the_key_of_a_link_is_found_by_number_and_by_code() {
         let Trace::Granted { run, .. } = decoded.trace else { panic!("it was granted") };
         assert!(run.ids().any(|id| id == decoded.id) && run.count() == 10);
     }
-    assert_eq!(*allocator.asked.lock().unwrap(), [5, 5], "the allocator knows it by its counter");
+    assert_eq!(*allocator.asked.lock(), [5, 5], "the allocator knows it by its counter");
     let other_lane = Lane::Postgres.key(5).unwrap().to_string();
     for foreign in [other_lane.as_str(), "1", "summer", "0000000000A"] {
         let refused = decode.decode(&name, foreign, false).await;
@@ -151,5 +150,5 @@ async fn a_snowflake_id_is_decoded_without_the_allocator() {
     assert_eq!((parts.timestamp_ms, parts.worker.get(), parts.sequence), (1_758_070_000_000, 5, 7));
     let refused = decode.decode(&name, "9223372036854775808", false).await;
     assert!(matches!(refused, Err(DecodeError::Foreign { .. })), "{refused:?}");
-    assert!(allocator.asked.lock().unwrap().is_empty());
+    assert!(allocator.asked.lock().is_empty());
 }

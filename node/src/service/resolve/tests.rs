@@ -6,12 +6,12 @@ mod tiers;
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use futures_util::poll;
+use parking_lot::Mutex;
 use stint_idgen::CodeKey;
 use tokio::sync::Semaphore;
 
@@ -59,12 +59,8 @@ impl Default for GatedStore {
 }
 
 impl GatedStore {
-    fn links(&self) -> std::sync::MutexGuard<'_, HashMap<Key, Link>> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn put(&self, link: &Arc<Link>) {
-        self.links().insert(link.key, (**link).clone());
+        self.links.lock().insert(link.key, (**link).clone());
     }
 
     fn close_gate(&self) {
@@ -96,14 +92,14 @@ impl LinkStore for GatedStore {
 
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError> {
         self.reads.fetch_add(1, Ordering::Relaxed);
-        let answer = self.check_is_up().map(|()| self.links().get(&key).cloned());
+        let answer = self.check_is_up().map(|()| self.links.lock().get(&key).cloned());
         drop(self.gate.acquire().await.expect("the semaphore is never closed"));
         answer
     }
 
     async fn find_on_replica(&self, key: Key) -> Result<Option<Link>, StoreError> {
         self.copy_reads.fetch_add(1, Ordering::Relaxed);
-        Ok(self.copies.lock().unwrap().get(&key).cloned())
+        Ok(self.copies.lock().get(&key).cloned())
     }
 
     async fn find_requests(&self, _: OwnerId, _: Vec<String>) -> Result<Vec<EarlierRequest>, StoreError> {
@@ -113,7 +109,7 @@ impl LinkStore for GatedStore {
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
         self.check_is_up()?;
         self.reads.fetch_add(1, Ordering::Relaxed);
-        Ok(self.aliases.lock().unwrap().get(alias).copied())
+        Ok(self.aliases.lock().get(alias).copied())
     }
 
     async fn list(&self, _: ListQuery) -> Result<Vec<Link>, StoreError> {
@@ -121,7 +117,7 @@ impl LinkStore for GatedStore {
     }
 
     async fn edit(&self, key: Key, _: Edit) -> Result<Option<Link>, StoreError> {
-        let mut links = self.links();
+        let mut links = self.links.lock();
         let Some(link) = links.get_mut(&key) else { return Ok(None) };
         (link.version, link.content) = (link.version + 1, None);
         Ok(Some(link.clone()))
@@ -130,7 +126,7 @@ impl LinkStore for GatedStore {
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError> {
         self.check_is_up()?;
         self.counted.fetch_add(keys.len(), Ordering::Relaxed);
-        let mut links = self.links();
+        let mut links = self.links.lock();
         let outcomes = keys.into_iter().map(|key| {
             let content = links.get_mut(&key).and_then(|link| link.content.as_mut());
             match content.and_then(|content| content.limit.as_mut()) {
@@ -383,7 +379,7 @@ async fn an_alias_is_cached_but_a_missing_one_is_looked_up_each_time() {
     assert!(case.resolve.find("our-summer-sale").await.unwrap().is_none());
     case.store.put(&link(1));
     let alias: Alias = "our-summer-sale".parse().unwrap();
-    case.store.aliases.lock().unwrap().insert(alias, link(1).key);
+    case.store.aliases.lock().insert(alias, link(1).key);
     for _ in 0..3 {
         assert_eq!(case.resolve.key("our-summer-sale").await.unwrap(), Some(link(1).key));
     }

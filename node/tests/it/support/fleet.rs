@@ -142,19 +142,16 @@ pub(crate) async fn create(client: &Client, url: &str) -> String {
 
 /// Repeats a create until it succeeds, and returns the code.
 pub(crate) async fn create_eventually(client: &Client, body: &Value) -> String {
-    let code = std::sync::Mutex::new(String::new());
+    let code = parking_lot::Mutex::new(String::new());
     eventually("a create that succeeds", || async {
         let created = client.post("/api/v1/links", body).await;
         if created.status.is_success() {
-            created.json()["code"]
-                .as_str()
-                .expect("a code")
-                .clone_into(&mut code.lock().expect("no thread has panicked"));
+            created.json()["code"].as_str().expect("a code").clone_into(&mut code.lock());
         }
         created.status.is_success()
     })
     .await;
-    code.into_inner().expect("no thread has panicked")
+    code.into_inner()
 }
 
 /// The URL to which a code redirects. If it doesn't, the status as text.

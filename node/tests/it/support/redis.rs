@@ -37,7 +37,7 @@ pub(crate) struct Redis {
     root: PathBuf,
     port: u16,
     tls_port: u16,
-    supervisor: std::sync::Mutex<Supervisor>,
+    supervisor: parking_lot::Mutex<Supervisor>,
 }
 
 #[derive(Debug)]
@@ -172,7 +172,7 @@ impl Redis {
         let file = root.join("redis.conf");
         std::fs::write(&file, own + &more).expect("the directory is writable");
         let server = Self {
-            supervisor: std::sync::Mutex::new(Supervisor::start(&root, &file, arguments)),
+            supervisor: parking_lot::Mutex::new(Supervisor::start(&root, &file, arguments)),
             root,
             port,
             tls_port,
@@ -195,7 +195,7 @@ impl Redis {
     }
 
     fn tell(&self, order: &str) {
-        self.supervisor.lock().expect("no thread has panicked").tell(order);
+        self.supervisor.lock().tell(order);
     }
 }
 
@@ -237,10 +237,9 @@ const _: fn(&Redis) = |redis| {
 
 impl Drop for Redis {
     fn drop(&mut self) {
-        if let Ok(supervisor) = self.supervisor.get_mut() {
-            drop(supervisor.shell.stdin.take());
-            let _ = supervisor.shell.wait();
-        }
+        let supervisor = self.supervisor.get_mut();
+        drop(supervisor.shell.stdin.take());
+        let _ = supervisor.shell.wait();
     }
 }
 

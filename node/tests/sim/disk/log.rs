@@ -3,13 +3,14 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use parking_lot::Mutex;
 use stint_allocator::disk::{Cluster, MemberDisk};
 use stint_allocator::state_machine::SnapshotStore;
 use stint_allocator::types::{Entry, LogId, SnapshotMeta, TypeConfig, Vote};
@@ -34,13 +35,9 @@ impl SimLog {
         Self { platter, view, queue }
     }
 
-    fn view(&self) -> MutexGuard<'_, Stored> {
-        self.view.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn hand_over(&self, op: Op, told: Told) -> io::Result<()> {
         let slot = self.queue.reserve().await.map_err(|_| io::Error::other("the disk is gone"))?;
-        let mut view = self.view();
+        let mut view = self.view.lock();
         let write = Write { op, committed: view.committed };
         view.apply(write.clone());
         self.platter.take(write);
@@ -77,11 +74,11 @@ impl RaftLogReader<TypeConfig> for SimLog {
         if matches!(range, (Bound::Included(start), Bound::Excluded(end)) if start >= end) {
             return Ok(Vec::new());
         }
-        Ok(self.view().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+        Ok(self.view.lock().entries.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(self.view().vote)
+        Ok(self.view.lock().vote)
     }
 }
 
@@ -89,7 +86,7 @@ impl RaftLogStorage<TypeConfig> for SimLog {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
-        let view = self.view();
+        let view = self.view.lock();
         Ok(LogState { last_purged_log_id: view.purged, last_log_id: view.last() })
     }
 
@@ -104,12 +101,12 @@ impl RaftLogStorage<TypeConfig> for SimLog {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
-        self.view().committed = committed;
+        self.view.lock().committed = committed;
         Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        Ok(self.view().committed)
+        Ok(self.view.lock().committed)
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<TypeConfig>) -> io::Result<()>

@@ -1,7 +1,8 @@
 //! A generator of Snowflake numbers with a simulated clock, which sometimes returns another time than it shows.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use stint::ids::snowflake::{Generator, GeneratorFactory, RolledBack};
 use stint::ports::clock::Clock;
 use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WorkerId};
@@ -36,7 +37,7 @@ impl SimGenerators {
 
 impl GeneratorFactory for SimGenerators {
     fn make(&self, worker: WorkerId) -> Box<dyn Generator> {
-        let random = self.random.lock().unwrap_or_else(PoisonError::into_inner).fork();
+        let random = self.random.lock().fork();
         Box::new(SimGenerator { clock: Arc::clone(&self.clock), random, worker, last_ms: 0, sequence: 0 })
     }
 }

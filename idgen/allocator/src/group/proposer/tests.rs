@@ -29,7 +29,7 @@ async fn queued(group: &Group, waiting: usize) {
     let there = async {
         loop {
             {
-                let queue = group.proposer.queue();
+                let queue = group.proposer.queue.lock();
                 if (queue.in_progress, queue.waiting.len()) == (true, waiting) {
                     return;
                 }

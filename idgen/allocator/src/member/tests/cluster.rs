@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
@@ -122,7 +123,7 @@ impl TestCluster {
         });
         tasks.spawn(async move {
             let Err(error) = task.run().await;
-            *noted.lock().unwrap() = Some(error.to_string());
+            *noted.lock() = Some(error.to_string());
         });
         self.nodes.insert(node_id, TestNode { node_id, member, connections, tasks, failure });
         address
@@ -132,7 +133,7 @@ impl TestCluster {
     pub(super) async fn start_node_that_fails(&mut self, node_id: u64, bootstrap: bool) -> String {
         self.start_node(node_id, bootstrap);
         let failure = Arc::clone(&self.nodes[&node_id].failure);
-        let why = eventually("the node gives up", async || failure.lock().unwrap().clone()).await;
+        let why = eventually("the node gives up", async || failure.lock().clone()).await;
         self.stop_node(node_id).await;
         why
     }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::super::super::transport::{Connection, Dial, TcpDialer};
@@ -30,11 +31,11 @@ struct SilenceableStream {
 
 impl Silence {
     pub(super) fn add(&self, address: &str) {
-        self.0.lock().unwrap().insert(address.to_owned());
+        self.0.lock().insert(address.to_owned());
     }
 
     fn affects(&self, ends: &[String; 2]) -> bool {
-        let silent = self.0.lock().unwrap();
+        let silent = self.0.lock();
         ends.iter().any(|end| silent.contains(end))
     }
 }

@@ -8,14 +8,15 @@ mod answer;
 mod rows;
 
 use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::body::BodyDataStream;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::{Stream, StreamExt as _, stream};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use stint_idgen::Key;
 
@@ -241,7 +242,7 @@ impl Bulk {
             granted = 0;
         } else if let Some(allowance) = self.creator.take(&self.api, wanted).await {
             granted = allowance.taken.granted;
-            *self.allowance() = Some(allowance);
+            *self.allowance.lock() = Some(allowance);
         }
         let mut admit = |index: usize, row| match row {
             Err(problem) => Row::Failed(problem),
@@ -268,12 +269,8 @@ impl Bulk {
         indices().filter(|index| used.contains(&row_key(key, *index))).collect()
     }
 
-    fn allowance(&self) -> MutexGuard<'_, Option<Allowance>> {
-        self.allowance.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn last_allowance(&self) -> Option<Allowance> {
-        *self.allowance()
+        *self.allowance.lock()
     }
 
     async fn outcome(&self, index: usize, row: Row) -> Outcome {

@@ -1,11 +1,12 @@
 //! Nodes with an allocator that isn't replicated and fails when a test tells it to. The lane's mark is in memory.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint_idgen::allocator::{
     Command, HolderId, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply, Stamped, State,
 };
@@ -76,26 +77,22 @@ pub(in crate::ids) struct Node {
     pub(in crate::ids) clock: Arc<ManualClock>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl TestAllocator {
     pub(in crate::ids) fn fail_next(&self, troubles: impl IntoIterator<Item = Trouble>) {
-        locked(&self.troubles).extend(troubles);
+        self.troubles.lock().extend(troubles);
     }
 
     pub(in crate::ids) fn totals(&self, namespace: &NamespaceName) -> NamespaceTotals {
-        locked(&self.state).namespace(namespace).expect("the namespace is there").totals
+        self.state.lock().namespace(namespace).expect("the namespace is there").totals
     }
 
     /// The request numbers with which blocks were requested, in order.
     pub(in crate::ids) fn requests(&self) -> Vec<u64> {
-        locked(&self.requests).iter().map(|(_, request)| *request).collect()
+        self.requests.lock().iter().map(|(_, request)| *request).collect()
     }
 
     pub(in crate::ids) fn apply(&self, command: Command) -> Reply {
-        locked(&self.state).apply(&Stamped { at_ms: 1, command })
+        self.state.lock().apply(&Stamped { at_ms: 1, command })
     }
 }
 
@@ -110,12 +107,12 @@ impl Allocator for TestAllocator {
             return Err(CoordinationError::Unavailable { source: "unavailable".into() });
         }
         match &command {
-            Command::Grant { holder, request, .. } => locked(&self.requests).push((*holder, *request)),
+            Command::Grant { holder, request, .. } => self.requests.lock().push((*holder, *request)),
             Command::Return { .. } => drop(self.reports.acquire().await.expect("it is never closed")),
             _ => {}
         }
         let is_grant = matches!(command, Command::Grant { .. });
-        let trouble = if is_grant { locked(&self.troubles).pop_front() } else { None };
+        let trouble = if is_grant { self.troubles.lock().pop_front() } else { None };
         match trouble {
             None => Ok(self.apply(command)),
             Some(Trouble::Unavailable) => Err(CoordinationError::Unavailable { source: "unavailable".into() }),
@@ -129,7 +126,9 @@ impl Allocator for TestAllocator {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        let namespaces = locked(&self.state)
+        let namespaces = self
+            .state
+            .lock()
             .namespaces()
             .map(|space| NamespaceStatus {
                 ordered: false,
@@ -156,7 +155,7 @@ impl Allocator for TestAllocator {
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        Ok(locked(&self.state).find_origin(namespace, id))
+        Ok(self.state.lock().find_origin(namespace, id))
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
@@ -170,12 +169,12 @@ impl Allocator for TestAllocator {
 
 impl TestFence {
     pub(in crate::ids) fn mark(&self) -> u64 {
-        locked(&self.lane).mark
+        self.lane.lock().mark
     }
 
     /// Lets another source claim the lane.
     pub(in crate::ids) fn take_over(&self) {
-        "two".clone_into(&mut locked(&self.lane).source);
+        "two".clone_into(&mut self.lane.lock().source);
     }
 }
 
@@ -203,7 +202,7 @@ impl FenceStore for TestFence {
             let source = Arc::new(std::io::Error::other("unavailable"));
             return Err(StoreError::Unavailable { operation: "test", source });
         }
-        let mut lane = locked(&self.lane);
+        let mut lane = self.lane.lock();
         if lane.source != source {
             return Ok(false);
         }

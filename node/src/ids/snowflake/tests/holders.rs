@@ -1,8 +1,8 @@
 //! Two holders of one worker ID, whose clocks can show any time: their IDs lie in time windows that don't overlap.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use proptest::prelude::*;
 use stint_idgen::allocator::{Command, HolderId, Reply, Stamped, State};
 use stint_idgen::snowflake::EPOCH_MS;
@@ -72,12 +72,12 @@ struct World {
 
 impl Clock for HolderClock {
     fn unix_ms(&self) -> u64 {
-        let times = rig::locked(&self.0);
+        let times = self.0.lock();
         times.now_ms.saturating_add_signed(times.ahead_ms)
     }
 
     fn monotonic(&self) -> Duration {
-        Duration::from_millis(rig::locked(&self.0).monotonic_ms)
+        Duration::from_millis(self.0.lock().monotonic_ms)
     }
 }
 
@@ -89,7 +89,7 @@ impl GeneratorFactory for HolderGenerators {
 
 impl Generator for HolderGenerator {
     fn generate(&mut self) -> Result<u64, RolledBack> {
-        let generator_ahead_ms = rig::locked(&self.clock.0).generator_ahead_ms;
+        let generator_ahead_ms = self.clock.0.lock().generator_ahead_ms;
         let now_ms = self.clock.unix_ms().saturating_add_signed(generator_ahead_ms);
         if now_ms < self.last_ms {
             return Err(RolledBack);
@@ -134,7 +134,7 @@ impl World {
     fn pass(&mut self, ms: u64) {
         self.now_ms += ms;
         for holder in &self.holders {
-            let mut times = rig::locked(&holder.clock.0);
+            let mut times = holder.clock.0.lock();
             times.now_ms += ms;
             times.monotonic_ms += if times.stands { 0 } else { ms };
         }
@@ -143,9 +143,9 @@ impl World {
     fn step(&mut self, step: &Step) {
         match *step {
             Step::Passes { ms } => self.pass(ms),
-            Step::Jumps { holder, ahead_ms } => rig::locked(&self.holders[holder].clock.0).ahead_ms = ahead_ms,
-            Step::Stands { holder, stands } => rig::locked(&self.holders[holder].clock.0).stands = stands,
-            Step::Errs { holder, ahead_ms } => rig::locked(&self.holders[holder].clock.0).generator_ahead_ms = ahead_ms,
+            Step::Jumps { holder, ahead_ms } => self.holders[holder].clock.0.lock().ahead_ms = ahead_ms,
+            Step::Stands { holder, stands } => self.holders[holder].clock.0.lock().stands = stands,
+            Step::Errs { holder, ahead_ms } => self.holders[holder].clock.0.lock().generator_ahead_ms = ahead_ms,
             Step::Leases { holder, takes_ms } => self.ask(holder, takes_ms),
             Step::Renews { holder, takes_ms, lost } => self.renew(holder, takes_ms, lost),
             Step::Loses { holder } => {
@@ -240,9 +240,9 @@ fn two_holders_of_one_worker_id_make_ids_of_separate_times_whatever_their_clocks
         world.check();
         let workers = |at: u16| world.given.iter().filter(move |(_, id)| worker_of(*id) == at);
         let leases: HashSet<LeaseId> = workers(1_023).map(|(lease, _)| *lease).collect();
-        *rig::locked(&shared) += u32::from(leases.len() > 1);
-        *rig::locked(&many) += world.given.len();
+        *shared.lock() += u32::from(leases.len() > 1);
+        *many.lock() += world.given.len();
     });
-    let (shared, many) = (*rig::locked(&shared), *rig::locked(&many));
+    let (shared, many) = (*shared.lock(), *many.lock());
     assert!(shared > cases / 4 && many > 10_000, "only {shared} cases shared a worker id, {many} ids were made");
 }

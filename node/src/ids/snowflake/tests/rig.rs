@@ -2,11 +2,12 @@
 //! Time is tokio's: while it is paused, it advances only while something waits.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, HolderId, IdOrigin, NamespaceName, Reply, Stamped, State};
 use stint_idgen::snowflake::{EPOCH_MS, WorkerId};
 use tokio::time::Instant;
@@ -99,21 +100,18 @@ pub(in crate::ids) struct Node {
     pub(in crate::ids) metrics: Registry,
 }
 
-pub(in crate::ids) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn elapsed_ms(since: Instant) -> u64 {
     u64::try_from(since.elapsed().as_millis()).expect("a test is short")
 }
 
 impl TestAllocator {
     pub(in crate::ids) fn fail_next(&self, troubles: impl IntoIterator<Item = Trouble>) {
-        locked(&self.troubles).extend(troubles);
+        self.troubles.lock().extend(troubles);
     }
 
     pub(in crate::ids) fn apply(&self, command: Command) -> Reply {
-        locked(&self.state)
+        self.state
+            .lock()
             .apply(&Stamped { at_ms: self.starts_at_ms.load(Ordering::Relaxed) + elapsed_ms(self.started), command })
     }
 
@@ -123,7 +121,7 @@ impl TestAllocator {
     }
 
     pub(in crate::ids) fn state(&self) -> State {
-        locked(&self.state).clone()
+        self.state.lock().clone()
     }
 
     /// The request numbers with which worker IDs were requested, in order.
@@ -132,7 +130,7 @@ impl TestAllocator {
             Command::LeaseWorker { request, .. } => Some(*request),
             _ => None,
         };
-        locked(&self.commands).iter().filter_map(request).collect()
+        self.commands.lock().iter().filter_map(request).collect()
     }
 
     /// Ends every lease without telling its holder.
@@ -165,8 +163,8 @@ impl Allocator for TestAllocator {
         if self.is_down.load(Ordering::Relaxed) {
             return Err(CoordinationError::Unavailable { source: "unavailable".into() });
         }
-        locked(&self.commands).push(command.clone());
-        let trouble = locked(&self.troubles).pop_front();
+        self.commands.lock().push(command.clone());
+        let trouble = self.troubles.lock().pop_front();
         let reply = if matches!(trouble, Some(Trouble::LostRequest)) { None } else { Some(self.apply(command)) };
         match (trouble, reply) {
             (None, Some(reply)) => Ok(reply),

@@ -20,23 +20,23 @@ struct SharedMap {
 #[async_trait]
 impl SharedCache for SharedMap {
     async fn link(&self, key: Key) -> Option<Arc<Link>> {
-        self.links.lock().unwrap().get(&key).cloned()
+        self.links.lock().get(&key).cloned()
     }
 
     async fn alias(&self, alias: &Alias) -> Option<Key> {
-        self.aliases.lock().unwrap().get(alias).copied()
+        self.aliases.lock().get(alias).copied()
     }
 
     fn put_link(&self, link: &Arc<Link>, as_of: FeedPosition) {
-        self.put.lock().unwrap().push((link.version, as_of));
+        self.put.lock().push((link.version, as_of));
     }
 
     fn put_alias(&self, alias: &Alias, key: Key, _: FeedPosition) {
-        self.aliases.lock().unwrap().insert(alias.clone(), key);
+        self.aliases.lock().insert(alias.clone(), key);
     }
 
     async fn note_changes(&self, _: u32, changes: &[(Key, i64)]) -> bool {
-        self.noted.lock().unwrap().extend(changes);
+        self.noted.lock().extend(changes);
         true
     }
 
@@ -85,11 +85,11 @@ impl FleetNode {
     }
 
     fn share(&self, link: &Arc<Link>) {
-        self.shared.links.lock().unwrap().insert(link.key, Arc::clone(link));
+        self.shared.links.lock().insert(link.key, Arc::clone(link));
     }
 
     fn put_on_replica(&self, link: &Arc<Link>) {
-        self.case.store.copies.lock().unwrap().insert(link.key, (**link).clone());
+        self.case.store.copies.lock().insert(link.key, (**link).clone());
     }
 
     fn set_primary_down(&self, is_down: bool) {
@@ -115,7 +115,7 @@ async fn each_tier_is_read_only_if_the_ones_before_it_have_nothing() {
     assert_eq!(node.find().await, Some((1, Tier::L2)));
     assert_eq!(node.find().await, Some((1, Tier::L1)));
     assert_eq!((node.case.store.reads(), node.case.store.copy_reads.load(Ordering::Relaxed)), (1, 2));
-    assert_eq!(*node.shared.put.lock().unwrap(), [(1, AT), (1, AT)], "what was read from the store is shared");
+    assert_eq!(*node.shared.put.lock(), [(1, AT), (1, AT)], "what was read from the store is shared");
 }
 
 #[tokio::test]
@@ -126,7 +126,7 @@ async fn older_values_of_the_shared_cache_and_of_a_replica_are_ignored() {
     node.case.store.put(&link(2));
     node.case.cache.note_version(link(1).key, 2);
     assert_eq!(node.find().await, Some((2, Tier::Primary)));
-    assert_eq!(*node.shared.put.lock().unwrap(), [(2, AT)]);
+    assert_eq!(*node.shared.put.lock(), [(2, AT)]);
     assert_eq!(node.case.cache.link(link(1).key).unwrap().version, 2);
 }
 
@@ -164,7 +164,7 @@ async fn until_the_change_record_was_read_the_primary_is_read_first_and_nothing_
     node.put_on_replica(&link(1));
     node.case.store.put(&link(2));
     assert_eq!(node.find().await, Some((2, Tier::Primary)));
-    assert!(node.shared.put.lock().unwrap().is_empty());
+    assert!(node.shared.put.lock().is_empty());
 }
 
 #[tokio::test]
@@ -195,9 +195,9 @@ async fn a_node_of_a_fleet_ignores_a_not_found_from_a_read_that_began_before_the
 async fn an_alias_in_the_shared_cache_is_found_without_the_store() {
     let node = FleetNode::following();
     let alias: Alias = "our-summer-sale".parse().unwrap();
-    node.case.store.aliases.lock().unwrap().insert(alias.clone(), link(1).key);
+    node.case.store.aliases.lock().insert(alias.clone(), link(1).key);
     assert_eq!(node.case.resolve.key(alias.as_str()).await.unwrap(), Some(link(1).key));
-    assert_eq!(node.shared.aliases.lock().unwrap().get(&alias), Some(&link(1).key), "it is shared");
+    assert_eq!(node.shared.aliases.lock().get(&alias), Some(&link(1).key), "it is shared");
     node.case.cache.clear();
     node.set_primary_down(true);
     for _ in 0..2 {
@@ -217,8 +217,8 @@ async fn an_edit_is_recorded_shared_and_announced() {
     ];
     let outcomes = make_edits(&*node.case.store, &tiers, edits).await.unwrap();
     assert!(outcomes[0].as_ref().unwrap().is_some() && outcomes[1].as_ref().unwrap().is_none());
-    assert_eq!(*node.shared.noted.lock().unwrap(), [(link(1).key, 2)]);
-    assert_eq!(*node.shared.put.lock().unwrap(), [(2, AT)]);
+    assert_eq!(*node.shared.noted.lock(), [(link(1).key, 2)]);
+    assert_eq!(*node.shared.put.lock(), [(2, AT)]);
     assert_eq!(node.shared.announced.load(Ordering::Relaxed), 1);
     assert_eq!(node.find().await, Some((2, Tier::L1)));
 }

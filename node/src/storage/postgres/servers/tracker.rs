@@ -3,9 +3,10 @@
 //! The watchers report their results here, one at a time. If the primary is no longer one, this module stops using it
 //! immediately. Only [`super::primary`] chooses a new one.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -88,15 +89,15 @@ impl Tracker {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn primary(&self) -> Option<Arc<Primary>> {
-        self.primary.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.primary.read().clone()
     }
 
     pub(super) fn rotation(&self) -> Arc<[PgPool]> {
-        Arc::clone(&self.rotation.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.rotation.read())
     }
 
     pub(super) fn timelines(&self) -> watch::Receiver<Option<u32>> {
@@ -166,7 +167,7 @@ impl Tracker {
 
     pub(super) fn install(&self, primary: Option<Primary>) {
         let timeline = primary.as_ref().map(|primary| primary.timeline);
-        let mut installed = self.primary.write().unwrap_or_else(PoisonError::into_inner);
+        let mut installed = self.primary.write();
         if let Some(replaced) = std::mem::replace(&mut *installed, primary.map(Arc::new)) {
             // Callers that still hold the old primary get no more connections, because it may be outdated. Calling
             // `close` is enough to close the pool. Awaiting it would wait for the connections in use.
@@ -208,7 +209,7 @@ impl Tracker {
                 Seen { check: seen[index].check.take(), slow_checks: seen[index].slow_checks, ..Seen::default() };
         }
         self.measure(state);
-        *self.rotation.write().unwrap_or_else(PoisonError::into_inner) = rotation.into();
+        *self.rotation.write() = rotation.into();
     }
 
     fn measure(&self, state: &State) {

@@ -1,12 +1,12 @@
 //! The audit as lines of JSON: their order, their format, and how the stream ends.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::stream;
 use http_body_util::BodyExt;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{
@@ -36,7 +36,7 @@ impl Audited {
     /// Makes the audit fail after its last record.
     fn break_off(&self) {
         let error = CoordinationError::Unavailable { source: "no connection".into() };
-        self.records.lock().unwrap().as_mut().unwrap().push(Err(error));
+        self.records.lock().as_mut().unwrap().push(Err(error));
     }
 }
 
@@ -68,8 +68,8 @@ impl Allocator for Audited {
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {
-        *self.asked.lock().unwrap() = Some((after, follow));
-        let records = self.records.lock().unwrap().take().expect("the audit is read once");
+        *self.asked.lock() = Some((after, follow));
+        let records = self.records.lock().take().expect("the audit is read once");
         let taken = Arc::clone(&self.taken);
         let records = stream::iter(records).inspect(move |_| {
             taken.fetch_add(1, Ordering::Relaxed);
@@ -137,7 +137,7 @@ async fn each_record_is_a_line_with_the_ids_of_its_namespace() {
         record(9, AuditEvent::WorkerReleased { worker: lease.worker, holder: HolderId(1) }),
     ]);
     let lines = lines_of(&allocator, AuditParams { after: Some(7), follow: false }).await;
-    assert_eq!(*allocator.asked.lock().unwrap(), Some((Some(7), false)));
+    assert_eq!(*allocator.asked.lock(), Some((Some(7), false)));
     let holder = format!("{:032x}", 0xab);
     assert_eq!(
         lines[0],

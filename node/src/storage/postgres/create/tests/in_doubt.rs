@@ -1,7 +1,8 @@
 //! Commits with an unknown result: a proxy drops the response, or a server process is killed at any moment.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use sqlx::postgres::PgConnectOptions;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -38,7 +39,7 @@ impl Proxy {
     }
 
     fn swallow_the_answer_to(&self, bytes: &str) {
-        *self.swallow.lock().unwrap() = Some(bytes.as_bytes().to_owned());
+        *self.swallow.lock() = Some(bytes.as_bytes().to_owned());
     }
 }
 
@@ -49,12 +50,12 @@ async fn pass_on(mut client: TcpStream, mut server: TcpStream, swallow: Arc<Mute
         tokio::select! {
             read = client.read(&mut asked) => {
                 let Ok(read @ 1..) = read else { return };
-                let mut wanted = swallow.lock().unwrap().take();
+                let mut wanted = swallow.lock().take();
                 if wanted.as_ref().is_some_and(|bytes| asked[..read].windows(bytes.len()).any(|part| part == bytes)) {
                     (swallowing, wanted) = (true, None);
                 }
                 if wanted.is_some() {
-                    *swallow.lock().unwrap() = wanted;
+                    *swallow.lock() = wanted;
                 }
                 server.write_all(&asked[..read]).await.unwrap();
             }
@@ -92,7 +93,7 @@ async fn links_of_a_commit_whose_answer_was_lost_are_recognized() {
         let batch = all_kinds(first);
         let expected: Vec<_> = batch.iter().map(|new| CreateOutcome::Created(new.link())).collect();
         assert_eq!(store.create(batch).await.unwrap(), expected);
-        assert!(proxy.swallow.lock().unwrap().is_none(), "the answer was swallowed");
+        assert!(proxy.swallow.lock().is_none(), "the answer was swallowed");
     }
     assert_eq!(number(&store, "SELECT count(*) FROM links").await, 15);
 }
@@ -116,7 +117,7 @@ async fn after_a_lost_answer_links_of_other_requests_are_not_mistaken_for_own_on
     let outcomes = store.create(ours).await.unwrap();
     let reused = CreateOutcome::Reused(theirs[2].link());
     assert_eq!(outcomes, [CreateOutcome::AliasTaken, CreateOutcome::KeyTaken, reused]);
-    assert!(proxy.swallow.lock().unwrap().is_none(), "the answer was swallowed");
+    assert!(proxy.swallow.lock().is_none(), "the answer was swallowed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
