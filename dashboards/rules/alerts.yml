@@ -285,8 +285,8 @@ groups:
         annotations:
           summary: "The {{ $labels.source }} source was behind the database's count of IDs, and was corrected"
           description: >-
-            Redis was behind the mark in the database and now continues from there. No key was issued twice. This is
-            expected after a restart, restore or promotion of the database. Otherwise Redis lost data.
+            Redis was behind the mark in the database and now continues from there. No link key was issued twice. This
+            is expected after a restart, restore or promotion of the database. Otherwise Redis lost data.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintidsourcerepaired'
 
       # At a steady rate, the last fifth lasts a quarter of the time that has passed so far. Once all codes are used up,

@@ -1,4 +1,4 @@
-//! One member of the allocators' group: its log, its state, the consensus core, and the commands that it receives.
+//! One member of the allocators' group: its log, its state, its Raft instance, and the commands that it receives.
 //!
 //! Guarantees: a command is answered only after it was committed and applied. Every command carries the stamp of the
 //! term in which it is appended.
@@ -64,8 +64,8 @@ pub enum OpenError {
     /// Its log can't be written, for example because the disk is full.
     #[error("can't write to the log")]
     Write(#[source] std::io::Error),
-    /// The consensus core can't be started.
-    #[error("can't start the consensus core")]
+    /// Raft can't be started.
+    #[error("can't start Raft")]
     Consensus(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
@@ -199,7 +199,7 @@ impl Group {
     pub async fn stop(&self) {
         let stop = async {
             if let Err(error) = self.raft.shutdown().await {
-                tracing::error!(error = %Chain(&error), "the consensus core did not stop cleanly");
+                tracing::error!(error = %Chain(&error), "Raft did not stop cleanly");
             }
             self.proposer.close().await;
             self.disk.close().await;
@@ -219,7 +219,7 @@ impl Group {
                 return self.disk.failure().unwrap_or_else(|| fatal.to_string());
             }
             if metrics.changed().await.is_err() {
-                return "the consensus core has ended".to_owned();
+                return "Raft has stopped".to_owned();
             }
         }
     }
@@ -239,7 +239,7 @@ impl Group {
         &self.cluster
     }
 
-    /// The consensus core, for the calls of other members.
+    /// The Raft instance, for the calls of other members.
     pub(crate) const fn raft(&self) -> &Raft {
         &self.raft
     }

@@ -139,7 +139,7 @@ impl AllocatorMember {
         let refuse = |kind, message: String| Err(Refusal::new(kind, message));
         let node_id = self.identity.node_id;
         if self.options.secret.as_ref().is_some_and(|secret| !secret.is(text(SECRET))) {
-            return refuse(RefusalKind::Secret, format!("the cluster secret is not that of node {node_id}"));
+            return refuse(RefusalKind::Secret, format!("the cluster secret doesn't match on node {node_id}"));
         }
         if headers.contains_key(TARGET) {
             match Incarnation::parse(text(TARGET)) {
@@ -150,7 +150,7 @@ impl AllocatorMember {
                 Some(target) if target.incarnation == self.identity.incarnation => {}
                 _ => {
                     let message = format!(
-                        "node {node_id} has another data directory than the cluster knows: its volume was lost or replaced"
+                        "node {node_id} doesn't have its original data directory: its volume was lost or replaced"
                     );
                     return refuse(RefusalKind::Target, message);
                 }

@@ -116,7 +116,10 @@ impl RemoteAllocator {
             match &availability {
                 Ok(()) if answered != Some(true) => tracing::info!("the allocators answer and have a leader"),
                 Err(error) if answered != Some(false) => {
-                    tracing::warn!(error, "no allocator answers, or there is no leader: no new IDs; see /readyz");
+                    tracing::warn!(
+                        error,
+                        "can't get new IDs: no allocator answers, or there is no leader; see /readyz"
+                    );
                 }
                 _ => {}
             }
@@ -221,7 +224,8 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {
-        // Finds a member that has the first records. It also gives the others, because members keep different ones.
+        // Finds a member that has the first records. All later ones must come from the same member, because members
+        // keep different records.
         self.ask(path::AUDIT, encoded(&after), ATTEMPT_TIMEOUT).await?;
         let channel = self.channels[self.preferred.load(Ordering::Relaxed)].clone();
         let (headers, patience) = (self.headers(), self.patience);

@@ -23,7 +23,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 struct Plan<'a> {
     only: Option<&'a str>,
-    /// How often faults whose effect is a matter of time are repeated.
+    /// How often faults whose effect depends on timing are repeated.
     times: u32,
     /// How often the other faults are repeated.
     others: u32,

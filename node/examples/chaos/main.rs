@@ -35,7 +35,7 @@ pub(crate) struct Options {
     /// Run only the faults whose name contains this text
     #[arg(long, value_name = "TEXT")]
     only: Option<String>,
-    /// How often to repeat faults whose effect is a matter of time [default: 7, with --short 1]
+    /// How often to repeat faults whose effect depends on timing [default: 7, with --short 1]
     #[arg(long, value_name = "TIMES")]
     repeat: Option<u32>,
     /// The program to test [default: `stint` in the directory of this program]

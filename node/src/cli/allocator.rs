@@ -13,7 +13,7 @@ To add an allocator to a running group, start it without data, and then add it:
 
 All allocators and nodes share one secret: STINT_CLUSTER_SECRET, or STINT_CLUSTER_SECRET_FILE.";
 
-/// Flags of `stint allocator`. A flag that is not given leaves the setting to environment, file and defaults.
+/// Flags of `stint allocator`. They override the environment, the configuration file and the defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct AllocatorArgs {

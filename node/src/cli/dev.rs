@@ -7,7 +7,7 @@ Examples:
   stint dev
   stint dev --data-dir /var/lib/stint --listen 0.0.0.0:8080 --public-url https://sho.rt";
 
-/// Flags of `stint dev`. A flag that is not given leaves the setting to environment, file and defaults.
+/// Flags of `stint dev`. They override the environment, the configuration file and the defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct DevArgs {

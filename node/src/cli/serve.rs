@@ -16,7 +16,7 @@ Environment variables:
   STINT_CLUSTER_SECRET  the secret that all nodes and allocators share
   STINT_ADMIN_KEY       an API key that may do everything; use it to create others";
 
-/// Flags of `stint serve`. A flag that is not given leaves the setting to environment, file and defaults.
+/// Flags of `stint serve`. They override the environment, the configuration file and the defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ServeArgs {

@@ -22,7 +22,7 @@ impl Loaded {
     }
 
     fn table(&self) -> Table {
-        Table::try_from(&self.config).expect("every value is a text, a number, a truth value or a list")
+        Table::try_from(&self.config).expect("every value is a string, a number, a boolean or a list")
     }
 
     fn show_section(&self, section: &str, table: &Table, shown: &mut String) {

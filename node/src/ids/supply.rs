@@ -69,13 +69,13 @@ pub(super) enum NoBlock {
     Allocator(#[from] CoordinationError),
     #[error("the block could not be recorded in the database")]
     Fence(#[from] StoreError),
-    #[error("Redis gave no block")]
+    #[error("can't get a block of IDs from Redis")]
     Redis(#[source] Box<dyn std::error::Error + Send + Sync>),
-    #[error("no block came within {waited:?}")]
+    #[error("no block of IDs was received within {waited:?}")]
     Late { waited: Duration },
     #[error("{attempts} blocks in a row were behind the database's mark")]
     Behind { attempts: u32 },
-    #[error("no more blocks will come")]
+    #[error("the source has stopped granting blocks of IDs")]
     Ended(Ended),
 }
 

@@ -35,9 +35,10 @@ pub enum FenceError {
     },
     /// Another group of allocators issued the link keys of this database.
     #[error(
-        "this database's keys were issued by the allocator {stored}, but this one is {given}; restore the data of \
-         the first one, or start once with --repair-ids to continue above the highest key ({mark}); this protects \
-         links only: IDs of other namespaces may repeat if their allocator's data was lost, so create new namespaces"
+        "this database's link keys were issued by the allocator {stored}, but this one is {given}; restore the data \
+         of the first one, or start once with --repair-ids to continue above the highest link key ({mark}); this \
+         protects links only: IDs of other namespaces may repeat if their allocator's data was lost, so create new \
+         namespaces"
     )]
     OtherSource {
         /// The identity of the configured allocators.
@@ -49,8 +50,8 @@ pub enum FenceError {
     },
     /// The allocators have lost grants, because their data is older than the database.
     #[error(
-        "the allocator has granted IDs up to {floor} only, but this database has keys up to {mark}: the allocator's \
-         data is an older copy; start once with --repair-ids to continue far above the highest key"
+        "the allocator has granted link keys only up to {floor}, but this database has link keys up to {mark}: the \
+         allocator's data is an older copy; start once with --repair-ids to continue far above the highest link key"
     )]
     LostGrants {
         /// The floor of the allocators.
@@ -60,8 +61,8 @@ pub enum FenceError {
     },
     /// The database has no record of issued keys, because it is new or a different one.
     #[error(
-        "the database has no record of the keys this allocator issued (up to {floor}): stint.db was lost or replaced; \
-         restore it, or start once with --repair-ids to continue above those keys with an empty database"
+        "the database has no record of the link keys that this allocator issued (up to {floor}): stint.db was lost or \
+         replaced; restore it, or start once with --repair-ids to continue above those keys with an empty database"
     )]
     LostDatabase {
         /// The floor of the allocators.
@@ -157,7 +158,7 @@ pub async fn check_raft_lane(
         raise_floor(allocator, mark).await?;
         skip_ahead(allocator).await?;
         fence.replace_lane_source(Lane::Raft, given).await?;
-        tracing::warn!(mark, old = stored, new = given, "codes continue far above the highest known one");
+        tracing::warn!(mark, old = stored, new = given, "skipped far ahead, so that no short code is reused");
         return Ok(());
     }
     if stored != given {
@@ -207,7 +208,7 @@ pub async fn claim_block_lane(fence: &dyn FenceStore, lane: Lane, repair: bool) 
     if repair {
         let mark = mark.saturating_add(REPAIR_JUMP).min(Lane::CAPACITY);
         fence.raise_mark(lane, given, mark).await?;
-        tracing::warn!(mark, source = given, "codes continue far above the highest known one");
+        tracing::warn!(mark, source = given, "skipped far ahead, so that no short code is reused");
     }
     Ok(())
 }

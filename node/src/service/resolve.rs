@@ -354,7 +354,7 @@ where
             return Ok(result);
         }
     }
-    Err(StoreError::Corrupt { what: "a link that changes with every read" }.into())
+    Err(StoreError::Corrupt { what: "a link that was changed during every attempt to read it" }.into())
 }
 
 /// The name as it would be stored. `None` if no link can have it.

@@ -135,7 +135,7 @@ async fn statistics_cover_1_to_366_days_and_other_queries_are_refused() {
 }
 
 #[tokio::test]
-async fn all_who_watch_the_same_clicks_share_one_read_a_second() {
+async fn clients_that_watch_the_same_clicks_share_one_read_a_second() {
     let database = Database::at(&fresh_database().await);
     let stats = LinkStats::new(Arc::clone(&database) as _, Arc::new(SystemClock));
     let totals = in_parallel(50, 0..50, |_| stats.live_total(Subject::ALL)).await;

@@ -239,7 +239,7 @@ async fn a_link_is_created_shown_listed_and_deleted() {
 }
 
 #[tokio::test]
-async fn keys_are_made_listed_and_revoked() {
+async fn api_keys_are_created_listed_and_revoked() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let key = stdout(&run_client(&program, &["keys", "create", "--name", "laptop", "--scopes", "links:read"]).await);

@@ -26,7 +26,7 @@ async fn refused(admin: &Client, policy: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn a_key_creates_as_many_links_as_it_may_and_is_told_what_is_left() {
+async fn creates_are_limited_per_api_key_and_responses_show_what_is_left() {
     let node = TestNode::start_with(&[("http.limits.create", THREE)]).await;
     let (one, other) = (node.client_of("one", &["links:write"]).await, node.client_of("other", &["links:write"]).await);
     for left in (0..3).rev() {

@@ -181,7 +181,7 @@ async fn a_change_touches_only_the_fields_given() {
 }
 
 #[tokio::test]
-async fn a_deleted_link_is_gone_everywhere_and_for_good() {
+async fn a_deleted_link_is_permanently_gone_everywhere() {
     let node = TestNode::start().await;
     node.client().create(&json!({ "url": "https://example.com/", "alias": "deleted" })).await;
     assert_eq!(node.visitor().get("/deleted").await.status, 302);

@@ -81,7 +81,7 @@ impl Instance {
             for _ in 0..100 {
                 let answer = self.receive().await;
                 let body = &answer["body"];
-                let asked = body["in_reply_to"].as_u64().expect("it says to what it replies") - 1_000;
+                let asked = body["in_reply_to"].as_u64().expect("a reply has `in_reply_to`") - 1_000;
                 assert_eq!(answer["dest"], format!("c{}", asked % 5), "{answer}");
                 assert_eq!((&answer["src"], &body["type"]), (&json!(self.name), &json!("generate_ok")), "{answer}");
                 assert!((first..first + 100).contains(&asked) && received.insert(body["msg_id"].as_u64().unwrap()));

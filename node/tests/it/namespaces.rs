@@ -34,7 +34,7 @@ async fn separate_nodes_with_different_offsets_never_issue_the_same_id() {
 }
 
 #[tokio::test]
-async fn namespaces_are_made_once_and_their_settings_stay() {
+async fn a_namespace_is_created_once_and_keeps_its_settings() {
     let node = TestNode::start().await;
     let client = node.client();
     let body = json!({ "name": "tickets", "int53": true, "stride": 4, "offset": 1, "quota": 70 });

@@ -60,19 +60,19 @@ impl Allocator for SteadyAllocator {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        unreachable!("leasing a worker asks for no status")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_origin(&self, _: &NamespaceName, _: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        unreachable!("leasing a worker looks for no id")
+        unreachable!("these tests don't call this")
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
-        unreachable!("leasing a worker reads no audit")
+        unreachable!("these tests don't call this")
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("leasing a worker changes no members")
+        unreachable!("these tests don't call this")
     }
 }
 

@@ -35,7 +35,7 @@ fn number(name: &str) -> Option<u64> {
     variable(name).map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is not a number: {text:?}")))
 }
 
-#[expect(clippy::disallowed_methods, reason = "whoever runs the simulation chooses the seeds")]
+#[expect(clippy::disallowed_methods, reason = "the seeds come from the environment")]
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }

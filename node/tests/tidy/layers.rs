@@ -1,5 +1,5 @@
 //! Rules on which module may use which. Tests are exempt, because they build what they need from several layers. Which
-//! crate may use which is a matter of their manifests.
+//! crate may use which is defined in their `Cargo.toml`.
 
 use std::collections::{BTreeSet, HashMap};
 

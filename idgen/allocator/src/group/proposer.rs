@@ -67,7 +67,7 @@ pub(super) enum ProposalError {
     Discarded,
     #[error("the result of the entry was lost")]
     NoReply,
-    #[error("the consensus core refused the entry")]
+    #[error("Raft refused the entry")]
     Refused(#[source] ClientWriteError<TypeConfig>),
 }
 

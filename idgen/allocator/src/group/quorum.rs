@@ -135,8 +135,8 @@ fn no_majority(after: &BTreeSet<NodeId>, answering: &BTreeSet<NodeId>) -> String
     let silent: BTreeSet<_> = after.difference(answering).copied().collect();
     let first = silent.first().expect("a majority is missing");
     format!(
-        "this would stop the group for good: a majority of the remaining voters ({}) must answer, but {}; start node \
-         {first} again, or remove it first: `stint cluster remove {first}`",
+        "this would stop the group permanently: a majority of the remaining voters ({}) must answer, but {}; start \
+         node {first} again, or remove it first: `stint cluster remove {first}`",
         list(after),
         not_answering(&silent)
     )

@@ -255,7 +255,7 @@ async fn a_wrong_secret_or_cluster_is_refused_with_a_reason() {
     cluster.holder().submit(create_links()).await.unwrap();
     let other_secret = cluster.holder_with(Some("another secret, long enough"), None);
     let refused = other_secret.submit(Command::RaiseTimeline { timeline: 1 }).await.unwrap_err();
-    assert!(chain(&refused).contains("the cluster secret is not that of node"), "{}", chain(&refused));
+    assert!(chain(&refused).contains("the cluster secret doesn't match on node"), "{}", chain(&refused));
     let other_cluster = cluster.holder_with(Some(cluster::SECRET), Some("00".repeat(16)));
     let refused = other_cluster.submit(Command::RaiseTimeline { timeline: 1 }).await.unwrap_err();
     assert!(chain(&refused).contains("and the call is from cluster 0000"), "{}", chain(&refused));

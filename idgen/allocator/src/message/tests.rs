@@ -98,7 +98,7 @@ proptest! {
     #[test]
     fn no_bytes_make_a_decoder_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300), at in any::<usize>()) {
         decode_rpc(&bytes);
-        // Damage close to what is valid reaches further than noise does.
+        // A slightly damaged message exercises more of the decoder than random bytes do.
         let mut damaged = append().encode();
         let at = at % damaged.len();
         let end = damaged.len().min(at + bytes.len() % 8);

@@ -106,7 +106,7 @@ mod tests {
             (spec(5, 10, 0, 0), "no stride"),
             (spec(5, 10, 3, 3), "the offset is that of another sequence"),
             (spec(5, 10, 9, 5), "the first id is past the limit"),
-            (spec(u64::MAX - 1, u64::MAX, u64::MAX, u64::MAX - 1), "the first id is past all numbers"),
+            (spec(u64::MAX - 1, u64::MAX, u64::MAX, u64::MAX - 1), "the first ID overflows"),
         ] {
             assert!(!bad.is_servable(), "{why}");
         }

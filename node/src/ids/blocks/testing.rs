@@ -93,7 +93,7 @@ impl PgMarks {
 #[async_trait]
 impl FenceStore for PgMarks {
     async fn claim_code_key(&self, _: &str) -> Result<String, StoreError> {
-        unreachable!("drawing ids needs no code key")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError> {
@@ -168,7 +168,7 @@ impl MemoryMarks {
 #[async_trait]
 impl FenceStore for MemoryMarks {
     async fn claim_code_key(&self, _: &str) -> Result<String, StoreError> {
-        unreachable!("drawing ids needs no code key")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError> {
@@ -180,7 +180,7 @@ impl FenceStore for MemoryMarks {
     }
 
     async fn replace_lane_source(&self, _: Lane, _: &str) -> Result<(), StoreError> {
-        unreachable!("drawing ids replaces nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn raise_mark(&self, _: Lane, _: &str, _: u64) -> Result<bool, StoreError> {

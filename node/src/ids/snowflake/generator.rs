@@ -9,7 +9,7 @@ use std::fmt;
 use snowflake_rs::{STANDARD_EPOCH, SnowFlakeId};
 use stint_idgen::snowflake::{EPOCH_MS, WorkerId};
 
-const _: () = assert!(STANDARD_EPOCH == EPOCH_MS, "the crate counts time from where the layout does");
+const _: () = assert!(STANDARD_EPOCH == EPOCH_MS, "snowflake-rs and Stint must use the same epoch");
 
 /// Generates numbers in the layout of [`stint_idgen::snowflake`].
 pub trait Generator: Send + fmt::Debug {
@@ -22,7 +22,7 @@ pub trait Generator: Send + fmt::Debug {
 
 /// The generator's clock is behind its last number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the clock of the id generator went back")]
+#[error("the clock of the ID generator went back")]
 pub struct RolledBack;
 
 /// Creates generators: a new one for each lease, and a replacement for one whose numbers can't be used.

@@ -48,7 +48,7 @@ impl ChangeFeed for Record {
     }
 
     async fn forget_old_changes(&self) -> Result<u64, StoreError> {
-        unreachable!("reading deletes nothing")
+        unreachable!("these tests don't call this")
     }
 }
 

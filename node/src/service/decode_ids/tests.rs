@@ -23,7 +23,7 @@ impl Allocator for FixedAllocator {
     }
 
     async fn submit(&self, _: Command) -> Result<Reply, CoordinationError> {
-        unreachable!("reading an id changes nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
@@ -36,11 +36,11 @@ impl Allocator for FixedAllocator {
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
-        unreachable!("reading an id reads no audit")
+        unreachable!("these tests don't call this")
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("reading an id changes no members")
+        unreachable!("these tests don't call this")
     }
 }
 

@@ -29,19 +29,19 @@ impl Allocator for Group {
     }
 
     async fn submit(&self, _: Command) -> Result<Reply, CoordinationError> {
-        unreachable!("nothing is asked for")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_origin(&self, _: &NamespaceName, _: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        unreachable!("nothing is looked for")
+        unreachable!("these tests don't call this")
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
-        unreachable!("nothing is read")
+        unreachable!("these tests don't call this")
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("nothing is changed")
+        unreachable!("these tests don't call this")
     }
 }
 

@@ -87,7 +87,7 @@ impl GatedStore {
 #[async_trait]
 impl LinkStore for GatedStore {
     async fn create(&self, _: Vec<NewLink>) -> Result<Vec<CreateOutcome>, StoreError> {
-        unreachable!("following creates nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn find(&self, key: Key) -> Result<Option<Link>, StoreError> {
@@ -103,7 +103,7 @@ impl LinkStore for GatedStore {
     }
 
     async fn find_requests(&self, _: OwnerId, _: Vec<String>) -> Result<Vec<EarlierRequest>, StoreError> {
-        unreachable!("following repeats nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_alias(&self, alias: &Alias) -> Result<Option<Key>, StoreError> {
@@ -113,7 +113,7 @@ impl LinkStore for GatedStore {
     }
 
     async fn list(&self, _: ListQuery) -> Result<Vec<Link>, StoreError> {
-        unreachable!("following lists nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn edit(&self, key: Key, _: Edit) -> Result<Option<Link>, StoreError> {
@@ -142,7 +142,7 @@ impl LinkStore for GatedStore {
     }
 
     async fn forget_idempotency_before(&self, _: UnixMs) -> Result<u64, StoreError> {
-        unreachable!("following forgets nothing")
+        unreachable!("these tests don't call this")
     }
 }
 

@@ -25,9 +25,12 @@ async fn a_member_with_another_secret_can_neither_found_nor_join_a_cluster() {
     let leader = cluster.wait_for_leader().await;
     cluster.environment[0].1 = OTHER_SECRET.1.to_owned();
     cluster.start(2, &[]).await;
-    cluster.wait_for_log("2", &["WARN", "a call was refused", "the cluster secret is not that of node 2"]).await;
+    cluster.wait_for_log("2", &["WARN", "a call was refused", "the cluster secret doesn't match on node 2"]).await;
     cluster
-        .wait_for_log(&leader.to_string(), &["a member refuses our calls", "the cluster secret is not that of node 2"])
+        .wait_for_log(
+            &leader.to_string(),
+            &["a member refuses our calls", "the cluster secret doesn't match on node 2"],
+        )
         .await;
     assert_eq!(cluster.node(2).admin_client().get("/readyz").await.status, 503);
 }
@@ -37,7 +40,7 @@ async fn a_shortener_with_another_secret_or_cluster_says_so_and_has_no_ids() {
     let cluster = Cluster::start_three().await;
     let zeros = "0".repeat(32);
     for (number, setting, expected) in [
-        (1, OTHER_SECRET, "the cluster secret is not that of node".to_owned()),
+        (1, OTHER_SECRET, "the cluster secret doesn't match on node".to_owned()),
         (2, ("STINT_CLUSTER__ID", zeros.as_str()), format!("and the call is from cluster {zeros}")),
     ] {
         let shortener = cluster.serve(number, &[setting]).await;
@@ -112,7 +115,7 @@ async fn the_error_for_a_wiped_directory_says_how_to_repair_it() {
     assert_eq!(why, expected);
     // Without --bootstrap, the node waits and refuses Raft's calls. Both sides log the reason.
     cluster.start(3, &[]).await;
-    cluster.wait_for_log("3", &["node 3 has another data directory than the cluster knows"]).await;
+    cluster.wait_for_log("3", &["node 3 doesn't have its original data directory"]).await;
     // Follows the instructions of the error message.
     let output = cluster.command(&["remove", "3"]).await;
     assert!(output.status.success(), "{output:?}");

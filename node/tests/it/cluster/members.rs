@@ -105,7 +105,7 @@ async fn a_removal_that_would_leave_no_majority_is_refused_with_the_command_that
         let expected = format!(
             "node {dead} does not answer; start node {dead} again, or remove it first: `stint cluster remove {dead}`"
         );
-        assert!(line.contains("this would stop the group for good") && line.ends_with(&expected), "{line}");
+        assert!(line.contains("this would stop the group permanently") && line.ends_with(&expected), "{line}");
     }
     let status = cluster.status().await.unwrap();
     assert_eq!((&status["leader"], &status["voters"]), (&leader.into(), &serde_json::json!([1, 2, 3])));

@@ -143,9 +143,9 @@ async fn a_call_between_members_is_refused_unless_all_its_headers_match() {
     let zeros = "0".repeat(32);
     let own = cluster.status().await.unwrap()["cluster_id"].as_str().unwrap().to_owned();
     let (second, other) = (format!("2-{zeros}"), format!("1-{zeros}"));
-    let replaced = "node 1 has another data directory than the cluster knows: its volume was lost or replaced\n";
+    let replaced = "node 1 doesn't have its original data directory: its volume was lost or replaced\n";
     for (name, value, status, word, line) in [
-        ("stint-secret", "x", 401, "secret", "the cluster secret is not that of node 1\n".to_owned()),
+        ("stint-secret", "x", 401, "secret", "the cluster secret doesn't match on node 1\n".to_owned()),
         (
             "stint-cluster",
             &zeros,

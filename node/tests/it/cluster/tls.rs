@@ -84,7 +84,7 @@ async fn a_cluster_and_a_shortener_work_over_mutual_tls_and_the_secret_is_still_
     draw(&shortener.client(), 100_000).await;
     let other = cluster.serve(2, &[("STINT_CLUSTER_SECRET", "another-secret-long-enough")]).await;
     eventually("the node reports that the secret is wrong", || async {
-        has_no_ids(&other).await.contains("the cluster secret is not that of node")
+        has_no_ids(&other).await.contains("the cluster secret doesn't match on node")
     })
     .await;
 }

@@ -169,7 +169,7 @@ async fn allocators_that_did_not_issue_this_databases_keys_are_refused() {
     let others = Cluster::of(1).start_all().await;
     let url = fleet.database_url();
     let line = refused(&others.allocators(), &[("DATABASE_URL", &url)]).await;
-    assert!(line.contains("this database's keys were issued by the allocator"), "{line}");
+    assert!(line.contains("this database's link keys were issued by the allocator"), "{line}");
 }
 
 #[tokio::test]

@@ -72,7 +72,7 @@ impl Holders {
     }
 
     pub(super) fn hold(&mut self, id: HolderId, grant: GrantId) {
-        self.by_id.get_mut(&id).expect("a holder is answered before it holds").held.insert(grant);
+        self.by_id.get_mut(&id).expect("a holder is recorded before its first grant").held.insert(grant);
     }
 
     pub(super) fn release(&mut self, id: HolderId, grant: GrantId) {

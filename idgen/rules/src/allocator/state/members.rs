@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_number_belongs_to_one_data_directory_for_ever() {
+    fn a_member_number_belongs_to_one_data_directory_permanently() {
         let mut state = State::default();
         let used = Reply::Refused(Refusal::MemberNumberUsed { node_id: 1 });
         let replies = [(1, 7), (1, 7), (1, 8), (2, 8), (1, 7)].map(|(node, it)| admit(&mut state, node, it));

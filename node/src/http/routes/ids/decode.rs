@@ -86,7 +86,7 @@ struct IdForms {
 /// - `not-issued`: no node has received it yet
 /// - `granted`: a node has received it, and may have issued it
 /// - `unused`: its node stopped without issuing it, and it will never be issued
-/// - `lost`: its node vanished, and the ID was issued or never will be
+/// - `lost`: its node was lost, and the ID was issued or never will be
 /// - `forgotten`: it was granted or skipped long ago, and the details are no longer on record
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -97,7 +97,7 @@ enum IdStatus {
     Granted,
     /// Its node stopped without issuing it. It will never be issued.
     Unused,
-    /// Its node vanished. The ID was issued, or never will be.
+    /// Its node was lost. The ID was issued, or never will be.
     Lost,
     /// It was granted or skipped long ago. The details are no longer on record.
     Forgotten,

@@ -105,7 +105,9 @@ fn reason(finding: &Finding) -> String {
             let end = last.map_or_else(String::new, |last| format!("New links stop in {}. ", headroom(last)));
             return format!("{end}Leave the other nodes running: a restart loses the IDs that they have reserved.");
         }
-        Finding::FewIds { .. } => "It gets no new ones, and a restart loses the rest. A limit may be reached.",
+        Finding::FewIds { .. } => {
+            "This node gets no new IDs, and a restart would lose the rest. The namespace may have reached its limit."
+        }
         Finding::AllocatorsDown { spare: 0, links_last, .. } => {
             let end = links_last.map_or_else(
                 || "there are no new IDs".to_owned(),

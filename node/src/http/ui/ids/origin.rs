@@ -62,8 +62,8 @@ impl Origin {
         // Very old records have no time.
         let when = (grant.granted_at_ms > 0).then(|| UnixMs::from_clock(grant.granted_at_ms));
         let status = match (state, grant.fate) {
-            (IdState::Unused, _) => "Never given out: its node stopped before",
-            (IdState::Lost, _) => "Its node vanished. It was given out before, or never will be",
+            (IdState::Unused, _) => "Never given out: its node stopped before using it",
+            (IdState::Lost, _) => "Its node was lost. Either the ID was given out already, or it never will be",
             (IdState::Granted, GrantFate::Live) => "In use: it was given out, or will be soon",
             (IdState::Granted, _) => "Given out",
         };
@@ -121,6 +121,6 @@ mod tests {
         let returned = GrantFate::Returned { used_to: 412_609_000 };
         assert_eq!(status(returned, IdState::Granted), "Given out");
         assert!(status(returned, IdState::Unused).starts_with("Never given out"));
-        assert!(status(GrantFate::Lost, IdState::Lost).starts_with("Its node vanished"));
+        assert!(status(GrantFate::Lost, IdState::Lost).starts_with("Its node was lost"));
     }
 }

@@ -159,11 +159,11 @@ impl Allocator for TestAllocator {
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
-        unreachable!("drawing ids reads no audit")
+        unreachable!("these tests don't call this")
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("drawing ids changes no members")
+        unreachable!("these tests don't call this")
     }
 }
 
@@ -181,19 +181,19 @@ impl TestFence {
 #[async_trait]
 impl FenceStore for TestFence {
     async fn claim_code_key(&self, _: &str) -> Result<String, StoreError> {
-        unreachable!("drawing ids claims nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_lane(&self, _: Lane) -> Result<Option<LaneMark>, StoreError> {
-        unreachable!("drawing ids reads no lane")
+        unreachable!("these tests don't call this")
     }
 
     async fn claim_lane(&self, _: Lane, _: &str) -> Result<LaneMark, StoreError> {
-        unreachable!("drawing ids claims nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn replace_lane_source(&self, _: Lane, _: &str) -> Result<(), StoreError> {
-        unreachable!("drawing ids replaces nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn raise_mark(&self, lane: Lane, source: &str, mark: u64) -> Result<bool, StoreError> {

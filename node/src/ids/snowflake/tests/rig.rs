@@ -101,7 +101,7 @@ pub(in crate::ids) struct Node {
 }
 
 fn elapsed_ms(since: Instant) -> u64 {
-    u64::try_from(since.elapsed().as_millis()).expect("a test is short")
+    u64::try_from(since.elapsed().as_millis()).expect("the duration of a test fits")
 }
 
 impl TestAllocator {
@@ -174,19 +174,19 @@ impl Allocator for TestAllocator {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        unreachable!("leasing a worker asks for no status")
+        unreachable!("these tests don't call this")
     }
 
     async fn find_origin(&self, _: &NamespaceName, _: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        unreachable!("leasing a worker looks up no ID")
+        unreachable!("these tests don't call this")
     }
 
     async fn audit(&self, _: Option<u64>, _: bool) -> Result<AuditStream, CoordinationError> {
-        unreachable!("leasing a worker reads no audit")
+        unreachable!("these tests don't call this")
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("leasing a worker changes no members")
+        unreachable!("these tests don't call this")
     }
 }
 

@@ -72,7 +72,7 @@ pub(super) async fn jump_if_restored(transaction: &mut PgConnection, timeline: i
         let first = if timeline > 1 { jump.saturating_add(super::JUMP) } else { jump };
         let jumping = sqlx::query(JUMP_AHEAD).persistent(false).bind(jump).bind(first).bind(timeline);
         jumping.bind(REDIS_SOURCE).bind(POSTGRES_SOURCE).execute(&mut *transaction).await?;
-        tracing::info!(jump, "the database was restarted or restored: skipping keys that may have been issued");
+        tracing::info!(jump, "the database was restarted or restored: skipping link keys that may have been issued");
     }
     let note = format!("{} {} {}", current.table, current.started, current.recorded_ms);
     sqlx::query(SAVE_LOCATION).persistent(false).bind(SETTING).bind(note).execute(transaction).await?;

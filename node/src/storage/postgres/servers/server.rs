@@ -53,7 +53,7 @@ pub(super) struct Server {
 
 /// The connection leads to another server.
 #[derive(Debug, thiserror::Error)]
-#[error("this connection leads to another server than the primary in use")]
+#[error("this connection leads to a server that is not the current primary")]
 struct WrongServer;
 
 impl std::fmt::Debug for Server {

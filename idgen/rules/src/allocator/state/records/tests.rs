@@ -181,13 +181,13 @@ fn a_snapshot_whose_records_break_a_rule_is_refused() {
         ("granted before its predecessor", |it| live(it).granted_at_ms = 2_999),
         ("returned below its start", |it| ended(it, 1).used_to = Some(9)),
         ("returned past its end", |it| ended(it, 1).used_to = Some(21)),
-        ("returned more than was", |it| ended(it, 1).used_to = Some(14)),
-        ("lost more than was", |it| ended(it, 1).used_to = None),
+        ("more IDs returned than the totals show", |it| ended(it, 1).used_to = Some(14)),
+        ("more IDs lost than the totals show", |it| ended(it, 1).used_to = None),
         ("the number of another", |it| ended(it, 1).id = GrantId(2)),
         ("a number out of order", |it| (ended(it, 1).id, ended(it, 2).id) = (GrantId(2), GrantId(1))),
         ("a number that is not given yet", |it| it.last_grant = 2),
         ("no number", |it| ended(it, 1).id = GrantId(0)),
-        ("more ends than are counted", |it| it.records.ended = 1),
+        ("more ended grants than the counter shows", |it| it.records.ended = 1),
         ("more ends than grants", |it| it.records.ended = 4),
     ];
     assert!(State::decode(&sample().encode()).is_ok());

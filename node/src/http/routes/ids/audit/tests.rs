@@ -47,7 +47,7 @@ impl Allocator for Audited {
     }
 
     async fn submit(&self, _: Command) -> Result<Reply, CoordinationError> {
-        unreachable!("reading the audit changes nothing")
+        unreachable!("these tests don't call this")
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
@@ -64,7 +64,7 @@ impl Allocator for Audited {
     }
 
     async fn find_origin(&self, _: &NamespaceName, _: u64) -> Result<Option<IdOrigin>, CoordinationError> {
-        unreachable!("reading the audit looks up no ID")
+        unreachable!("these tests don't call this")
     }
 
     async fn audit(&self, after: Option<u64>, follow: bool) -> Result<AuditStream, CoordinationError> {
@@ -78,7 +78,7 @@ impl Allocator for Audited {
     }
 
     async fn change_members(&self, _: MemberChange) -> Result<(), MemberError> {
-        unreachable!("reading the audit changes no members")
+        unreachable!("these tests don't call this")
     }
 }
 

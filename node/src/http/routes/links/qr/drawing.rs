@@ -73,7 +73,7 @@ impl Drawing {
             for run in row.chunk_by(|left, right| left == right) {
                 let length = u32::try_from(run.len()).expect("a run is no longer than its row");
                 if run[0] {
-                    write!(dark, "M{x} {y}h{length}v1h-{length}z").expect("a string takes everything");
+                    write!(dark, "M{x} {y}h{length}v1h-{length}z").expect("writing to a string can't fail");
                 }
                 x += length;
             }
