@@ -136,6 +136,33 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     assert_eq!(browser.end(&["/favicon.ico", "/livez", "/%C3%A9"]).await, [""; 0]);
 }
 
+#[tokio::test]
+async fn an_owner_deletes_a_link_and_creates_it_again_with_the_same_name() {
+    let node = TestNode::start().await;
+    node.client().create(&json!({ "url": "https://example.com/old", "alias": "spring-sale" })).await;
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.open("/login").await;
+    browser.fill("API key", &node.key).await;
+    browser.press("Sign in").await;
+    browser.sees("Sign out").await;
+    browser.open("/ui/links/spring-sale").await;
+    browser.press("Delete…").await;
+    browser.sees("with the same name within 30 days").await;
+    browser.press("Delete").await;
+    eventually("the link is deleted", || async { node.client().get("/spring-sale").await.status == 410 }).await;
+
+    browser.open("/").await;
+    browser.fill("Your long link", "https://example.com/new").await;
+    browser.press("Shorten").await;
+    browser.sees("Your short link is ready").await;
+    browser.run("document.querySelector('#result summary').click()", &[]).await;
+    browser.fill("Name", "spring-sale").await;
+    browser.press("Make a custom link").await;
+    browser.find("//p[@class='short'][contains(., '/spring-sale')]").await;
+    assert_eq!(node.client().get("/api/v1/links/spring-sale").await.json()["url"], "https://example.com/new");
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
 /// Creates links, of which one has the longest texts that are allowed, and a namespace.
 async fn fill_pages(client: &Client) -> String {
     let long = "x".repeat(64);
