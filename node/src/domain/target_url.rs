@@ -112,6 +112,11 @@ impl TargetUrl {
         self.host().into_iter().chain(fallbacks.map(Cow::Owned))
     }
 
+    /// If this is a URL for an Android app: the page for visitors without the app.
+    pub fn fallback(&self) -> Option<Self> {
+        self.intent_values(FALLBACK).next()?.parse().ok()
+    }
+
     /// If this is a URL for an Android app: the decoded values of the parameters that begin with `start`.
     fn intent_values(&self, start: &str) -> impl Iterator<Item = String> {
         let is_intent = self.0.get(..INTENT.len()).is_some_and(|start| start.eq_ignore_ascii_case(INTENT));

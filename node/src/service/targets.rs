@@ -89,7 +89,7 @@ impl TargetPolicy {
         if !self.schemes.iter().any(|scheme| scheme.eq_ignore_ascii_case(url.scheme())) {
             return Err(TargetRefusal::Scheme(self.schemes.join(":, ") + ":"));
         }
-        if let Some(host) = self.own_host.matching_host(url) {
+        if let Some(host) = self.own_host.matching_host(url).or_else(|| self.own_host.matching_host(&url.fallback()?)) {
             return Err(TargetRefusal::LeadsBack(host));
         }
         let lists = self.lists.0.load();

@@ -70,6 +70,15 @@ async fn private_addresses_and_shorteners_are_refused_everywhere_unless_allowed(
 }
 
 #[tokio::test]
+async fn the_fallback_of_an_app_url_can_not_lead_back_to_stint() {
+    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
+    let with_fallback = |page| format!("intent://open#Intent;scheme=shop;S.browser_fallback_url={page}/sale;end");
+    create(&node.client(), &with_fallback("https://example.com")).await;
+    let refused = node.client().try_create(&json!({ "url": with_fallback(&node.node.public_url) })).await;
+    assert!(refused.status == 422 && refused.text().contains("is this service itself"), "{refused:?}");
+}
+
+#[tokio::test]
 async fn a_link_with_equal_tags_is_reused_on_request() {
     on_both_databases(async |client| {
         let code = async |tags: &[&str], reuse: Option<bool>| {
