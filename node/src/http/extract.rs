@@ -7,11 +7,10 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{FromRequest, FromRequestParts, MatchedPath, OptionalFromRequestParts, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, HeaderName, header};
 use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use stint_idgen::allocator::NamespaceName;
 
@@ -32,16 +31,6 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// A JSON body.
 pub(super) struct JsonBody<T>(pub(super) T);
-
-/// For the most frequent responses. `axum::Json` writes to a slower kind of buffer.
-impl<T: Serialize> IntoResponse for JsonBody<T> {
-    fn into_response(self) -> Response {
-        let json = serde_json::to_vec(&self.0).expect("responses are always valid JSON");
-        let mut response = Response::new(json.into());
-        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        response
-    }
-}
 
 impl<T, A> FromRequest<Arc<A>> for JsonBody<T>
 where

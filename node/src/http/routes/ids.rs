@@ -5,6 +5,7 @@ pub(in crate::http) mod decode;
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use stint_idgen::base62;
@@ -138,10 +139,10 @@ pub(in crate::http) async fn issue_ids(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<IssueIdsRequest>,
-) -> Result<JsonBody<IssueIdsResponse>, Problem> {
+) -> Result<Json<IssueIdsResponse>, Problem> {
     let sender = authenticated.for_ids()?;
     let namespace = namespace_name("namespace", request.namespace)?;
     let as_ranges = matches!(request.format, IdFormat::Ranges);
     let runs = api.ids.issue(&sender, &namespace, request.count, as_ranges).await?;
-    Ok(JsonBody(IssueIdsResponse::new(namespace.into(), runs, request.format)))
+    Ok(Json(IssueIdsResponse::new(namespace.into(), runs, request.format)))
 }

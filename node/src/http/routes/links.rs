@@ -72,7 +72,7 @@ pub(in crate::http) async fn create_link(
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };
     let link = LinkResponse::new(&api, &link);
     let location = HeaderValue::try_from(api.encoded_short_url(&link.code)).ok();
-    let mut response = (status, JsonBody(link)).into_response();
+    let mut response = (status, Json(link)).into_response();
     if let Some(location) = location {
         response.headers_mut().insert(header::LOCATION, location);
     }
