@@ -17,11 +17,11 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use stint_allocator::file_lock::FileLock;
 use stint_idgen::CodeKey;
 
 use crate::domain::access::ApiKey;
 use crate::ports::entropy::{Entropy, random_128};
+use crate::ports::file_lock::FileLock;
 
 /// The format that this version writes, and the newest one that it can read.
 const FORMAT: u32 = 1;

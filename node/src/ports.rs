@@ -13,4 +13,4 @@ pub mod link_store;
 pub mod rate_limiter;
 pub mod shared_cache;
 
-pub use stint_allocator::ports::{clock, coordination, entropy, error_chain, spawn, timeline, trace};
+pub use stint_allocator::ports::{clock, coordination, entropy, error_chain, file_lock, spawn, timeline, trace};

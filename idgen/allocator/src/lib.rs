@@ -17,7 +17,6 @@ mod bootstrap;
 mod channel;
 mod codec;
 pub mod disk;
-pub mod file_lock;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod group;

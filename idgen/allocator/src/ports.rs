@@ -5,6 +5,7 @@ pub mod clock;
 pub mod coordination;
 pub mod entropy;
 pub mod error_chain;
+pub mod file_lock;
 pub mod spawn;
 pub mod timeline;
 pub mod trace;

@@ -16,8 +16,8 @@ use super::super::disk::{Cluster, Identity};
 use super::super::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
 use super::job::{Job, Op};
 use super::{damage_check, original};
-use crate::file_lock::FileLock;
 use crate::ports::entropy::{Entropy, random_128};
+use crate::ports::file_lock::FileLock;
 
 const DATABASE_FILE: &str = "raft.redb";
 const UNFINISHED_FILE: &str = "raft.redb.new";

@@ -38,7 +38,7 @@ impl KeySource for Source {
             let _ = timeout(PATIENCE, std::future::pending::<()>()).await;
             return Err(IdError::Stalled { waited: PATIENCE });
         }
-        Ok(self.lane.key(self.next.fetch_add(1, Ordering::Relaxed)).expect("the duration of a test fits"))
+        Ok(self.lane.key(self.next.fetch_add(1, Ordering::Relaxed)).expect("a test uses few keys"))
     }
 }
 

@@ -101,7 +101,7 @@ pub(in crate::ids) struct Node {
 }
 
 fn elapsed_ms(since: Instant) -> u64 {
-    u64::try_from(since.elapsed().as_millis()).expect("the duration of a test fits")
+    u64::try_from(since.elapsed().as_millis()).expect("the milliseconds fit into 64 bits")
 }
 
 impl TestAllocator {
