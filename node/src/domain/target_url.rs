@@ -112,9 +112,12 @@ impl TargetUrl {
         self.host().into_iter().chain(fallbacks.map(Cow::Owned))
     }
 
-    /// If this is a URL for an Android app: the page for visitors without the app.
-    pub fn fallback(&self) -> Option<Self> {
-        self.intent_values(FALLBACK).next()?.parse().ok()
+    /// If this is a URL for an Android app: the web pages that it can open, directly or as its fallback.
+    pub fn pages_of_app(&self) -> impl Iterator<Item = Self> {
+        let scheme = self.intent_values("scheme=").find(|scheme| is_web(scheme));
+        let direct = scheme.map(|scheme| format!("{scheme}:{}", &self.0[INTENT.len()..]));
+        let pages = direct.into_iter().chain(self.intent_values(FALLBACK));
+        pages.filter_map(|page| Some(Self(Url::parse(&page).ok()?.as_str().into())))
     }
 
     /// If this is a URL for an Android app: the decoded values of the parameters that begin with `start`.

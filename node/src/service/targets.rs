@@ -89,7 +89,8 @@ impl TargetPolicy {
         if !self.schemes.iter().any(|scheme| scheme.eq_ignore_ascii_case(url.scheme())) {
             return Err(TargetRefusal::Scheme(self.schemes.join(":, ") + ":"));
         }
-        if let Some(host) = self.own_host.matching_host(url).or_else(|| self.own_host.matching_host(&url.fallback()?)) {
+        let own_host = |url: &TargetUrl| self.own_host.matching_host(url);
+        if let Some(host) = own_host(url).or_else(|| url.pages_of_app().find_map(|page| own_host(&page))) {
             return Err(TargetRefusal::LeadsBack(host));
         }
         let lists = self.lists.0.load();

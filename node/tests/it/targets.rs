@@ -70,12 +70,17 @@ async fn private_addresses_and_shorteners_are_refused_everywhere_unless_allowed(
 }
 
 #[tokio::test]
-async fn the_fallback_of_an_app_url_can_not_lead_back_to_stint() {
-    let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
-    let with_fallback = |page| format!("intent://open#Intent;scheme=shop;S.browser_fallback_url={page}/sale;end");
-    create(&node.client(), &with_fallback("https://example.com")).await;
-    let refused = node.client().try_create(&json!({ "url": with_fallback(&node.node.public_url) })).await;
-    assert!(refused.status == 422 && refused.text().contains("is this service itself"), "{refused:?}");
+async fn an_app_url_can_not_lead_back_to_stint() {
+    let node = TestNode::start_with(&[("http.public_url", "https://sho.rt")]).await;
+    for pattern in [
+        "intent://open#Intent;scheme=shop;S.browser_fallback_url=https://HOST/sale;end",
+        "intent://open#Intent;scheme=shop;S.browser_fallback_url=https://HOST/sa%09le;end",
+        "intent://HOST/sale#Intent;scheme=https;end",
+    ] {
+        create(&node.client(), &pattern.replace("HOST", "example.com")).await;
+        let refused = node.client().try_create(&json!({ "url": pattern.replace("HOST", "sho.rt") })).await;
+        assert!(refused.status == 422 && refused.text().contains("is this service itself"), "{refused:?}");
+    }
 }
 
 #[tokio::test]
