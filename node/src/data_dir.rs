@@ -118,7 +118,8 @@ impl DataDir {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed("create", path))?;
         // Check this before locking too, because the lock creates a file, and the directory may not be Stint's.
         has_format(path)?;
-        let lock = FileLock::try_acquire(&path.join("LOCK")).map_err(failed("create a lock file in", path))?;
+        let lock_file = path.join("LOCK");
+        let lock = FileLock::try_acquire(&lock_file).map_err(failed("lock", &lock_file))?;
         let lock = lock.ok_or_else(|| DataDirError::InUse { path: path.to_owned() })?;
         let is_ours = has_format(path)?;
         remove_unfinished(path)?;

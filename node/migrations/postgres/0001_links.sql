@@ -5,7 +5,7 @@
 --   something, wait for a later release. Then also raise the setting `schema_min_version` to the first schema version
 --   whose nodes don't use it. Older nodes then refuse to start.
 -- - Put the widest columns first, so that rows need no padding.
--- - Every unique constraint must contain the column by which its table would be sharded (docs/scaling.md).
+-- - If a table is large enough to be sharded, each unique constraint must contain its shard key (docs/scaling.md).
 -- - Give names the collation "C". They are then compared byte by byte in any locale, and an upgrade of the operating
 --   system's collations can't corrupt their indexes.
 
@@ -35,7 +35,7 @@ CREATE TABLE targets (
     key  bigint NOT NULL
 );
 
--- Aliases that can't be converted into a key.
+-- Aliases that can't be converted into a key. Since migration 8, also the caseless and look-alike forms of aliases.
 CREATE TABLE aliases (
     key   bigint NOT NULL,
     alias text COLLATE "C" PRIMARY KEY
@@ -64,9 +64,9 @@ CREATE TABLE idempotency (
 -- Finds expired rows, which are deleted once a minute.
 CREATE INDEX idempotency_by_age ON idempotency (created_at);
 
--- Tells nodes what to remove from their caches. Each changed link and each new alias gets a row, which is kept for an
--- hour. Nodes read the newest rows twice a second. Old rows are deleted all the time, so the table is vacuumed often.
--- Otherwise, each search for the oldest row would have to skip all the deleted ones.
+-- Tells nodes what to remove from their caches. Each change of a link gets a row, which is kept for an hour. Nodes read
+-- the newest rows twice a second. Old rows are deleted all the time, so the table is vacuumed often. Otherwise, each
+-- search for the oldest row would have to skip all the deleted ones.
 CREATE TABLE changes (
     seq     bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     key     bigint NOT NULL,

@@ -26,7 +26,7 @@ CREATE TABLE targets (
     PRIMARY KEY (owner_id, url_hash)
 ) STRICT, WITHOUT ROWID;
 
--- Aliases that can't be converted into a key.
+-- Aliases that can't be converted into a key. Since migration 8, also the caseless and look-alike forms of aliases.
 CREATE TABLE aliases (
     alias TEXT PRIMARY KEY,
     key   INTEGER NOT NULL

@@ -44,7 +44,7 @@ mod tests {
         format!("{} {} {}", migration.version, hex::encode(&migration.checksum[..8]), hex::encode(&hash[..8]))
     }
 
-    /// If this fails, don't change the values. Put your change into a new migration, as `docs/add-a-field.md` explains.
+    /// Add the values of a new migration here, but never change existing ones. See `docs/add-a-field.md`.
     #[test]
     fn existing_migrations_keep_their_checksums_and_statements() {
         let in_postgres = [
@@ -66,7 +66,7 @@ mod tests {
             "8 30f10501c1b33133 251f3d1d550ad7a5",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
-            assert_eq!(migrations.iter().take(expected.len()).map(fingerprint).collect::<Vec<_>>(), expected);
+            assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);
         }
     }
 }

@@ -40,9 +40,6 @@ impl ManualClock {
     const START_UNIX_MS: u64 = 1_767_225_600_000;
 
     /// Moves both clocks forward.
-    ///
-    /// # Panics
-    /// If another thread panicked while it moved them.
     pub fn advance(&self, by: Duration) {
         *self.elapsed.lock() += by;
     }

@@ -100,7 +100,7 @@ pub(in crate::http) struct NamespaceResponse {
     used: u64,
     /// How many of them will never be issued, because their node has stopped.
     returned: u64,
-    /// How many of them belonged to nodes that vanished. They were issued, or never will be.
+    /// How many of them belonged to nodes that were lost. They were issued, or never will be.
     lost: u64,
 }
 

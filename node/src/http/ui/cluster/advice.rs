@@ -106,7 +106,7 @@ fn reason(finding: &Finding) -> String {
             return format!("{end}Leave the other nodes running: a restart loses the IDs that they have reserved.");
         }
         Finding::FewIds { .. } => {
-            "This node gets no new IDs, and a restart would lose the rest. The namespace may have reached its limit."
+            "It probably gets no new IDs, and a restart would lose the rest. A limit may have been reached."
         }
         Finding::AllocatorsDown { spare: 0, links_last, .. } => {
             let end = links_last.map_or_else(

@@ -47,7 +47,7 @@ enum Refusal {
     Marking(#[from] sqlx::Error),
     #[error("its timeline was not recorded in the database within {MARKING_DEADLINE:?}")]
     MarkingTooSlow,
-    #[error("this server is an old primary: its timeline {timeline} is behind {highest}, which was already in use")]
+    #[error("it is an old primary, whose timeline {timeline} is behind {highest}")]
     Old { timeline: u32, highest: u32 },
     #[error("timeline {timeline} is new and can't be registered with the allocators or Redis: {reason}")]
     NoRegister { timeline: u32, reason: String },
