@@ -220,7 +220,7 @@ impl RedisServer {
                 let is_down = self.current().is_none() && self.connect().await.is_err();
                 drop(connecting);
                 if is_down {
-                    let pause = self.shared.slot.write().pause;
+                    let pause = self.shared.slot.read().pause;
                     sleep(pause).await;
                 }
                 continue;

@@ -70,8 +70,7 @@ async fn every_change_is_recorded_in_postgres_or_by_the_allocators() {
     fleet.primary.crash();
     assert!(fleet.client(0).post("/api/v1/namespaces", &json!({ "name": "urgent" })).await.status.is_success());
     assert!(fleet.allocators.command(&["transfer"]).await.status.success());
-    let read = |node_id| std::fs::read_to_string(fleet.allocators.data(node_id).join("audit.log")).unwrap_or_default();
-    let lines = [1, 2, 3].map(read).concat().to_lowercase();
+    let lines = fleet.allocators.audit_logs().to_lowercase();
     for (command, outcome) in
         [("urgent", "done"), ("transfer", "requested"), ("transfer", "done"), ("remove", "failed")]
     {

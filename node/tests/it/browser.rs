@@ -64,8 +64,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
         }
 
         browser.press("Sign in").await;
-        browser.fill("API key", &program.key).await;
-        browser.press("Sign in").await;
+        browser.sign_in(&program.key).await;
         browser.press("Links").await;
         browser.press("Everyone’s").await;
         browser.sees("All links").await;
@@ -103,8 +102,7 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     let node = TestNode::start_with(&[("links.allow_private", "true")]).await;
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open("/login").await;
-    browser.fill("API key", &node.key).await;
-    browser.press("Sign in").await;
+    browser.sign_in(&node.key).await;
     browser.fill("Your long link", "example.com/my page").await;
     browser.press("Shorten").await;
     let url = read_qr_code(&browser).await;
@@ -142,8 +140,7 @@ async fn an_owner_deletes_a_link_and_creates_it_again_with_the_same_name() {
     node.client().create(&json!({ "url": "https://example.com/old", "alias": "spring-sale" })).await;
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open("/login").await;
-    browser.fill("API key", &node.key).await;
-    browser.press("Sign in").await;
+    browser.sign_in(&node.key).await;
     browser.sees("Sign out").await;
     browser.open("/ui/links/spring-sale").await;
     browser.press("Delete…").await;
@@ -212,8 +209,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
 
     browser.open("/login").await;
     inspect("the form to sign in").await;
-    browser.fill("API key", &program.key).await;
-    browser.press("Sign in").await;
+    browser.sign_in(&program.key).await;
     browser.fill("Your long link", "https://example.com/a/long/address/with/many/words").await;
     browser.press("Shorten").await;
     browser.sees("Your short link is ready").await;

@@ -51,8 +51,7 @@ async fn in_the_browser_a_visitor_reports_a_link_and_an_admin_blocks_its_domain(
     browser.sees("Thank you").await;
 
     browser.open("/ui/abuse").await;
-    browser.fill("API key", &node.key).await;
-    browser.press("Sign in").await;
+    browser.sign_in(&node.key).await;
     browser.sees("Asks for my <b>PIN</b>").await;
     browser.fill("Domain", ".evil.example").await;
     browser.press("Block").await;

@@ -37,9 +37,7 @@ pub(super) async fn fresh_database() -> String {
 }
 
 pub(super) async fn migrate(url: &str) {
-    let pool = sqlx::PgPool::connect(url).await.unwrap();
-    stint::storage::migrations::postgres().run(&pool).await.unwrap();
-    pool.close().await;
+    stint::storage::postgres::migrate(url).await.unwrap();
 }
 
 pub(super) fn options(max_waiting: usize) -> ClickOptions {

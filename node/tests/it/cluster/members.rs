@@ -44,8 +44,7 @@ async fn members_are_shown_added_removed_and_led_by_command() {
     assert!(line.contains("number 4 was given to another data directory"), "{line}");
     assert_eq!(cluster.status().await.unwrap()["voters"], serde_json::json!([1, 2, 3]));
 
-    let read = |node_id| std::fs::read_to_string(cluster.data(node_id).join("audit.log")).unwrap_or_default();
-    let audit = [1, 2, 3].map(read).concat();
+    let audit = cluster.audit_logs();
     for outcome in ["requested", "done", "failed"] {
         let is_entry = |line: &str| line.contains(&cluster.addresses[&4]) && line.contains(outcome);
         assert!(audit.lines().any(is_entry), "the audit log lacks `cluster add`, {outcome}: {audit}");

@@ -59,6 +59,12 @@ impl Chromium {
         self.command(&format!("/element/{}/value", id(&element)), &json!({ "text": text })).await;
     }
 
+    /// Submits the form to sign in, which must be open.
+    pub(crate) async fn sign_in(&self, key: &str) {
+        self.fill("API key", key).await;
+        self.press("Sign in").await;
+    }
+
     /// Waits until the page shows this text.
     pub(crate) async fn sees(&self, text: &str) {
         eventually(text, || async { self.text().await.contains(text) }).await;

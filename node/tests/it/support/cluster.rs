@@ -191,6 +191,12 @@ impl Cluster {
         run(&arguments, &self.environment()).await
     }
 
+    /// The audit logs of the members 1 to 3, one after the other.
+    pub(crate) fn audit_logs(&self) -> String {
+        let read = |node_id| std::fs::read_to_string(self.data(node_id).join("audit.log")).unwrap_or_default();
+        [1, 2, 3].map(read).concat()
+    }
+
     /// The result of `stint cluster status --json`; `None` while no allocator answers.
     pub(crate) async fn status(&self) -> Option<Value> {
         let output = self.command(&["status", "--json"]).await;

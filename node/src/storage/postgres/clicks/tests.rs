@@ -25,9 +25,7 @@ async fn fresh() -> (PgClickStore, ()) {
 /// The URL of a new database with the schema.
 async fn migrated() -> String {
     let url = tokio::task::spawn_blocking(fresh_database).await.unwrap();
-    let pool = sqlx::PgPool::connect(&url).await.unwrap();
-    crate::storage::migrations::postgres().run(&pool).await.unwrap();
-    pool.close().await;
+    crate::storage::postgres::migrate(&url).await.unwrap();
     url
 }
 
