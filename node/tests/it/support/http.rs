@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::str::FromStr;
+use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::http::{self, HeaderMap, Method, Request, StatusCode};
@@ -11,6 +12,10 @@ use hyper_util::client::legacy::Client as Legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
+
+/// How long an idle connection is reused. Stint closes it after `http.header_timeout`, 30 s by default, and a request
+/// that is sent at that moment fails.
+const MAX_IDLE: Duration = Duration::from_secs(10);
 
 /// A client of one server.
 #[derive(Clone, Debug)]
@@ -33,7 +38,7 @@ impl Client {
     pub(crate) fn new(base: impl Into<String>, key: Option<&str>) -> Self {
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
-        let http = Legacy::builder(TokioExecutor::new()).build(connector);
+        let http = Legacy::builder(TokioExecutor::new()).pool_idle_timeout(MAX_IDLE).build(connector);
         Self { http, base: base.into(), key: key.map(str::to_owned) }
     }
 
