@@ -28,7 +28,6 @@ mod ids;
 mod import_csv;
 mod limits;
 mod links;
-mod maelstrom;
 mod migrations;
 mod moving;
 mod my_links;
