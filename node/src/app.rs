@@ -18,6 +18,7 @@ mod serve;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::http::Manual;
 use crate::ports::clock::Clock;
 use crate::ports::entropy::Entropy;
 use crate::telemetry::LogLevel;
@@ -46,4 +47,6 @@ pub struct Runtime {
     pub log_level: LogLevel,
     /// Where spans of requests are sent.
     pub traces: Traces,
+    /// The pages for operators.
+    pub manual: Manual,
 }

@@ -130,12 +130,17 @@ struct Cli {
 }
 
 impl Invocation {
+    /// All commands, with their flags and help.
+    pub fn definition() -> clap::Command {
+        Cli::command()
+    }
+
     /// Parses a command line. The first argument is the program's name.
     ///
     /// # Errors
     /// [`UsageError`], which contains the message and the exit code.
     pub fn parse<T: Into<OsString> + Clone>(arguments: impl IntoIterator<Item = T>) -> Result<Self, UsageError> {
-        let mut definition = Cli::command();
+        let mut definition = Self::definition();
         let matches = definition.try_get_matches_from_mut(arguments).map_err(UsageError)?;
         let cli = Cli::from_arg_matches(&matches).map_err(UsageError)?;
         let command = match cli.command {

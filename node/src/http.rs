@@ -9,6 +9,7 @@ mod extract;
 pub mod failures;
 mod layers;
 pub mod limits;
+mod manual;
 mod openapi;
 mod router;
 mod routes;
@@ -22,5 +23,6 @@ mod streams;
 mod ui;
 mod visitors;
 
+pub use manual::Manual;
 pub use router::{document, ids_only_router, router};
 pub use shortcut::Routes;

@@ -1,4 +1,7 @@
-//! The `stint` node: everything except the rules for IDs (`stint_idgen`) and the allocators (`stint_allocator`).
+//! The inside of the program `stint`. **This library is not an interface:** its items are public only for the program
+//! and its tests, and any release may change them.
+//!
+//! It has everything except the rules for IDs (`stint_idgen`) and the allocators (`stint_allocator`).
 //!
 //! - [`domain`]: validated values
 //! - [`ports`]: traits for everything that the use cases need, such as databases and caches

@@ -4,12 +4,21 @@
 use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
+use stint::program::Manual;
 
 /// Granting a block takes about a hundred small allocations on three members. With the system's allocator, a cluster
 /// grants about 7 % fewer blocks.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
+/// These are links to `docs/`, so that a package contains the files. They aren't in the library, which would be compiled
+/// again after each edit.
+const MANUAL: Manual = Manual {
+    runbook: include_str!("../manual/runbook.md"),
+    allocator: include_str!("../manual/allocator.md"),
+    database: include_str!("../manual/database.md"),
+};
+
 fn main() -> ExitCode {
-    stint::program::main()
+    stint::program::main(MANUAL)
 }

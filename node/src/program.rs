@@ -26,8 +26,10 @@ use crate::telemetry::traces::Traces;
 use crate::{http, telemetry};
 use anyhow::{Context as _, anyhow};
 
+pub use crate::http::Manual;
+
 /// Runs the program with the arguments and environment of this process.
-pub fn main() -> ExitCode {
+pub fn main(manual: Manual) -> ExitCode {
     let invocation = match Invocation::parse(std::env::args_os()) {
         Ok(invocation) => invocation,
         Err(error) => {
@@ -36,18 +38,20 @@ pub fn main() -> ExitCode {
             return ExitCode::from(error.exit_code());
         }
     };
-    run(invocation).unwrap_or_else(|error| {
+    run(invocation, manual).unwrap_or_else(|error| {
         print_error(&format!("stint: {error:#}"));
         ExitCode::FAILURE
     })
 }
 
-fn run(invocation: Invocation) -> anyhow::Result<ExitCode> {
+fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
     let config = invocation.config.as_deref();
     match invocation.command {
-        Command::Dev(args) => start(checked(config, Role::Dev, &args.flags()), async |loaded| dev(loaded, &args).await),
+        Command::Dev(args) => {
+            start(checked(config, Role::Dev, &args.flags()), async |loaded| dev(loaded, &args, manual).await)
+        }
         Command::Serve(args) => {
-            start(checked(config, Role::Serve, &args.flags()), async |loaded| serve(loaded, &args).await)
+            start(checked(config, Role::Serve, &args.flags()), async |loaded| serve(loaded, &args, manual).await)
         }
         Command::Allocator(args) => {
             start(allocator_configuration(config, &args), async |loaded| allocator(loaded, &args).await)
@@ -234,9 +238,9 @@ fn tokio_runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().context("can't start the Tokio runtime")
 }
 
-async fn dev(loaded: &Loaded, args: &DevArgs) -> anyhow::Result<ExitCode> {
+async fn dev(loaded: &Loaded, args: &DevArgs, manual: Manual) -> anyhow::Result<ExitCode> {
     let mut signals = take_signals()?;
-    let runtime = runtime_with_traces(loaded, Role::Dev, "dev")?;
+    let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Dev, "dev")? };
     let traces = runtime.traces.clone();
     let node = start_dev(&loaded.config, args.repair_ids, runtime).await?;
     print_output(&banner(&node, loaded.config.anonymous_create(Role::Dev)))?;
@@ -244,9 +248,9 @@ async fn dev(loaded: &Loaded, args: &DevArgs) -> anyhow::Result<ExitCode> {
     Ok(wait_until_stopped(failed, stop_with_traces(node.stop(), &traces), &mut signals).await)
 }
 
-async fn serve(loaded: &Loaded, args: &ServeArgs) -> anyhow::Result<ExitCode> {
+async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Result<ExitCode> {
     let mut signals = take_signals()?;
-    let runtime = runtime_with_traces(loaded, Role::Serve, "serve")?;
+    let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Serve, "serve")? };
     let traces = runtime.traces.clone();
     let repairs = Repairs { ids: args.repair_ids, database: args.adopt_database };
     let node = start_serve(&loaded.config, repairs, runtime).await?;
@@ -330,8 +334,8 @@ async fn wait_until_stopped(failed: bool, stop: impl Future<Output = bool>, sign
 
 fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
     let log_level = telemetry::start(&loaded.config.log)?;
-    let traces = Traces::default();
-    Ok(Runtime { clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), log_level, traces })
+    let (traces, manual) = (Traces::default(), Manual::default());
+    Ok(Runtime { clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), log_level, traces, manual })
 }
 
 /// Creates the runtime environment of a node with a public port. Its traces are sent to the collector with the service

@@ -103,6 +103,12 @@ fn there_is_no_unfinished_code_ignored_test_or_fixed_sleep() {
 }
 
 #[test]
+fn no_crate_embeds_a_file_from_outside_its_folder() {
+    let violations: Vec<_> = SOURCES.iter().flat_map(files::embedded).collect();
+    expect_none(&violations);
+}
+
+#[test]
 fn the_top_level_contains_exactly_the_listed_entries() {
     expect_none(&files::top_level(&files::top_level_names(&repository())));
 }

@@ -250,6 +250,7 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         codec,
         cursors: Cursors::new(code_key, entropy()),
         cluster,
+        manual: runtime.manual,
     }
 }
 

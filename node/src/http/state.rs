@@ -15,6 +15,7 @@ use super::capacity::Capacity;
 use super::cursor::Cursors;
 use super::failures::Failures;
 use super::limits::LimitedClients;
+use super::manual::Manual;
 use super::sessions::Sessions;
 use crate::clicks::{Collector, Countries};
 use crate::domain::alias::Alias;
@@ -120,6 +121,8 @@ pub struct Api {
     pub cursors: Cursors,
     /// Shows the state of all servers.
     pub cluster: InspectCluster,
+    /// The pages for operators.
+    pub manual: Manual,
 }
 
 /// Settings of the public port.

@@ -19,7 +19,7 @@ it has depends on its role. Counters start at 0 with each process. Labels never 
 
 The [dashboards](../dashboards/README.md) show the important metrics, and the [runbook](runbook.md) explains the alerts.
 
-This page is generated from the code with `make metrics`.
+This page is generated from the code with `make docs`.
 
 | metric | type | unit | labels | meaning |
 |---|---|---|---|---|

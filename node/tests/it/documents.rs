@@ -1,25 +1,25 @@
-//! The OpenAPI document, Swagger UI, and the pages that explain problems.
+//! The generated documents, Swagger UI, and the pages that explain problems.
+
+mod commands;
 
 use crate::support::TestNode;
 
+/// With `STINT_WRITE_DOCS=1`, the test writes the files instead (`make docs`).
 #[test]
-fn the_committed_openapi_document_is_what_the_code_generates() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/openapi.json");
-    let committed = std::fs::read_to_string(path).unwrap();
-    assert!(committed == stint::http::document(), "docs/openapi.json is not up to date: run `make openapi`");
-}
-
-/// With `STINT_WRITE_DOCS=1`, the test writes the page instead (`make metrics`).
-#[test]
-fn the_committed_page_of_metrics_is_what_the_code_declares() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/metrics.md");
-    let page = stint::metrics::document().unwrap();
-    #[expect(clippy::disallowed_methods, reason = "a switch of this test alone")]
-    if std::env::var("STINT_WRITE_DOCS").is_ok() {
-        std::fs::write(path, &page).unwrap();
+fn the_generated_documents_are_up_to_date() {
+    let documents = [
+        ("openapi.json", stint::http::document()),
+        ("metrics.md", stint::metrics::document().unwrap()),
+        ("commands.md", commands::page()),
+    ];
+    for (name, text) in documents {
+        let path = format!("../docs/{name}");
+        #[expect(clippy::disallowed_methods, reason = "a switch of this test alone")]
+        if std::env::var("STINT_WRITE_DOCS").is_ok() {
+            std::fs::write(&path, &text).unwrap();
+        }
+        assert!(std::fs::read_to_string(path).unwrap_or_default() == text, "docs/{name} is outdated: run `make docs`");
     }
-    let committed = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(committed == page, "docs/metrics.md is not up to date: run `make metrics`");
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Violation;
-use crate::source::Source;
+use crate::source::{Source, crate_of};
 
 /// In other projects, files with more than 1,000 lines were always the hardest to read.
 const MAX_LINES: usize = 500;
@@ -81,6 +81,16 @@ pub(crate) fn forbidden(source: &Source) -> Vec<Violation> {
     violations
 }
 
+/// A crate embeds no files from outside its folder. Its package would lack them, and an edit of the docs would compile it.
+pub(crate) fn embedded(source: &Source) -> Vec<Violation> {
+    // The number of folders between the crate's and the file.
+    let depth = source.path.matches('/').count() - crate_of(&source.path).matches('/').count() - 1;
+    let outside = "../".repeat(depth + 1);
+    let starts = ["include_str", "include_bytes"].map(|name| format!("{name}!(\"{outside}"));
+    let lines = (1..).zip(source.text.lines()).filter(|(_, line)| starts.iter().any(|start| line.contains(start)));
+    lines.map(|(line, _)| Violation::new(&source.path, line, "this embeds a file from outside the crate")).collect()
+}
+
 fn is_sleep(path: &[String]) -> bool {
     let ends_with = |end: &[&str]| path.len() >= end.len() && path[path.len() - end.len()..] == *end;
     ends_with(&["time", "sleep"]) || ends_with(&["thread", "sleep"])
@@ -111,7 +121,7 @@ pub(crate) fn top_level_names(root: &Path) -> BTreeSet<String> {
     names.filter(|name| !LEFT_BEHIND.contains(&name.as_str())).collect()
 }
 
-/// All files with this extension below `dir`, sorted. Leaves out hidden directories and [`LEFT_BEHIND`].
+/// All files with this extension below `dir`, sorted. Leaves out links, hidden directories and [`LEFT_BEHIND`].
 pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut waiting = vec![dir.to_owned()];
@@ -121,7 +131,7 @@ pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if path.is_dir() && !name.starts_with('.') && !LEFT_BEHIND.contains(&&*name) {
                 waiting.push(path);
-            } else if path.is_file() && path.extension().is_some_and(|found| found == extension) {
+            } else if path.is_file() && !path.is_symlink() && path.extension().is_some_and(|found| found == extension) {
                 found.push(path);
             }
         }
@@ -138,6 +148,13 @@ pub(crate) fn shown(root: &Path, path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_that_is_embedded_from_outside_the_crate_is_reported() {
+        let text = "include_str!(\"../../static/a.css\");\ninclude_str!(\"../../../docs/a.md\");";
+        let violations = embedded(&Source::parse("node/src/http/a.rs", text));
+        assert_eq!(violations.iter().map(|violation| violation.line).collect::<Vec<_>>(), [2]);
+    }
 
     /// The lines with violations in a file with this text.
     fn lines(rule: impl Fn(&Source) -> Vec<Violation>, path: &str, text: &str) -> Vec<usize> {

@@ -29,8 +29,13 @@ fn start(allocator: &Arc<CuttableAllocator>) -> ServeNode {
     let (subscriber, log_level) = telemetry::subscriber(&loaded.config.log, false, std::io::sink);
     // The log level can only be changed while the subscriber exists.
     Box::leak(Box::new(subscriber));
-    let runtime =
-        Runtime { clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), log_level, traces: Traces::default() };
+    let runtime = Runtime {
+        clock: Arc::new(SystemClock),
+        entropy: Arc::new(OsEntropy),
+        log_level,
+        traces: Traces::default(),
+        manual: crate::http::Manual::default(),
+    };
     start_ids_only(
         &loaded.config,
         Arc::clone(allocator) as _,

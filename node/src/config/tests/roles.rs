@@ -233,10 +233,12 @@ fn settings(manifest: &str) -> Vec<(&str, &str)> {
 #[test]
 fn the_settings_for_nodes_on_kubernetes_are_complete() {
     let nothing: [&str; 0] = [];
-    let mut ids_only = settings(include_str!("../../../../compose/kubernetes/ids-only.yaml"));
+    let [ids_only, shortener] = ["ids-only", "shortener"]
+        .map(|name| std::fs::read_to_string(format!("../compose/kubernetes/{name}.yaml")).unwrap());
+    let mut ids_only = settings(&ids_only);
     ids_only.extend([SECRET, ("STINT_ADMIN_KEY", "sixteen-letters!")]);
     assert_eq!(serve(&ids_only).0, nothing);
-    let mut shortener = settings(include_str!("../../../../compose/kubernetes/shortener.yaml"));
+    let mut shortener = settings(&shortener);
     shortener.extend([SECRET, CODE_KEY, DATABASE]);
     assert_eq!(serve(&shortener), (vec![], vec![]));
 }

@@ -1,10 +1,12 @@
 //! Checks that `config.default.toml`, `docs/configuration.md` and the Rust types agree.
 
+use std::sync::LazyLock;
+
 use super::super::environment::{ALIASES, variable_of};
 use super::super::layers::{DEFAULTS, Schema};
 use super::Case;
 
-const DOCS: &str = include_str!("../../../../docs/configuration.md");
+static DOCS: LazyLock<String> = LazyLock::new(|| std::fs::read_to_string("../docs/configuration.md").unwrap());
 
 #[test]
 fn the_defaults_are_a_valid_configuration_that_changes_nothing() {

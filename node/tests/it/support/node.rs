@@ -1,10 +1,11 @@
 //! A whole node in this process, with free ports and its own directory.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use stint::app::{DevNode, Runtime, start_dev};
 use stint::config::{Disk, Flag, Inputs, Role, load};
+use stint::http::Manual;
 use stint::ports::clock::SystemClock;
 use stint::ports::entropy::OsEntropy;
 use stint::telemetry;
@@ -12,6 +13,11 @@ use stint::telemetry::traces::Traces;
 use tempfile::TempDir;
 
 use super::Client;
+
+static MANUAL: LazyLock<Manual> = LazyLock::new(|| {
+    let page = |name: &str| &*std::fs::read_to_string(format!("manual/{name}.md")).expect("the page is there").leak();
+    Manual { runbook: page("runbook"), allocator: page("allocator"), database: page("database") }
+});
 
 /// A running `dev` node.
 pub(crate) struct TestNode {
@@ -91,6 +97,7 @@ pub(crate) async fn open(dir: &Path, settings: &[(&'static str, &str)], repair: 
         entropy: Arc::new(OsEntropy),
         log_level,
         traces: Traces::start(&config.trace, "dev")?,
+        manual: *MANUAL,
     };
     start_dev(&config, repair, runtime).await
 }

@@ -156,8 +156,6 @@ mod tests {
 
     use super::*;
 
-    const RUNBOOK: &str = include_str!("../../../../../docs/runbook.md");
-
     #[test]
     fn every_finding_leads_to_a_section_of_the_runbook() {
         let (names, links_last) = (vec!["allocator-3:7101".to_owned()], Some(Duration::from_mins(9)));
@@ -175,7 +173,7 @@ mod tests {
             Finding::RedisDown,
             Finding::FewWorkerIds { leased: 901 },
         ];
-        let runbook = RUNBOOK.to_lowercase();
+        let runbook = std::fs::read_to_string("../docs/runbook.md").unwrap().to_lowercase();
         for finding in findings {
             let section = Advice::about(&finding).section;
             assert!(runbook.contains(&format!("\n## {section}\n")), "{finding:?}: {section}");

@@ -15,12 +15,8 @@ use crate::http::state::Api;
 use crate::http::ui::layout::{Layout, Section, page};
 use crate::http::ui::session::Session;
 
-/// The names, titles and texts of the documents.
-static DOCUMENTS: [(&str, &str, &str); 3] = [
-    ("runbook", "Runbook", include_str!("../../../../../docs/runbook.md")),
-    ("allocator", "Allocators", include_str!("../../../../../docs/allocator.md")),
-    ("database", "Postgres", include_str!("../../../../../docs/database.md")),
-];
+/// The names of the documents.
+const DOCUMENTS: [&str; 3] = ["runbook", "allocator", "database"];
 
 /// The template of the pages.
 #[derive(Template)]
@@ -34,13 +30,15 @@ struct ManualPage {
 
 /// One route for each document.
 pub(super) fn routes() -> Router<Arc<Api>> {
-    DOCUMENTS.iter().fold(Router::new(), |routes, (name, ..)| routes.route(&format!("/docs/{name}"), get(show)))
+    DOCUMENTS.iter().fold(Router::new(), |routes, name| routes.route(&format!("/docs/{name}"), get(show)))
 }
 
 async fn show(State(api): State<Arc<Api>>, session: Option<Session>, uri: Uri) -> Response {
-    let asked = uri.path().rsplit('/').next();
-    let found = DOCUMENTS.iter().find(|(name, ..)| Some(*name) == asked);
-    let &(_, title, markdown) = found.expect("each route has its document");
+    let (title, markdown) = match uri.path().rsplit('/').next() {
+        Some("allocator") => ("Allocators", api.manual.allocator),
+        Some("database") => ("Postgres", api.manual.database),
+        _ => ("Runbook", api.manual.runbook),
+    };
     let layout = Layout::new(&api, session.as_ref(), Section::Cluster);
     let text = to_html(markdown, &layout.base);
     page(StatusCode::OK, &ManualPage { layout, title, text })
@@ -90,8 +88,7 @@ fn address(link: &str, base: &str) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());
     }
-    let (name, anchor) =
-        link.split_once(".md").filter(|(name, _)| DOCUMENTS.iter().any(|(known, ..)| known == name))?;
+    let (name, anchor) = link.split_once(".md").filter(|(name, _)| DOCUMENTS.contains(name))?;
     Some(format!("{base}/docs/{name}{anchor}"))
 }
 
@@ -111,8 +108,9 @@ mod tests {
 
     #[test]
     fn documents_contain_no_styles_that_browsers_would_refuse() {
-        for (name, _, markdown) in DOCUMENTS {
-            assert!(!to_html(markdown, "").contains(" style="), "{name}");
+        for name in DOCUMENTS {
+            let markdown = std::fs::read_to_string(format!("manual/{name}.md")).unwrap();
+            assert!(!to_html(&markdown, "").contains(" style="), "{name}");
         }
     }
 }

@@ -1,0 +1,12 @@
+//! The pages for operators that a node serves below `/docs`.
+
+/// The pages, in Markdown. The binary contains them, and passes them in.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Manual {
+    /// `docs/runbook.md`
+    pub runbook: &'static str,
+    /// `docs/allocator.md`
+    pub allocator: &'static str,
+    /// `docs/database.md`
+    pub database: &'static str,
+}

@@ -1,0 +1,78 @@
+//! Generates `docs/commands.md` from the definition of the command line.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use clap::{Arg, Command};
+use stint::cli::Invocation;
+
+const HEAD: &str = "# Commands
+
+All commands of `stint`, with their arguments and flags. Without a command, `stint` runs `stint dev`. Add `--help` to a
+command to see examples. Each command accepts `--config FILE`, a TOML file with [settings](configuration.md).
+
+The exit code is 0 for success, 1 for a failure, and 64 for wrong arguments or a wrong configuration.
+
+This page is generated from the code with `make docs`.
+";
+
+/// A flag that this many commands have is explained only once.
+const SHARED_BY: usize = 5;
+
+pub(super) fn page() -> String {
+    let mut program = Invocation::definition();
+    program.build();
+    let commands = leaves(&program);
+    let mut uses = BTreeMap::<String, usize>::new();
+    for argument in commands.iter().flat_map(|command| arguments(command)) {
+        *uses.entry(row(argument)).or_default() += 1;
+    }
+    let mut page = HEAD.to_owned();
+    for command in commands {
+        let (name, about) = (command.get_bin_name().unwrap(), command.get_about().unwrap().to_string());
+        write!(page, "\n## `{name}`\n\n{}.", about.trim_end_matches('.')).unwrap();
+        let (shared, own): (Vec<_>, Vec<_>) = arguments(command).partition(|flag| uses[&row(flag)] >= SHARED_BY);
+        if !shared.is_empty() {
+            let names: Vec<_> = shared.iter().map(|flag| format!("`--{}`", flag.get_long().unwrap())).collect();
+            write!(page, "\n[Shared flags](#shared-flags): {}.", names.join(", ")).unwrap();
+        }
+        page += "\n";
+        page += &table(own.into_iter().map(row));
+    }
+    page + "\n## Shared flags\n" + &table(uses.into_iter().filter(|(_, uses)| *uses >= SHARED_BY).map(|(row, _)| row))
+}
+
+/// The commands that have no subcommands.
+fn leaves(command: &Command) -> Vec<&Command> {
+    if !command.has_subcommands() {
+        return vec![command];
+    }
+    command.get_subcommands().filter(|command| command.get_name() != "help").flat_map(leaves).collect()
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|argument| !argument.is_global_set() && argument.get_id() != "help")
+}
+
+fn table(rows: impl Iterator<Item = String>) -> String {
+    let rows: String = rows.collect();
+    if rows.is_empty() { rows } else { format!("\n| argument | meaning |\n|---|---|\n{rows}") }
+}
+
+fn row(argument: &Arg) -> String {
+    let help = argument.get_long_help().or(argument.get_help()).expect("each argument has a help text");
+    let mut sentences = vec![help.to_string()];
+    if argument.get_action().takes_values() {
+        sentences.extend(argument.get_possible_values().iter().map(|value| match value.get_help() {
+            Some(help) => format!("`{}`: {help}", value.get_name()),
+            None => format!("`{}`", value.get_name()),
+        }));
+        let defaults = argument.get_default_values().iter();
+        sentences.extend(defaults.map(|value| format!("Default: `{}`", value.display())));
+    }
+    if argument.is_required_set() && !argument.is_positional() {
+        sentences.push("Required".to_owned());
+    }
+    let meaning = sentences.iter().map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join(". ");
+    format!("| `{argument}` | {} |\n", meaning.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|"))
+}
