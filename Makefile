@@ -1,12 +1,16 @@
 # The targets that people and CI use. The line with `##` above a target is its description, which `make` prints.
 
-.PHONY: help test verify fix tools up down smoke openapi metrics chart bench bench-cluster instructions chaos chaos-short \
-	fuzz sim sim-faults loadtest billion
+.PHONY: help quick test test-loadtest lint checks verify fix tools up down smoke docs chart package bench bench-cluster \
+	instructions chaos chaos-short fuzz sim sim-faults loadtest billion
 
 # All packages except the load tester, whose TLS features must not get into the server. With any other selection of
 # packages, cargo compiles many dependencies again.
 SERVER = --workspace --exclude stint-loadtest
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
+# The unit tests that start Postgres or Redis have one of these in their names.
+WITHOUT_SERVERS = --skip postgres --skip redis --skip ids::conformance::fallback --skip limits::shared
+# Tests often wait for servers, so more of them run at once than there are cores.
+export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
 
 ## Lists the targets. This is what `make` does without a target.
 help:
@@ -15,22 +19,40 @@ help:
 		text != "" && /^[a-z-]+:/ { sub(/:.*/, ""); printf "  %-14s %s\n", $$0, text } \
 		{ text = "" }' $(firstword $(MAKEFILE_LIST))
 
-## Installs what the tests need, and runs all tests.
+## Runs the unit tests that need no servers, and the rules on files. Some of them: make quick ONLY=domain::label
+quick:
+	cargo test --quiet $(SERVER) --lib --test tidy -- $(WITHOUT_SERVERS) $(ONLY)
+
+## Installs what the tests need, and runs all tests. Some of them: make test ONLY=links::  With more data: LONG=1
 test: tools
-	cargo test $(SERVER)
+	$(if $(LONG),STINT_TEST_LONG=1 STINT_SIM_SEEDS=50 )cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
+	$(if $(ONLY),,$(MAKE) test-loadtest)
+
+## Runs the tests of the load tester, which `make test` includes.
+test-loadtest:
 	cargo test -p stint-loadtest
 
-## Checks what must hold before a change is merged: format, lints, tests, alerts, Kubernetes, pages, the API, and faults.
-verify:
+## Checks the format, the lints of Rust and scripts, the packages, and the dashboards and alerts.
+lint: tools
 	cargo fmt --all --check
 	cargo clippy $(SERVER) --all-targets -- -D warnings
 	cargo clippy -p stint-loadtest --all-targets -- -D warnings
-	$(MAKE) test
+	.ci/lint
+	.ci/package --quick
 	dashboards/check
+
+## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, and faults.
+checks:
 	.ci/kubernetes
 	.ci/pages
 	.ci/api
 	$(MAKE) chaos-short
+
+## Checks what must hold before a change is merged: `lint`, `test LONG=1` and `checks`.
+verify:
+	$(MAKE) lint
+	$(MAKE) test LONG=1
+	$(MAKE) checks
 
 ## Formats the code, and applies the fixes that clippy suggests.
 fix:
@@ -66,13 +88,13 @@ smoke:
 loadtest:
 	.ci/loadtest
 
-## Generates docs/openapi.json from the code.
-openapi:
-	cargo run --quiet --bin stint -- openapi > docs/openapi.json
+## Generates openapi.json, commands.md and metrics.md in docs/ from the code.
+docs:
+	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_generated_documents_are_up_to_date
 
-## Generates docs/metrics.md from the code.
-metrics:
-	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_committed_page_of_metrics
+## Makes the packages of the crates, installs the program from them outside the checkout, and runs it.
+package:
+	.ci/package
 
 ## Copies the dashboards and alert rules into the Helm chart.
 chart:

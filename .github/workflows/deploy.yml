@@ -8,7 +8,7 @@
 #              this workflow requests it too
 #   secrets    DEPLOY_KEY: a private SSH key that is only used for this
 #              DEPLOY_KNOWN_HOSTS: the output of `ssh-keyscan`, after you have compared it with the host's keys
-# docs/deploy.md explains how to prepare the host.
+# docs/deploy-from-github.md explains how to prepare the host.
 name: deploy
 on:
   workflow_run:

@@ -91,5 +91,5 @@ pub(crate) fn all(seeds: impl IntoIterator<Item = u64>, judge: impl Fn(u64) -> R
 }
 
 fn replay(seed: u64) -> String {
-    format!("\nreplay it: {SEED}={seed} cargo test -p stint --test sim {TEST} -- --exact --nocapture\n")
+    format!("\nreplay it: {SEED}={seed} make sim\n")
 }

@@ -8,14 +8,13 @@ use serde_json::json;
 
 use crate::bulk::{NDJSON, lines, send};
 use crate::support::fleet::{Fleet, FleetOptions, create, create_eventually, followed};
-use crate::support::{Program, Redis, eventually, in_parallel, real_urls};
+use crate::support::{Program, Redis, eventually, in_parallel, real_urls, some_real_urls};
 
 /// Creates a link for every URL through the nodes in turn, and follows each through the other two.
-async fn create_and_follow_the_real_urls(source: &'static str) {
+async fn create_and_follow_the_real_urls(source: &'static str, offset: usize) {
     let fleet = Fleet::start(FleetOptions { source, replicas: 1, ..FleetOptions::default() }).await;
     let clients: Vec<_> = (0..3).map(|node| fleet.client(node)).collect();
-    let urls: HashSet<String> = real_urls().into_iter().collect();
-    let urls: Vec<_> = urls.into_iter().enumerate().collect();
+    let urls: Vec<_> = some_real_urls(offset).into_iter().enumerate().collect();
     let codes = in_parallel(48, &urls, async |(n, url)| create(&clients[n % 3], url).await).await;
     let distinct: HashSet<_> = codes.iter().collect();
     assert_eq!(distinct.len(), urls.len(), "every URL has its own code");
@@ -35,22 +34,22 @@ async fn create_and_follow_the_real_urls(source: &'static str) {
 
 #[tokio::test]
 async fn real_urls_work_with_link_keys_from_the_allocators() {
-    create_and_follow_the_real_urls("raft").await;
+    create_and_follow_the_real_urls("raft", 1).await;
 }
 
 #[tokio::test]
 async fn real_urls_work_with_link_keys_from_redis() {
-    create_and_follow_the_real_urls("redis").await;
+    create_and_follow_the_real_urls("redis", 2).await;
 }
 
 #[tokio::test]
 async fn real_urls_work_with_link_keys_from_postgres() {
-    create_and_follow_the_real_urls("postgres").await;
+    create_and_follow_the_real_urls("postgres", 3).await;
 }
 
 #[tokio::test]
 async fn real_urls_work_with_snowflake_ids() {
-    create_and_follow_the_real_urls("snowflake").await;
+    create_and_follow_the_real_urls("snowflake", 4).await;
 }
 
 /// The sum of a counter over all nodes.
