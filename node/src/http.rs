@@ -1,4 +1,7 @@
 //! The public port: routes, errors, and the layers that every request passes through.
+//!
+//! Imports go one way: the server and the router use the pages (`ui`), the pages use the API (`routes`), and both use
+//! `html`. All other modules are below these.
 
 mod account;
 pub mod brand;
@@ -7,6 +10,7 @@ pub mod cursor;
 pub mod error;
 mod extract;
 pub mod failures;
+mod html;
 mod layers;
 pub mod limits;
 mod manual;

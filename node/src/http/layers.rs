@@ -11,10 +11,10 @@ use axum::response::{IntoResponse, Response};
 
 use super::account;
 use super::error::{PROBLEM_JSON, Problem, ProblemKind};
+use super::html::message;
+use super::html::session::KnownSession;
 use super::limits::Sender;
 use super::state::{IdApi, RequestId};
-use super::ui::message;
-use super::ui::session::KnownSession;
 use super::visitors::{wants_html, wants_json};
 use crate::domain::alias::is_reserved;
 use crate::domain::target_url::TargetUrl;

@@ -19,7 +19,7 @@ use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
 use super::routes::{
-    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, problems, reports, stats, workers,
+    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, reports, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
@@ -109,7 +109,7 @@ fn complete(own: Router<Arc<IdApi>>, api: Arc<IdApi>) -> Routes {
         .merge(id_routes())
         .route("/static/{file}", get(ui::static_files::file))
         .route("/openapi.json", get(async move || openapi(document)))
-        .route("/docs/problems/{slug}", get(problems::problem))
+        .route("/docs/problems/{slug}", get(ui::problems::problem))
         .route("/docs", get(docs::moved))
         .route("/docs/", get(docs::file))
         .route("/docs/{*path}", get(docs::file))

@@ -1,4 +1,4 @@
-//! One module per resource.
+//! The API and the redirects, with one module per resource. Nothing here uses a page.
 
 pub(super) mod audit;
 pub(super) mod cluster;
@@ -10,7 +10,6 @@ pub(super) mod ids;
 pub(super) mod keys;
 pub(super) mod links;
 pub(super) mod namespaces;
-pub(super) mod problems;
 pub(super) mod reports;
 pub(super) mod stats;
 pub(super) mod workers;

@@ -4,16 +4,13 @@
 
 mod abuse;
 mod cluster;
-mod format;
 mod home;
 mod ids;
-mod layout;
 mod link;
 mod links;
 mod login;
-pub(super) mod message;
+pub(super) mod problems;
 mod report;
-pub(super) mod session;
 pub(super) mod static_files;
 mod statistics;
 

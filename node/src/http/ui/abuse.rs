@@ -10,14 +10,14 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
 
-use super::format::{day, sentence, time, without_scheme};
-use super::layout::{Layout, Section, page};
 use super::links::obstacle;
-use super::session::{CheckedForm, Session};
 use crate::domain::hosts::HostPattern;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::Problem;
+use crate::http::html::format::{day, sentence, time, without_scheme};
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{CheckedForm, Session};
 use crate::http::routes::reports::dismiss;
 use crate::http::state::Api;
 use crate::ports::abuse_store::{DomainEntry, Report};

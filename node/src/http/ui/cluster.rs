@@ -15,10 +15,10 @@ use axum::routing::get;
 
 use self::advice::Advice;
 use self::panels::{Level, Panel, panels};
-use super::format::time;
-use super::layout::{Layout, Section, page};
-use super::session::Session;
 use crate::http::error::Problem;
+use crate::http::html::format::time;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::Session;
 use crate::http::state::Api;
 use crate::service::cluster::Overview;
 

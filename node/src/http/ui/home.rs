@@ -10,16 +10,16 @@ use axum::response::Response;
 use axum::routing::get;
 use serde::Deserialize;
 
-use super::format::{end_of_day, number, sentence, without_scheme};
-use super::layout::{Layout, Section, page};
-use super::message::send_to;
-use super::session::{
-    LARGEST_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first,
-};
 use crate::domain::access::Scope;
 use crate::domain::link::Link;
 use crate::http::error::Problem;
 use crate::http::extract::SingleLinkCreator;
+use crate::http::html::format::{end_of_day, number, sentence, without_scheme};
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::message::send_to;
+use crate::http::html::session::{
+    LARGEST_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first,
+};
 use crate::http::routes::links::create;
 use crate::http::routes::links::wire::CreateLinkRequest;
 use crate::http::state::Api;

@@ -16,12 +16,12 @@ use serde::Deserialize;
 
 use self::origin::Origin;
 use self::requests::{Drawn, NewNamespace, NewQuota, Wanted, find_origin};
-use super::format::{rounded, sentence, span};
-use super::layout::{Layout, Section, page};
-use super::session::{CheckedForm, Session};
 use crate::domain::permit::UseIds;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::Query;
+use crate::http::html::format::{rounded, sentence, span};
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{CheckedForm, Session};
 use crate::http::state::Api;
 use crate::ports::id_source::SNOWFLAKE;
 use crate::service::namespaces::Supply;

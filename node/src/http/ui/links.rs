@@ -15,15 +15,15 @@ use axum::routing::get;
 use serde::Deserialize;
 use url::form_urlencoded::Serializer;
 
-use super::format::{date_field, day, number, without_scheme};
-use super::layout::{Layout, Section, page};
-use super::session::Session;
 use crate::domain::access::Scope;
 use crate::domain::link::{Link, LinkState};
 use crate::domain::permit::{Permit, ReadLinks, Whose};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::Query;
+use crate::http::html::format::{date_field, day, number, without_scheme};
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::Session;
 use crate::http::state::Api;
 use crate::service::lists::ListRequest;
 

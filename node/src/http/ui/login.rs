@@ -11,12 +11,12 @@ use axum::{Extension, Router};
 use serde::Deserialize;
 use url::{Position, Url};
 
-use super::layout::{Layout, Section, page};
-use super::session::{SMALL_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites};
 use crate::domain::access::ApiKeyHash;
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::Problem;
 use crate::http::extract::Query;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{SMALL_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites};
 use crate::http::limits::Sender;
 use crate::http::sessions::{COOKIE, LIFETIME};
 use crate::http::state::Api;

@@ -10,11 +10,11 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
 
-use super::format::sentence;
-use super::layout::{Layout, Section, page};
-use super::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::Query;
+use crate::http::html::format::sentence;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
 use crate::http::limits::Sender;
 use crate::http::routes::follow::admit;
 use crate::http::routes::reports::{ReportReason, ReportRequest, report};

@@ -1,7 +1,7 @@
 //! What the page says about each finding: what is wrong, what to do, what happens otherwise, and where to read more.
 
 use super::panels::{headroom, short_name, used_replicas};
-use crate::http::ui::format::sentence;
+use crate::http::html::format::sentence;
 use crate::service::cluster::{Finding, Overview};
 
 /// A finding in words.

@@ -11,9 +11,9 @@ use axum::response::Response;
 use axum::routing::get;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
 
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::Session;
 use crate::http::state::Api;
-use crate::http::ui::layout::{Layout, Section, page};
-use crate::http::ui::session::Session;
 
 /// The names of the documents.
 const DOCUMENTS: [&str; 3] = ["runbook", "allocator", "database"];

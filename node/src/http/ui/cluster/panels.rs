@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stint_idgen::allocator::HolderStatus;
 
-use crate::http::ui::format::{number, rounded, span};
+use crate::http::html::format::{number, rounded, span};
 use crate::service::cluster::{Member, MemberState, Overview, Replica, ReservedIds};
 
 /// How many rows a table shows.

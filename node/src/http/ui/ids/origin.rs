@@ -4,7 +4,7 @@ use stint_idgen::allocator::{GrantFate, GrantRecord};
 use stint_idgen::base62;
 
 use crate::domain::timestamp::UnixMs;
-use crate::http::ui::format::{day, number, time};
+use crate::http::html::format::{day, number, time};
 use crate::ports::id_source::IdRun;
 use crate::service::decode_ids::{DecodedId, IdState, Trace};
 

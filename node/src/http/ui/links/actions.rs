@@ -13,12 +13,12 @@ use url::form_urlencoded::{self, Serializer};
 use super::split_tags;
 use crate::domain::permit::WriteLinks;
 use crate::http::error::{Problem, ProblemKind};
+use crate::http::html::format::without_scheme;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{CheckedForm, Session};
 use crate::http::routes::links::wire::{DisabledBody, UpdateLinkRequest};
 use crate::http::routes::links::{find, refused};
 use crate::http::state::Api;
-use crate::http::ui::format::without_scheme;
-use crate::http::ui::layout::{Layout, Section, page};
-use crate::http::ui::session::{CheckedForm, Session};
 
 /// The selected links, and what to do with them.
 #[derive(Debug, Deserialize)]

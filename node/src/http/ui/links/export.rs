@@ -19,9 +19,9 @@ use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::Problem;
 use crate::http::extract::{Query, unknown_key};
+use crate::http::html::session::Session;
 use crate::http::spreadsheet::{safe, safe_url};
 use crate::http::state::Api;
-use crate::http::ui::session::Session;
 
 /// How many links are read at a time.
 const ROWS: usize = 1000;

@@ -5,7 +5,7 @@ use jiff::Zoned;
 use crate::domain::statistics::calendar::{Calendar, Interval};
 use crate::domain::statistics::report::Counts;
 use crate::domain::timestamp::UnixMs;
-use crate::http::ui::format::number;
+use crate::http::html::format::number;
 
 /// The number of parts between the horizontal lines.
 const LINES: u64 = 4;

@@ -23,24 +23,24 @@ use crate::http::state::Api;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 /// Enough for a link with the longest URL, title and tags, with every byte encoded.
-pub(super) const LARGEST_FORM: usize = 256 << 10;
+pub(in crate::http) const LARGEST_FORM: usize = 256 << 10;
 /// Enough for a password, an API key or a report, and the address of a page, with every byte encoded.
 pub(in crate::http) const SMALL_FORM: usize = 16 << 10;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.
 #[derive(Clone, Debug)]
-pub(super) struct Session {
+pub(in crate::http) struct Session {
     /// What the visitor's API key allows.
-    pub(super) identity: Arc<Identity>,
+    pub(in crate::http) identity: Arc<Identity>,
     /// The name of the key.
-    pub(super) name: String,
+    pub(in crate::http) name: String,
     /// The value that the hidden field `csrf` of each form must have.
-    pub(super) csrf: String,
+    pub(in crate::http) csrf: String,
 }
 
 impl Session {
     /// The visitor, if their key has the right that a use case asks for.
-    pub(super) fn permit<R: Right>(&self) -> Result<Permit<R>, Problem> {
+    pub(in crate::http) fn permit<R: Right>(&self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(Arc::clone(&self.identity))?)
     }
 }
@@ -59,7 +59,7 @@ impl KnownSession {
     }
 
     /// The session, if it is known.
-    pub(super) fn get(&self) -> Option<&Session> {
+    pub(in crate::http) fn get(&self) -> Option<&Session> {
         self.0.get()
     }
 }
@@ -69,11 +69,11 @@ impl KnownSession {
 /// A field that the visitor left empty is sent as `""`, so use `String` instead of `Option`. Fields that can be missing
 /// or repeated, such as checkboxes, are a `Vec` with `#[serde(default)]`.
 #[derive(Debug)]
-pub(super) struct CheckedForm<T> {
+pub(in crate::http) struct CheckedForm<T> {
     /// Who submitted it.
-    pub(super) session: Session,
+    pub(in crate::http) session: Session,
     /// Its fields.
-    pub(super) form: T,
+    pub(in crate::http) form: T,
 }
 
 #[derive(Deserialize)]
@@ -106,7 +106,7 @@ impl FromRequestParts<Arc<Api>> for Session {
 
 /// Leads to the sign-in page, and from there back to the page with this address. If a form was submitted, the visitor
 /// reads that nothing was saved.
-pub(super) fn sign_in_first(api: &Api, request: &Parts) -> Response {
+pub(in crate::http) fn sign_in_first(api: &Api, request: &Parts) -> Response {
     let page = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
     let next: String = byte_serialize(page.as_bytes()).collect();
     let unsaved = if request.method.is_safe() { "" } else { "&unsaved=yes" };
@@ -138,7 +138,7 @@ async fn read_checked<T: DeserializeOwned>(
 
 /// Refuses a form that another site submits on behalf of its visitors. Programs don't say where a form comes from, and
 /// other sites can't misuse them like this.
-pub(super) fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
+pub(in crate::http) fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
     if is_from_own_page(headers, &api.settings.public_url) == Some(false) {
         return Err(Problem::new(
             ProblemKind::ForeignForm,
@@ -149,7 +149,7 @@ pub(super) fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), P
 }
 
 /// Refuses a form that wasn't made for this session.
-pub(super) fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
+pub(in crate::http) fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
     let Token { csrf } = parse_fields(fields)?;
     if csrf.as_bytes().ct_eq(session.csrf.as_bytes()).into() {
         return Ok(());

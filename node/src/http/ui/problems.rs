@@ -7,8 +7,8 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 
 use crate::http::error::{Problem, ProblemKind};
+use crate::http::html::message;
 use crate::http::state::IdApi;
-use crate::http::ui::message;
 
 /// What a problem means.
 pub(in crate::http) async fn problem(

@@ -29,7 +29,7 @@ const HEADERS: [(HeaderName, &str); 5] = [
 
 /// The part of the site to which a page belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Section {
+pub(in crate::http) enum Section {
     /// The front page, and errors for visitors who have signed in.
     Home,
     /// The lists of links, and the pages of single links.
@@ -46,34 +46,34 @@ pub(super) enum Section {
 
 /// What `base.html` shows around the content. Each template that extends it has a field `layout` of this type.
 #[derive(Debug)]
-pub(super) struct Layout {
+pub(in crate::http) struct Layout {
     /// The name and look of the site.
-    pub(super) brand: Arc<Brand>,
+    pub(in crate::http) brand: Arc<Brand>,
     /// What all addresses of own pages begin with: the path of the public URL, such as `/s`, or nothing.
-    pub(super) base: String,
+    pub(in crate::http) base: String,
     /// The current part of the site.
-    pub(super) section: Section,
+    pub(in crate::http) section: Section,
     /// The name of the API key with which the visitor has signed in.
-    pub(super) signed_in: Option<String>,
+    pub(in crate::http) signed_in: Option<String>,
     /// The value of the hidden field `csrf`, which each form with `method="post"` must contain.
-    pub(super) csrf: String,
+    pub(in crate::http) csrf: String,
     /// Whether the visitor may see and change everything.
-    pub(super) is_admin: bool,
+    pub(in crate::http) is_admin: bool,
     /// What the visitor's API key allows.
     scopes: Scopes,
 }
 
 /// A page in the navigation.
-pub(super) struct MenuItem {
-    pub(super) title: &'static str,
+pub(in crate::http) struct MenuItem {
+    pub(in crate::http) title: &'static str,
     /// Its path below `base`.
-    pub(super) path: &'static str,
-    pub(super) is_current: bool,
+    pub(in crate::http) path: &'static str,
+    pub(in crate::http) is_current: bool,
 }
 
 impl Layout {
     /// The frame of a page for the visitor with this session, if any.
-    pub(super) fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
+    pub(in crate::http) fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
         let scopes = session.map_or_else(Scopes::default, |session| session.identity.caller.scopes);
         Self {
             brand: Arc::clone(&api.settings.brand),
@@ -87,12 +87,12 @@ impl Layout {
     }
 
     /// Whether the page has a navigation.
-    pub(super) fn has_menu(&self) -> bool {
+    pub(in crate::http) fn has_menu(&self) -> bool {
         self.section != Section::None
     }
 
     /// The pages that a visitor who has signed in can open.
-    pub(super) fn menu(&self) -> Vec<MenuItem> {
+    pub(in crate::http) fn menu(&self) -> Vec<MenuItem> {
         let all = [
             ("Links", "/ui/links", Section::Links, Scope::LinksRead),
             ("IDs", "/ui/ids", Section::Ids, Scope::Ids),
@@ -105,7 +105,7 @@ impl Layout {
 }
 
 /// The response with a page.
-pub(super) fn page(status: StatusCode, template: &impl Template) -> Response {
+pub(in crate::http) fn page(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(html) => (status, HEADERS, html).into_response(),
         Err(error) => Problem::new(ProblemKind::Internal, "the page can't be shown").caused_by(error).into_response(),
