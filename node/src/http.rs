@@ -9,7 +9,6 @@ pub mod capacity;
 pub mod cursor;
 pub mod error;
 mod extract;
-pub mod failures;
 mod html;
 mod layers;
 pub mod limits;

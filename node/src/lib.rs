@@ -11,6 +11,7 @@
 //!   sources of IDs
 //! - [`storage`], [`cache`], [`ids`], [`clicks`], [`limits`]: implementations of the ports. Some of them use
 //!   [`redis_server`]
+//! - [`problem`]: the errors of the use cases, as clients receive them
 //! - [`http`], [`resp`], [`admin`], [`tasks`]: the entry points
 //! - [`client`]: the commands that talk to a server over HTTP
 //! - [`config`], [`cli`], [`telemetry`], [`metrics`], [`lifecycle`], [`data_dir`], [`keys_file`], [`hosts_file`]:
@@ -36,6 +37,7 @@ pub mod lifecycle;
 pub mod limits;
 pub mod metrics;
 pub mod ports;
+pub mod problem;
 pub mod program;
 pub mod redis_server;
 pub mod resp;

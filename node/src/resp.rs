@@ -18,11 +18,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
 
+pub use self::session::Commands;
 use self::session::Session;
-use crate::http::server::ServerLimits;
-use crate::http::state::IdApi;
-use crate::metrics::RespMetrics;
 
 /// The longest command, in bytes.
 const MAX_COMMAND: usize = 1024;
@@ -33,14 +32,16 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// What all connections share.
 pub struct RespServer {
-    /// The use cases, which are the same as for HTTP.
-    pub api: Arc<IdApi>,
+    /// What the commands use.
+    pub commands: Commands,
     /// Set if clients must use TLS.
     pub tls: Option<TlsAcceptor>,
-    /// The maximum number of connections. `header_timeout` is the time to sign in, and to take an answer.
-    pub limits: ServerLimits,
-    /// Metrics.
-    pub metrics: RespMetrics,
+    /// Open connections; one more is closed at once.
+    pub max_connections: usize,
+    /// How long a client may take to sign in, and to take an answer.
+    pub timeout: Duration,
+    /// Cancelled when the server must stop.
+    pub stopping: CancellationToken,
 }
 
 /// A command's name and arguments, and how many bytes they took.
@@ -53,7 +54,7 @@ impl RespServer {
         loop {
             tokio::select! {
                 accepted = listener.accept() => match accepted {
-                    Ok((stream, peer)) if connections.len() < server.limits.max_connections => {
+                    Ok((stream, peer)) if connections.len() < server.max_connections => {
                         connections.spawn(Arc::clone(&server).connect(stream, peer));
                     }
                     Ok(_) => tracing::debug!("a connection was refused: the limit http.max_connections is reached"),
@@ -61,7 +62,7 @@ impl RespServer {
                 },
                 // An error only ends its connection.
                 Some(_) = connections.join_next() => {}
-                () = server.api.stopping.cancelled() => break,
+                () = server.stopping.cancelled() => break,
             }
         }
         drop(listener);
@@ -72,9 +73,9 @@ impl RespServer {
         stream.set_nodelay(true)?;
         // Clients keep idle connections in pools. Only those whose machine has vanished are closed.
         rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
-        let session = Session::new(&self.api, &self.metrics, peer.ip());
+        let session = Session::new(&self.commands, peer.ip());
         let Some(tls) = &self.tls else { return self.converse(stream, session).await };
-        match self.api.stopping.run_until_cancelled(timeout(self.limits.header_timeout, tls.accept(stream))).await {
+        match self.stopping.run_until_cancelled(timeout(self.timeout, tls.accept(stream))).await {
             Some(stream) => self.converse(stream??, session).await,
             None => Ok(()),
         }
@@ -86,8 +87,8 @@ impl RespServer {
         mut session: Session<'_>,
     ) -> io::Result<()> {
         let (mut input, mut output) = (Vec::with_capacity(BUFFER), String::new());
-        let too_late = sleep_until(Instant::now() + self.limits.header_timeout);
-        let stopping = self.api.stopping.cancelled();
+        let too_late = sleep_until(Instant::now() + self.timeout);
+        let stopping = self.stopping.cancelled();
         tokio::pin!(too_late, stopping);
         while session.is_open() {
             let used = answer(&mut session, &input, &mut output).await;
@@ -97,7 +98,7 @@ impl RespServer {
                     stream.write_all(output.as_bytes()).await?;
                     stream.flush().await
                 };
-                timeout(self.limits.header_timeout, write).await??;
+                timeout(self.timeout, write).await??;
                 output.clear();
                 continue;
             }
@@ -108,7 +109,7 @@ impl RespServer {
                 read = stream.read_buf(&mut input) => if read? == 0 { break },
             }
         }
-        timeout(self.limits.header_timeout, stream.shutdown()).await?
+        timeout(self.timeout, stream.shutdown()).await?
     }
 }
 

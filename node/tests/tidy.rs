@@ -71,6 +71,12 @@ fn every_module_names_only_the_layers_below_it() {
 }
 
 #[test]
+fn inside_http_imports_go_one_way() {
+    let violations: Vec<_> = SOURCES.iter().flat_map(layers::inside_http).collect();
+    expect_none(&violations);
+}
+
+#[test]
 fn each_driver_and_framework_is_named_only_in_its_home() {
     let violations: Vec<_> = SOURCES.iter().flat_map(layers::homes).collect();
     expect_none(&violations);

@@ -107,7 +107,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         known: Arc::new(OwnServers { health, registry: registry.clone() }),
     };
     let api = Arc::new(link_api(id_parts, links, &runtime).await);
-    let frontend = ports.open(http::router(Arc::clone(&api)), Arc::clone(&api.common), &registry, &runtime)?;
+    let frontend = ports.open(http::router(Arc::clone(&api)), &api.common, &registry, &runtime)?;
     start_housekeeping(&background, &registry, raft_metrics, &store, &group, &runtime);
     Ok(DevNode {
         address,

@@ -22,7 +22,7 @@ use crate::http::state::IdApi;
 use crate::lifecycle::{Readiness, Tasks, raise_open_file_limit};
 use crate::metrics::{AdminMetrics, Registry, RespMetrics};
 use crate::ports::spawn::Spawn;
-use crate::resp::RespServer;
+use crate::resp::{Commands, RespServer};
 use crate::service::health::Health;
 
 /// How much longer than the deadline the servers may take, so that they can report what they cut off.
@@ -94,7 +94,7 @@ impl Ports {
     pub(super) fn open(
         self,
         router: Routes,
-        api: Arc<IdApi>,
+        api: &IdApi,
         registry: &Registry,
         runtime: &Runtime,
     ) -> anyhow::Result<Frontend> {
@@ -103,9 +103,16 @@ impl Ports {
         frontend.serve_admin(self.admin_listener, registry, api.health.clone(), runtime)?;
         if let Some(listener) = self.resp_listener {
             let listener = listen(listener).context(RESP_PORT)?;
-            let (tls, limits) = (self.resp_tls, frontend.limits);
+            let (tls, ServerLimits { max_connections, header_timeout: timeout, .. }) = (self.resp_tls, frontend.limits);
             tracing::info!(address = %listener.local_addr()?, tls = tls.is_some(), "serving the Redis protocol");
-            let server = RespServer { api, tls, limits, metrics: RespMetrics::new(registry) };
+            let commands = Commands {
+                ids: api.ids.clone(),
+                callers: api.callers.clone(),
+                limits: api.clients.limits.clone(),
+                failures: Arc::clone(&api.failures),
+                metrics: RespMetrics::new(registry),
+            };
+            let server = RespServer { commands, tls, max_connections, timeout, stopping: api.stopping.clone() };
             frontend.servers.start(RESP_PORT, server.serve(listener));
         }
         Ok(frontend)

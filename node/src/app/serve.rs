@@ -160,7 +160,7 @@ impl ServeNode {
         runtime: &Runtime,
     ) -> anyhow::Result<Self> {
         let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
-        let frontend = ports.open(router, api, &registry, runtime)?;
+        let frontend = ports.open(router, &api, &registry, runtime)?;
         background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
         Ok(Self { address, admin_address, public_url, frontend, background })
     }

@@ -5,7 +5,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -13,7 +12,7 @@ use ipnet::IpNet;
 
 use crate::domain::rate::{Client, Policy, Rate};
 use crate::metrics::LimitMetrics;
-use crate::service::limits::{Allowance, Excess, RateLimits};
+use crate::service::limits::{Allowance, Excess, RateLimits, whole_seconds};
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
@@ -97,17 +96,12 @@ fn hop_address(hop: &[u8]) -> Option<IpAddr> {
 
 /// Adds headers that say how much of the allowance is left.
 pub(super) fn add_allowance_headers(headers: &mut HeaderMap, allowance: &Allowance) {
-    show(headers, allowance.policy, allowance.rate, allowance.taken.left, retry_after(&allowance.excess()));
+    show(headers, allowance.policy, allowance.rate, allowance.taken.left, allowance.excess().retry_after());
 }
 
 /// Adds headers that say that nothing is left of the allowance.
 pub(super) fn add_excess_headers(headers: &mut HeaderMap, excess: &Excess) {
-    show(headers, excess.policy, excess.rate, 0, retry_after(excess));
-}
-
-/// After how many seconds the client may try again.
-pub(super) fn retry_after(excess: &Excess) -> u64 {
-    whole_seconds(excess.wait).max(1)
+    show(headers, excess.policy, excess.rate, 0, excess.retry_after());
 }
 
 fn show(headers: &mut HeaderMap, policy: Policy, rate: Rate, left: u32, until_more: u64) {
@@ -119,13 +113,10 @@ fn show(headers: &mut HeaderMap, policy: Policy, rate: Rate, left: u32, until_mo
     }
 }
 
-fn whole_seconds(time: Duration) -> u64 {
-    time.as_secs() + u64::from(time.subsec_nanos() > 0)
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use std::time::Duration;
 
     use super::*;
     use crate::metrics::Registry;
@@ -183,7 +174,7 @@ mod tests {
             rate: Rate { count: 60.try_into().unwrap(), period: Duration::from_mins(1) },
             wait: Duration::from_millis(ms),
         };
-        assert_eq!([0, 1, 1000, 1001].map(|ms| retry_after(&excess(ms))), [1, 1, 1, 2]);
+        assert_eq!([0, 1, 1000, 1001].map(|ms| excess(ms).retry_after()), [1, 1, 1, 2]);
         let mut headers = HeaderMap::new();
         add_excess_headers(&mut headers, &excess(1500));
         assert_eq!(headers[RATE_LIMIT], "\"create\";r=0;t=2");

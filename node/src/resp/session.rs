@@ -2,23 +2,39 @@
 
 use std::fmt::{self, Write as _};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use stint_idgen::allocator::NamespaceName;
 
 use crate::domain::access::ApiKeyHash;
 use crate::domain::rate::Client;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::state::IdApi;
 use crate::metrics::RespMetrics;
-use crate::service::issue_ids::MAX_COUNT_IN_RANGES;
+use crate::problem::{Failures, Problem, ProblemKind};
+use crate::service::issue_ids::{IssueIds, MAX_COUNT_IN_RANGES};
+use crate::service::keys::IdentifyCallers;
+use crate::service::limits::RateLimits;
 
 /// Clients choose their commands by the version of Redis. This is the first one with `HELLO`.
 const VERSION: &str = "6.0.0";
 
+/// What the commands of all connections use. The public port has the same use cases.
+#[derive(Debug)]
+pub struct Commands {
+    /// Issues IDs.
+    pub ids: IssueIds,
+    /// Finds out whose API key a password is.
+    pub callers: IdentifyCallers,
+    /// Limits how often a client may send a wrong password.
+    pub limits: RateLimits,
+    /// Logs failed commands.
+    pub failures: Arc<Failures>,
+    /// Counts the answers.
+    pub metrics: RespMetrics,
+}
+
 /// The state of one connection.
 pub(super) struct Session<'a> {
-    api: &'a IdApi,
-    metrics: &'a RespMetrics,
+    commands: &'a Commands,
     client: Client,
     /// The API key with which the client has signed in.
     key: Option<ApiKeyHash>,
@@ -39,8 +55,8 @@ enum Answer {
 }
 
 impl<'a> Session<'a> {
-    pub(super) fn new(api: &'a IdApi, metrics: &'a RespMetrics, peer: IpAddr) -> Self {
-        Self { api, metrics, client: Client::at(peer.to_canonical()), key: None, protocol: 2, is_open: true }
+    pub(super) fn new(commands: &'a Commands, peer: IpAddr) -> Self {
+        Self { commands, client: Client::at(peer.to_canonical()), key: None, protocol: 2, is_open: true }
     }
 
     pub(super) const fn is_open(&self) -> bool {
@@ -60,7 +76,7 @@ impl<'a> Session<'a> {
     /// Carries out a command, which has at least a name, and adds its answer to `output`.
     pub(super) async fn answer(&mut self, words: &[&str], output: &mut String) {
         let answer = self.run(&words[0].to_ascii_uppercase(), &words[1..]).await.unwrap_or_else(|problem| {
-            self.api.failures.note(&problem, "resp", None);
+            self.commands.failures.note(&problem, "resp", None);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
                 // Clients know this as "not now", and many try again by themselves.
@@ -74,9 +90,9 @@ impl<'a> Session<'a> {
 
     fn write(&self, answer: &Answer, output: &mut String) {
         match answer {
-            Answer::Error("LOADING", _) => &self.metrics.failed,
-            Answer::Error(..) => &self.metrics.refused,
-            _ => &self.metrics.ok,
+            Answer::Error("LOADING", _) => &self.commands.metrics.failed,
+            Answer::Error(..) => &self.commands.metrics.refused,
+            _ => &self.commands.metrics.ok,
         }
         .increment(1);
         // Writing to a string can't fail.
@@ -125,20 +141,20 @@ impl<'a> Session<'a> {
     async fn increment(&mut self, name: &str, count: u64) -> Result<Answer, Problem> {
         let Some(key) = self.key else { return Ok(refused("NOAUTH", "send an API key as the password")) };
         // The key is checked each time, because connections last longer than keys do.
-        let Some(sender) = self.api.callers.identify(key).await? else {
+        let Some(sender) = self.commands.callers.identify(key).await? else {
             self.key = None;
             return Ok(refused("NOAUTH", "the API key was revoked"));
         };
         // Keys in Redis usually have colons between their parts.
         let namespace = NamespaceName::try_from(name.replace(':', "."))
             .map_err(|error| Problem::new(ProblemKind::InvalidField, error.to_string()))?;
-        Ok(Answer::Number(self.api.ids.increment(&sender, &namespace, count).await?))
+        Ok(Answer::Number(self.commands.ids.increment(&sender, &namespace, count).await?))
     }
 
     async fn sign_in(&mut self, key: &str) -> Result<Answer, Problem> {
         let key = ApiKeyHash::of(key);
-        if self.api.callers.identify(key).await?.is_none() {
-            self.api.clients.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
+        if self.commands.callers.identify(key).await?.is_none() {
+            self.commands.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
             return Ok(refused("WRONGPASS", "the API key is unknown or revoked"));
         }
         self.key = Some(key);

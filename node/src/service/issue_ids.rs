@@ -44,7 +44,7 @@ pub enum IssueError {
 }
 
 /// Issues IDs to clients.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct IssueIds {
     issuer: Arc<RaftIds>,
     snowflakes: Option<Arc<SnowflakeIds>>,

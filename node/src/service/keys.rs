@@ -46,7 +46,7 @@ pub struct KeySettings {
 }
 
 /// The API keys that work without a database.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ConfiguredKeys {
     /// The admin key, which has every scope.
     pub admin: Option<ApiKeyHash>,
@@ -55,7 +55,7 @@ pub struct ConfiguredKeys {
 }
 
 /// Finds out who sends a request, by its API key.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct IdentifyCallers {
     configured: ConfiguredKeys,
     admin: Arc<Identity>,

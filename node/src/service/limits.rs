@@ -20,11 +20,11 @@ use crate::ports::rate_limiter::{RateLimiter, Taken};
 /// The maximum number of refused clients to remember.
 const MAX_REFUSED_CLIENTS: usize = 10_000;
 
-/// The configured limits.
-#[derive(Debug)]
+/// The configured limits. Clones share what they count.
+#[derive(Clone, Debug)]
 pub struct RateLimits {
     limits: Vec<Limit>,
-    refused: RefusedClients,
+    refused: Arc<RefusedClients>,
 }
 
 /// The limit of one policy.
@@ -76,7 +76,7 @@ impl RateLimits {
     /// Creates the limits. There can be at most one for each policy.
     pub fn new(limits: Vec<Limit>, clock: Arc<dyn Clock>) -> Self {
         let refused = RefusedClients { until: Cache::new(MAX_REFUSED_CLIENTS), last_ns: AtomicU64::new(0), clock };
-        Self { limits, refused }
+        Self { limits, refused: Arc::new(refused) }
     }
 
     /// Whether any limit depends on the client's address.
@@ -148,6 +148,18 @@ impl Allowance {
     pub const fn excess(&self) -> Excess {
         Excess { policy: self.policy, rate: self.rate, wait: self.taken.next }
     }
+}
+
+impl Excess {
+    /// After how many seconds the client may try again.
+    pub fn retry_after(&self) -> u64 {
+        whole_seconds(self.wait).max(1)
+    }
+}
+
+/// The seconds of a time, rounded up, so that no client tries too early.
+pub(crate) fn whole_seconds(time: Duration) -> u64 {
+    time.as_secs() + u64::from(time.subsec_nanos() > 0)
 }
 
 impl RefusedClients {

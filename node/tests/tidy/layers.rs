@@ -8,7 +8,7 @@ use crate::source::{Name, Source, crate_of};
 
 /// The modules of `node`, and which others each may use. If you add a module, add it here. `lib` and `app`, which
 /// connects the others, may use all of them.
-const LAYERS: [(&str, &[&str]); 26] = [
+const LAYERS: [(&str, &[&str]); 27] = [
     ("domain", &[]),
     ("ports", &["domain"]),
     ("batch", &["ports"]),
@@ -27,6 +27,7 @@ const LAYERS: [(&str, &[&str]); 26] = [
             "metrics::KeyMetrics",
         ],
     ),
+    ("problem", &["domain", "ports", "batch", "shares", "service"]),
     ("keys_file", &["domain", "ports", "metrics"]),
     ("hosts_file", &["domain", "ports", "metrics"]),
     ("redis_server", &["ports"]),
@@ -43,6 +44,7 @@ const LAYERS: [(&str, &[&str]); 26] = [
             "batch",
             "shares",
             "service",
+            "problem",
             "clicks::Agent",
             "clicks::AgentKind",
             "clicks::Collector",
@@ -54,7 +56,7 @@ const LAYERS: [(&str, &[&str]); 26] = [
             "telemetry",
         ],
     ),
-    ("resp", &["domain", "service", "metrics", "http::error", "http::server", "http::state"]),
+    ("resp", &["domain", "service", "problem", "metrics"]),
     ("admin", &["service", "metrics", "lifecycle", "telemetry"]),
     ("tasks", &["domain", "ports", "batch", "service", "metrics"]),
     // A client depends only on the HTTP API, and not on the server's code.
@@ -68,6 +70,10 @@ const LAYERS: [(&str, &[&str]); 26] = [
     ("main", &["program"]),
     ("program", &["app", "cli", "client", "config", "http", "keys_file", "lifecycle", "ports", "telemetry"]),
 ];
+
+/// The upper layers of `http`, from the lowest to the highest. None of its modules may use one in a higher layer. Those
+/// that aren't listed are below all of these.
+const HTTP_LAYERS: [&[&str]; 4] = [&["html"], &["routes"], &["ui"], &["layers", "router", "server", "shortcut"]];
 
 /// Crates that only some files of `node` may use. A directory stands for all its files.
 const HOMES: [(&str, &[&str]); 5] = [
@@ -135,6 +141,22 @@ pub(crate) fn modules(source: &Source) -> Vec<Violation> {
         Violation::new(&source.path, name.line, format!("`{layer}` must not use `{shown}`; it may use only {below:?}"))
     };
     source.names().filter(reaches_too_far).map(report).collect()
+}
+
+/// Inside `http`, modules use none that is higher in [`HTTP_LAYERS`].
+pub(crate) fn inside_http(source: &Source) -> Vec<Violation> {
+    let (Some(_), "http", Some(own)) = (source.within("node"), source.top_module(), source.module.get(1)) else {
+        return Vec::new();
+    };
+    let height = |module: &str| HTTP_LAYERS.iter().position(|layer| layer.contains(&module));
+    let report = |name: &Name| match &name.path[..] {
+        [root, top, used, ..] if root == "crate" && top == "http" && height(used) > height(own) => {
+            let why = format!("`http::{own}` must not use `http::{used}`; the layers, upwards, are {HTTP_LAYERS:?}");
+            Some(Violation::new(&source.path, name.line, why))
+        }
+        _ => None,
+    };
+    source.names().filter_map(report).collect()
 }
 
 /// Drivers and frameworks are used only in the files of [`HOMES`].
@@ -240,6 +262,16 @@ mod tests {
         let text = "use stint::app;\nuse stint::storage::sqlite::SqliteStore;\n";
         assert_eq!(lines(modules, "node/src/program.rs", text), [2]);
         assert_eq!(lines(modules, "node/src/client/x.rs", "use crate::config::Secret;\nuse crate::domain::link;"), [2]);
+    }
+
+    #[test]
+    fn a_route_that_names_a_page_is_reported() {
+        let text = "use crate::http::html::message;\nuse crate::http::routes::links;\nuse crate::http::ui::home;\n";
+        assert_eq!(lines(inside_http, "node/src/http/ui/x.rs", text), [0; 0]);
+        assert_eq!(lines(inside_http, "node/src/http/routes/x.rs", text), [3]);
+        assert_eq!(lines(inside_http, "node/src/http/html/x.rs", text), [2, 3]);
+        assert_eq!(lines(inside_http, "node/src/http/state.rs", text), [1, 2, 3]);
+        assert_eq!(lines(inside_http, "node/src/http/ui.rs", "use super::router::router;"), [1]);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use stint_idgen::allocator::{NamespaceSpec, Refusal};
 
 use super::*;
@@ -17,6 +18,7 @@ use crate::ports::link_store::StoreError;
 use crate::service::create::CreateError;
 use crate::service::decode_ids::DecodeError;
 use crate::service::issue_ids::IssueError;
+use crate::service::limits::Excess;
 use crate::service::links::LinkError;
 use crate::service::namespaces::{BadSetting, NamespaceError};
 use crate::service::targets::TargetRefusal;

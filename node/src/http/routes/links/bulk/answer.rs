@@ -14,7 +14,7 @@ use super::Outcome;
 use super::rows::Shape;
 use crate::http::capacity::Pace;
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::limits::{add_allowance_headers, retry_after};
+use crate::http::limits::add_allowance_headers;
 use crate::http::state::{Api, RequestId};
 use crate::service::limits::{Allowance, Excess};
 use crate::shares::Share;
@@ -64,7 +64,7 @@ pub(super) fn answer(
     }
     let excess = allowance.filter(Allowance::is_short).map(|allowance| allowance.excess());
     if let Some(excess) = &excess {
-        headers.insert(header::RETRY_AFTER, HeaderValue::from(retry_after(excess)));
+        headers.insert(header::RETRY_AFTER, HeaderValue::from(excess.retry_after()));
         let refused = outcomes.iter().filter(|outcome| matches!(outcome, Outcome::Limited));
         refused.for_each(|_| api.clients.count(excess));
     }

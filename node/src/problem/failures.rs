@@ -8,7 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::error::{Problem, ProblemKind};
+use super::{Problem, ProblemKind};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
 

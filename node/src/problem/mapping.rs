@@ -9,7 +9,6 @@ use crate::domain::identity::ForeignNamespace;
 use crate::domain::permit::Denied;
 use crate::domain::rate::Policy;
 use crate::domain::target_url::TargetUrlError;
-use crate::http::limits::retry_after;
 use crate::ports::coordination::{CoordinationError, MemberError};
 use crate::ports::id_source::IdError;
 use crate::ports::link_store::StoreError;
@@ -357,7 +356,7 @@ impl From<LinkError> for Problem {
 
 impl From<Excess> for Problem {
     fn from(excess: Excess) -> Self {
-        let (count, period, seconds) = (excess.rate.count, excess.rate.period, retry_after(&excess));
+        let (count, period, seconds) = (excess.rate.count, excess.rate.period, excess.retry_after());
         let detail = match excess.policy {
             Policy::Create => format!("an API key can create {count} links in {period:?}; try again in {seconds} s"),
             Policy::Anonymous => {

@@ -1,6 +1,6 @@
 //! Every error that clients can get: its stable name, status, title and explanation.
 
-use axum::http::StatusCode;
+use http::StatusCode;
 
 macro_rules! problems {
     ($($(#[doc = $doc:literal])+ $variant:ident: $slug:literal, $status:ident, $title:literal;)+) => {

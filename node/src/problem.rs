@@ -1,0 +1,137 @@
+//! Errors as clients receive them, on the public port and on the port for the Redis protocol. This is the only place
+//! that gives an error of a use case its kind and its words.
+//!
+//! A problem shows only fixed titles and details that were written for users. Messages from drivers and the consensus
+//! layer are kept as `source`: they are logged with the request ID, and never sent.
+
+mod catalogue;
+mod failures;
+mod mapping;
+
+use std::error::Error;
+use std::sync::Arc;
+
+use http::StatusCode;
+
+use crate::service::limits::Excess;
+
+pub use catalogue::ProblemKind;
+pub use failures::Failures;
+
+/// How many characters a detail and the name of a field can have. Both may quote the request.
+const LONGEST_DETAIL: usize = 1000;
+const LONGEST_FIELD: usize = 100;
+
+/// An error that the client receives.
+#[derive(Clone, Debug)]
+pub struct Problem {
+    kind: ProblemKind,
+    detail: String,
+    field: Option<String>,
+    retry_after: Option<u64>,
+    excess: Option<Box<Excess>>,
+    is_guess: bool,
+    origin: Option<Box<str>>,
+    source: Option<Arc<dyn Error + Send + Sync>>,
+}
+
+impl Problem {
+    /// A problem with a detail for the user.
+    pub fn new(kind: ProblemKind, detail: impl Into<String>) -> Self {
+        let retry_after = (kind.status() == StatusCode::SERVICE_UNAVAILABLE).then_some(1);
+        Self {
+            kind,
+            detail: shorten(detail.into(), LONGEST_DETAIL),
+            field: None,
+            retry_after,
+            excess: None,
+            is_guess: false,
+            origin: None,
+            source: None,
+        }
+    }
+
+    /// A problem with a field whose value can't be used.
+    pub fn field(kind: ProblemKind, field: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self { field: Some(shorten(field.into(), LONGEST_FIELD)), ..Self::new(kind, detail) }
+    }
+
+    /// The answer of a node that serves only IDs to requests that need a database.
+    pub(crate) fn ids_only() -> Self {
+        Self::new(
+            ProblemKind::IdsOnly,
+            "this node serves only IDs (--ids-only); it has no links and no API keys except STINT_ADMIN_KEY and \
+             those in auth.keys_path",
+        )
+    }
+
+    /// Adds the cause, which is only logged.
+    #[must_use]
+    pub fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
+        self.source = Some(Arc::new(source));
+        self
+    }
+
+    /// After how many seconds the client may try again, if that can help.
+    pub const fn retry_after(&self) -> Option<u64> {
+        self.retry_after
+    }
+
+    /// The rate limit that was reached.
+    pub fn excess(&self) -> Option<&Excess> {
+        self.excess.as_deref()
+    }
+
+    /// Marks the problem as a possible guess: the client asked for something that doesn't exist.
+    #[must_use]
+    pub const fn guessed(mut self) -> Self {
+        self.is_guess = true;
+        self
+    }
+
+    /// Whether the request may have been a guess.
+    pub const fn is_guess(&self) -> bool {
+        self.is_guess
+    }
+
+    /// Adds the site from which the visitor came, for the form that asks for a password.
+    #[must_use]
+    pub fn coming_from(mut self, origin: Option<&str>) -> Self {
+        self.origin = origin.map(Into::into);
+        self
+    }
+
+    /// The site from which the visitor came.
+    pub fn origin(&self) -> Option<&str> {
+        self.origin.as_deref()
+    }
+
+    /// Which problem it is.
+    pub const fn kind(&self) -> ProblemKind {
+        self.kind
+    }
+
+    /// What to tell the user.
+    pub fn detail(&self) -> &str {
+        &self.detail
+    }
+
+    /// The invalid field of the request, if there is one.
+    pub fn invalid_field(&self) -> Option<&str> {
+        self.field.as_deref()
+    }
+
+    /// What caused it.
+    pub fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
+}
+
+/// Leaves out the middle of a text with more than `most` characters. Its end often says what to do.
+fn shorten(text: String, most: usize) -> String {
+    let (start, end) = (text.char_indices().nth(most / 2), text.char_indices().nth_back(most / 2 - 1));
+    match start.zip(end) {
+        Some(((start, _), (end, _))) if start < end => format!("{}…{}", &text[..start], &text[end..]),
+        _ => text,
+    }
+}
