@@ -8,7 +8,7 @@
 //! - [`batch`]: combines requests to the database
 //! - [`shares`]: divides memory and connections between senders
 //! - [`service`]: the use cases. They use other components through ports, except for the cache in memory and the
-//!   sources of IDs
+//!   file of API keys
 //! - [`storage`], [`cache`], [`ids`], [`clicks`], [`limits`]: implementations of the ports. Some of them use
 //!   [`redis_server`]
 //! - [`problem`]: the errors of the use cases, as clients receive them

@@ -14,6 +14,7 @@ use stint::metrics::{IdMetrics, Registry};
 use stint::ports::clock::SystemClock;
 use stint::ports::coordination::Allocator;
 use stint::ports::entropy::OsEntropy;
+use stint::ports::id_source::NamespaceSource as _;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 

@@ -34,7 +34,7 @@ use crate::ports::audit_store::AuditStore;
 use crate::ports::click_store::ClickStore;
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::random_128;
-use crate::ports::id_source::KeySource;
+use crate::ports::id_source::{KeySource, NamespaceSource};
 use crate::ports::key_store::KeyStore;
 use crate::ports::link_search::LinkSearch;
 use crate::ports::link_store::{CreateOutcome, Edit, LinkStore, NewLink, VisitOutcome};
@@ -161,7 +161,8 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
         Some(DatabaseParts { keys, codec, sessions, audit }) => (Some(keys), Some(codec), Some(sessions), audit),
         None => (None, None, None, AuditLog { store: None, clock: Arc::clone(&runtime.clock) }),
     };
-    let IdParts { allocator, namespaces, registry, background, .. } = parts;
+    let IdParts { allocator, registry, background, .. } = parts;
+    let namespaces: Arc<dyn NamespaceSource> = parts.namespaces;
     let failures = Arc::new(Failures::default());
     let (reported, stop) = (Arc::clone(&failures), background.stopping());
     background.start("failure log", async move { reported.report(stop).await });
@@ -177,7 +178,7 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
         health = if codec.is_some() { health.with(Optional(warm_up)) } else { health.with(warm_up) };
     }
     IdApi {
-        ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes, key_metrics),
+        ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
         namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),

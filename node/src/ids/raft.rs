@@ -10,10 +10,11 @@ mod holder;
 pub(super) mod tests;
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use metrics::Counter;
 use parking_lot::RwLock;
 use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply};
 use stint_idgen::{IdRange, Key, Lane, Pool};
@@ -24,7 +25,7 @@ use crate::metrics::IdMetrics;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::{Allocator, CoordinationError};
 use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, IdRun, KeySource, MAX_BLOCK};
+use crate::ports::id_source::{IdError, IdRun, KeySource, MAX_BLOCK, NamespaceSource};
 use crate::ports::link_store::FenceStore;
 use crate::ports::spawn::Spawn;
 use direct::{DirectIds, MAX_SHARED, OrderedIds};
@@ -81,6 +82,8 @@ struct NamespacePool {
     source: Source,
     /// For the requests that are too large for `source`.
     direct: DirectIds,
+    /// Counts its issued IDs. It is kept here, so that a request doesn't have to look it up.
+    issued: OnceLock<Counter>,
 }
 
 /// Where a draw gets its IDs.
@@ -152,6 +155,7 @@ impl RaftIds {
                 spec: known.spec,
                 source,
                 direct: DirectIds::new(namespace.clone(), &self.context),
+                issued: OnceLock::new(),
             })
         });
         Ok(Arc::clone(pool))
@@ -258,44 +262,30 @@ impl KeySource for RaftIds {
     }
 }
 
-impl RaftIds {
-    /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
-        let runs = self.pool(namespace).await?.draw(count).await?;
-        self.context.metrics.issued(namespace).increment(count);
+#[async_trait]
+impl NamespaceSource for RaftIds {
+    async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
+        let pool = self.pool(namespace).await?;
+        let runs = pool.draw(count).await?;
+        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(count);
         Ok(runs)
     }
 
-    /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride, and therefore no such IDs.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
+    async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
         if pool.spec.stride != 1 && count > 1 {
             return Ok(None);
         }
         let run = pool.draw_consecutive(count).await?;
-        self.context.metrics.issued(namespace).increment(count);
+        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(count);
         Ok(Some(run))
     }
 
-    /// Starts to reserve IDs of a namespace. Returns whether this node has all that it can get for now.
-    ///
-    /// # Errors
-    /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
-    pub async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
+    async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
         Ok(self.pool(namespace).await?.supply().is_none_or(|supply| !supply.lacks_ids()))
     }
 
-    /// Creates a namespace. The flag tells whether it is new.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn create_namespace(
+    async fn create_namespace(
         &self,
         name: NamespaceName,
         spec: NamespaceSpec,
@@ -303,11 +293,7 @@ impl RaftIds {
         self.context.submit_namespace(Command::CreateNamespace { name, spec }).await
     }
 
-    /// The same for a namespace whose IDs rise in the order of the requests.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn create_ordered_namespace(
+    async fn create_ordered_namespace(
         &self,
         name: NamespaceName,
         spec: NamespaceSpec,
@@ -315,12 +301,7 @@ impl RaftIds {
         self.context.submit_namespace(Command::CreateOrderedNamespace { name, spec }).await
     }
 
-    /// Changes the settings of a namespace that can be changed, and returns the new settings. After a quota is raised,
-    /// IDs are available at once.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn update_namespace(
+    async fn update_namespace(
         &self,
         name: &NamespaceName,
         quota: Option<u64>,

@@ -27,7 +27,7 @@ use crate::metrics::SnowflakeMetrics;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource, SNOWFLAKE, SnowflakeError};
+use crate::ports::id_source::{IdError, KeySource, SNOWFLAKE, SnowflakeError, SnowflakeSource};
 use crate::ports::spawn::Spawn;
 use maker::{Maker, NotMade};
 
@@ -270,12 +270,9 @@ impl Obstacle {
     }
 }
 
-impl SnowflakeIds {
-    /// Returns exactly `count` IDs in rising order.
-    ///
-    /// # Errors
-    /// [`IdError`].
-    pub async fn draw(&self, count: u64) -> Result<Vec<u64>, IdError> {
+#[async_trait]
+impl SnowflakeSource for SnowflakeIds {
+    async fn draw(&self, count: u64) -> Result<Vec<u64>, IdError> {
         let drawn = self.make(count).await?;
         self.shared.metrics.ids.issued(&self.namespace).increment(count);
         Ok(drawn)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{NamespaceSpec, Refusal};
+use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Refusal};
 use stint_idgen::{IdRange, Key};
 
 use super::coordination::CoordinationError;
@@ -90,6 +90,70 @@ impl IdRun {
 pub trait KeySource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns the next key. If no keys are reserved, it waits a limited time for the next block.
     async fn next_key(&self) -> Result<Key, IdError>;
+}
+
+/// The namespaces that clients create, and their IDs.
+#[async_trait]
+pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
+    /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError>;
+
+    /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride, and therefore no such IDs.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
+
+    /// Starts to reserve IDs of a namespace. Returns whether this node has all that it can get for now.
+    ///
+    /// # Errors
+    /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
+    async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
+
+    /// Creates a namespace. The flag tells whether it is new.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn create_namespace(
+        &self,
+        name: NamespaceName,
+        spec: NamespaceSpec,
+    ) -> Result<(NamespaceSpec, bool), IdError>;
+
+    /// The same for a namespace whose IDs rise in the order of the requests.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn create_ordered_namespace(
+        &self,
+        name: NamespaceName,
+        spec: NamespaceSpec,
+    ) -> Result<(NamespaceSpec, bool), IdError>;
+
+    /// Changes the settings of a namespace that can be changed, and returns the new settings. After a quota is raised,
+    /// IDs are available at once.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn update_namespace(
+        &self,
+        name: &NamespaceName,
+        quota: Option<u64>,
+        max_block: u64,
+    ) -> Result<NamespaceSpec, IdError>;
+}
+
+/// Issues Snowflake IDs.
+#[async_trait]
+pub trait SnowflakeSource: Send + Sync + std::fmt::Debug + 'static {
+    /// Returns exactly `count` IDs in rising order.
+    ///
+    /// # Errors
+    /// [`IdError`].
+    async fn draw(&self, count: u64) -> Result<Vec<u64>, IdError>;
 }
 
 /// Why no ID is available.

@@ -5,10 +5,8 @@ use std::sync::Arc;
 use stint_idgen::allocator::NamespaceName;
 
 use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::ids::raft::RaftIds;
-use crate::ids::snowflake::SnowflakeIds;
 use crate::metrics::KeyMetrics;
-use crate::ports::id_source::{IdError, IdRun, SNOWFLAKE};
+use crate::ports::id_source::{IdError, IdRun, NamespaceSource, SNOWFLAKE, SnowflakeSource};
 
 /// The maximum number of IDs in a request if the response lists them one by one. For Snowflake IDs, it always applies.
 pub const MAX_COUNT: u64 = 100_000;
@@ -46,14 +44,18 @@ pub enum IssueError {
 /// Issues IDs to clients.
 #[derive(Clone, Debug)]
 pub struct IssueIds {
-    issuer: Arc<RaftIds>,
-    snowflakes: Option<Arc<SnowflakeIds>>,
+    issuer: Arc<dyn NamespaceSource>,
+    snowflakes: Option<Arc<dyn SnowflakeSource>>,
     metrics: KeyMetrics,
 }
 
 impl IssueIds {
     /// Issues IDs of the allocator's namespaces from `issuer`. Without `snowflakes`, there are no Snowflake IDs.
-    pub const fn new(issuer: Arc<RaftIds>, snowflakes: Option<Arc<SnowflakeIds>>, metrics: KeyMetrics) -> Self {
+    pub const fn new(
+        issuer: Arc<dyn NamespaceSource>,
+        snowflakes: Option<Arc<dyn SnowflakeSource>>,
+        metrics: KeyMetrics,
+    ) -> Self {
         Self { issuer, snowflakes, metrics }
     }
 

@@ -11,9 +11,8 @@ use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Rep
 use super::audit::AuditLog;
 use crate::domain::identity::{ForeignNamespace, Identity};
 use crate::domain::permit::{Administer, Permit};
-use crate::ids::raft::RaftIds;
 use crate::ports::coordination::{Allocator, CoordinationError, NamespaceStatus};
-use crate::ports::id_source::{IdError, SNOWFLAKE};
+use crate::ports::id_source::{IdError, NamespaceSource, SNOWFLAKE};
 
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceSettings, check_quota};
 pub use supply::Supply;
@@ -41,7 +40,7 @@ pub enum NamespaceError {
 /// Creates, changes and shows namespaces.
 #[derive(Debug)]
 pub struct ManageNamespaces {
-    issuer: Arc<RaftIds>,
+    issuer: Arc<dyn NamespaceSource>,
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
 }
@@ -57,7 +56,7 @@ pub struct NamespacePage {
 
 impl ManageNamespaces {
     /// Changes namespaces through `issuer`, which issues their IDs, and reads them from `allocator`.
-    pub const fn new(issuer: Arc<RaftIds>, allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+    pub const fn new(issuer: Arc<dyn NamespaceSource>, allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
         Self { issuer, allocator, audit }
     }
 

@@ -8,8 +8,7 @@ use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
 
 use super::health::{Component, Condition};
-use crate::ids::raft::RaftIds;
-use crate::ports::id_source::IdError;
+use crate::ports::id_source::{IdError, NamespaceSource};
 
 /// The pause before namespaces without IDs are checked again. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -29,7 +28,7 @@ impl WarmUp {
     /// Reserves IDs of the `waiting` namespaces; never returns.
     ///
     /// A namespace that doesn't exist is only reported, because somebody needs a node that is ready to create it.
-    pub async fn run(self, ids: Arc<RaftIds>, mut waiting: Vec<NamespaceName>) {
+    pub async fn run(self, ids: Arc<dyn NamespaceSource>, mut waiting: Vec<NamespaceName>) {
         let (mut pause, mut is_ready) = (FIRST_PAUSE, false);
         while !waiting.is_empty() {
             let (mut missing, mut cold) = (Vec::new(), Vec::new());

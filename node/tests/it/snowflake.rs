@@ -17,7 +17,7 @@ use stint::metrics::{Registry, SnowflakeMetrics};
 use stint::ports::clock::{Clock, SystemClock};
 use stint::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
 use stint::ports::entropy::OsEntropy;
-use stint::ports::id_source::{IdError, SnowflakeError};
+use stint::ports::id_source::{IdError, SnowflakeError, SnowflakeSource as _};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, Stamped, State};
 use tokio::task::JoinSet;
 

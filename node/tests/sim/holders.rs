@@ -13,6 +13,7 @@ use stint::ids::raft::{RaftIdOptions, RaftIds};
 use stint::ids::snowflake::{SnowflakeIds, SnowflakeOptions};
 use stint::metrics::{IdMetrics, Registry, SnowflakeMetrics};
 use stint::ports::coordination::Allocator;
+use stint::ports::id_source::{NamespaceSource as _, SnowflakeSource as _};
 use stint::ports::spawn::{BoxTask, Spawn};
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
