@@ -29,7 +29,7 @@ pub use check::check_start;
 pub use coordination::allocators_client;
 pub use dev::{DevNode, start_dev};
 pub use migrate::migrate_database;
-pub use serve::{Repairs, ServeNode, start_serve};
+pub use serve::{ServeNode, start_serve};
 
 pub use crate::storage::postgres::MigrateReport;
 

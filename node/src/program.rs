@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use crate::app::{
-    DevNode, MigrateReport, Repairs, Runtime, allocators_client, check_start, migrate_database, start_allocator,
-    start_dev, start_serve,
+    DevNode, MigrateReport, Runtime, allocators_client, check_start, migrate_database, start_allocator, start_dev,
+    start_serve,
 };
 use crate::cli::{
     AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
@@ -252,8 +252,7 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
     let mut signals = take_signals()?;
     let runtime = Runtime { manual, ..runtime_with_traces(loaded, Role::Serve, "serve")? };
     let traces = runtime.traces.clone();
-    let repairs = Repairs { ids: args.repair_ids, database: args.adopt_database };
-    let node = start_serve(&loaded.config, repairs, runtime).await?;
+    let node = start_serve(&loaded.config, args, runtime).await?;
     print_output(&format!(
         "Stint {} serves {}.\n\n  API       {}/api/v1/ids\n  API docs  {}/docs\n  Metrics   http://{}/metrics\n",
         env!("CARGO_PKG_VERSION"),

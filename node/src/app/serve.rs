@@ -19,6 +19,7 @@ use super::api::{IdParts, configured_keys, http_settings, id_api};
 use super::coordination::{certificates, client_with, report_certificate_expiry};
 use super::frontend::{Frontend, Ports};
 use super::limits::rate_limits;
+use crate::cli::ServeArgs;
 use crate::config::{Config, IdSourceKind, Role};
 use crate::http::Routes;
 use crate::http::state::IdApi;
@@ -31,7 +32,6 @@ use crate::ports::error_chain::Chain;
 use crate::ports::spawn::Spawn;
 use crate::service::fence::skip_ahead;
 use crate::service::health::{Allocators, Health, IdReadiness};
-use crate::storage::postgres::servers::Adopts;
 use crate::{http, tasks};
 
 /// A running `serve` node.
@@ -62,31 +62,12 @@ impl IdReadiness for Reserved {
     }
 }
 
-/// What an operator has asked for, for this start only.
-#[derive(Clone, Copy, Debug)]
-pub struct Repairs {
-    /// Whether to skip many IDs, and to accept another source of them or another database.
-    pub ids: bool,
-    /// Whether a copy of the database may replace the original.
-    pub database: bool,
-}
-
-impl Repairs {
-    const fn adopts(self) -> Adopts {
-        match (self.ids, self.database) {
-            (true, _) => Adopts::Anything,
-            (false, true) => Adopts::Copy,
-            (false, false) => Adopts::Nothing,
-        }
-    }
-}
-
 /// Starts a node, even if servers are unreachable. The configuration must already be checked: see
-/// `Loaded::check_serve`.
+/// `Loaded::check_serve`. `args` say what to repair at this start.
 ///
 /// # Errors
 /// One line that says what is wrong and what to do.
-pub async fn start_serve(config: &Config, repairs: Repairs, runtime: Runtime) -> anyhow::Result<ServeNode> {
+pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) -> anyhow::Result<ServeNode> {
     let tls = certificates(&config.cluster)?;
     let registry = Registry::new()?;
     report_certificate_expiry(tls.as_ref(), &registry);
@@ -95,13 +76,13 @@ pub async fn start_serve(config: &Config, repairs: Repairs, runtime: Runtime) ->
     // If link keys come from the allocators, the check of their lane repairs all namespaces.
     let checks_lane = !config.ids.only
         && (config.ids.source == IdSourceKind::Raft || config.ids.fallback.contains(&IdSourceKind::Raft));
-    if repairs.ids && !checks_lane && !config.cluster.allocators.is_empty() {
+    if args.repair_ids && !checks_lane && !config.cluster.allocators.is_empty() {
         skip_ahead(&*allocators).await?;
     }
     let node = if config.ids.only {
         start_ids_only(config, allocator, availability, registry, &runtime)?
     } else {
-        shortener::start_shortener(config, allocator, availability, registry, repairs, &runtime).await?
+        shortener::start_shortener(config, allocator, availability, registry, args, &runtime).await?
     };
     if !config.cluster.allocators.is_empty() {
         node.background.start_endless("allocator watch", async move { allocators.watch().await });

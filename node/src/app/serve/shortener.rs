@@ -13,7 +13,7 @@ use super::checks::StartChecks;
 use super::deferred_keys::DeferredKeys;
 use super::health::{ServersOfNode, health};
 use super::ids::{IdSources, start_namespaces, start_snowflakes};
-use super::{Repairs, Reserved, ServeNode, label};
+use super::{Reserved, ServeNode, label};
 use crate::app::Runtime;
 use crate::app::api::{IdParts, LinkParts, configured_keys, http_settings, link_api, local_cache, start_clicks};
 use crate::app::frontend::Ports;
@@ -21,6 +21,7 @@ use crate::app::limits::rate_limits;
 use crate::app::link_settings::LinkSettings;
 use crate::cache::disabled::NoSharedCache;
 use crate::cache::redis::{RedisLinkCache, listen, prefix_of};
+use crate::cli::ServeArgs;
 use crate::config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
 use crate::ids::redis_blocks::RedisTimeline;
 use crate::lifecycle::Tasks;
@@ -38,7 +39,7 @@ use crate::service::health::Allocators;
 use crate::service::tiers::Tiers;
 use crate::storage::postgres::PgStore;
 use crate::storage::postgres::clicks::PgClickStore;
-use crate::storage::postgres::servers::{Deployment, MAX_REPLICA_LAG, ServerOptions, Servers};
+use crate::storage::postgres::servers::{Adopts, Deployment, MAX_REPLICA_LAG, ServerOptions, Servers};
 use crate::tasks::changes::follow_changes;
 use crate::{http, tasks};
 
@@ -64,7 +65,7 @@ pub(super) async fn start_shortener(
     allocator: Arc<dyn Allocator>,
     availability: Arc<dyn Availability>,
     registry: Registry,
-    repairs: Repairs,
+    args: &ServeArgs,
     runtime: &Runtime,
 ) -> anyhow::Result<ServeNode> {
     let ports = Ports::bind(config)?;
@@ -75,7 +76,7 @@ pub(super) async fn start_shortener(
     let (label, background, has_allocators) = (label(&ports), Tasks::default(), !config.cluster.allocators.is_empty());
     let (redis, hints) = open_redis(config, &background).await?;
     let register = timeline_register(config, &allocator, redis.as_ref(), &deployment, &hints.timeline);
-    let ours = Deployment { register, code_key: Some(deployment.clone()), adopts: repairs.adopts() };
+    let ours = Deployment { register, code_key: Some(deployment.clone()), adopts: adopts(args) };
     let servers = open_database(config, ours, &registry, &background).await?;
     let store = Arc::new(PgStore::new(Arc::clone(&servers), &background));
     let snowflakes = start_snowflakes(config, &label, &allocator, &registry, &background, runtime);
@@ -90,7 +91,7 @@ pub(super) async fn start_shortener(
         registry: registry.clone(),
         background: background.clone(),
     };
-    let keys = start_keys(sources.clone(), config, code_key.clone(), repairs.ids, runtime).await?;
+    let keys = start_keys(sources.clone(), config, code_key.clone(), args.repair_ids, runtime).await?;
     let tiers = start_caches(config, sources, hints.changes, runtime);
     start_cleanup(&store, &background, runtime);
     let click_store: Arc<dyn ClickStore> = Arc::new(PgClickStore::new(Arc::clone(&servers)));
@@ -138,6 +139,15 @@ fn start_cleanup(store: &Arc<PgStore>, background: &Tasks, runtime: &Runtime) {
     let keys = tasks::forget_idempotency_keys(Arc::clone(store) as _, clock, stop.clone());
     background.start("idempotency cleanup", keys);
     background.start("change cleanup", tasks::forget_old_changes(Arc::clone(store) as _, stop));
+}
+
+/// What the operator lets replace the database, for this start only.
+const fn adopts(args: &ServeArgs) -> Adopts {
+    match (args.repair_ids, args.adopt_database) {
+        (true, _) => Adopts::Anything,
+        (false, true) => Adopts::Copy,
+        (false, false) => Adopts::Nothing,
+    }
 }
 
 /// The configured Redis server. This doesn't connect to it yet.

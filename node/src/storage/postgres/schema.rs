@@ -191,8 +191,7 @@ pub async fn migrate_primary(urls: &[&str]) -> Result<MigrateReport, SchemaError
         }
     }
     let now = fitting(&mut connection, &server).await?;
-    let unknown = |error| Some(format!("the privileges on the database's tables can't be checked: {error}"));
-    warnings.extend(exposure(&mut connection).await.unwrap_or_else(unknown));
+    warnings.extend(exposure(&mut connection).await);
     // An error while closing doesn't matter, because everything is done.
     drop(connection.close().await);
     Ok(MigrateReport { server, before: newest(&before), now: newest(&now).unwrap_or_default(), warnings })

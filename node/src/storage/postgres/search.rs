@@ -77,12 +77,6 @@ const OLDER: &str = "
 
 const FOUND: &str = select_page!("FROM links WHERE key = ANY($1) ORDER BY created_at DESC, key DESC");
 
-/// The entries of the queue after a position, up to 1,024 links.
-const WAITING: &str = "
-    SELECT id, first_key, last_key FROM (
-        SELECT *, sum(last_key - first_key + 1) OVER (ORDER BY id) AS links
-        FROM (SELECT * FROM search_queue WHERE id > $1 ORDER BY id LIMIT 256) AS next
-    ) AS counted WHERE links <= 1024";
 const IN_RANGES: &str = select_links!(
     "FROM unnest($1::bigint[], $2::bigint[]) AS range (first_key, last_key)
      JOIN links ON links.key BETWEEN range.first_key AND range.last_key
@@ -188,7 +182,7 @@ async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Li
 }
 
 async fn unindexed(pool: PgPool, owner: Option<i32>, after: i64, each: &EachLink<'_>) -> sqlx::Result<Option<i64>> {
-    let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(WAITING).bind(after).fetch_all(&pool).await?;
+    let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(index::WAITING).bind(after).fetch_all(&pool).await?;
     let (ids, first, last): (Vec<i64>, Vec<i64>, Vec<i64>) = waiting.into_iter().collect();
     if !ids.is_empty() {
         let mut rows = sqlx::query_as(IN_RANGES).bind(first).bind(last).bind(owner).fetch(&pool);

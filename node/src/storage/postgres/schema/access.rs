@@ -2,7 +2,8 @@
 //!
 //! Nothing here is prepared, so it works through any pooler.
 
-use sqlx::{AssertSqlSafe, Executor as _, PgConnection, Row as _};
+use sqlx::postgres::PgRow;
+use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection, Row as _};
 
 use crate::storage::migrations;
 
@@ -28,28 +29,39 @@ const ELSEWHERE: &str = "
     GROUP BY relnamespace HAVING count(*) = 3 ORDER BY 1 LIMIT 1";
 
 /// A warning with the cure, if strangers can read or change the tables through a service's data API.
-pub(in crate::storage::postgres) async fn exposure(connection: &mut PgConnection) -> sqlx::Result<Option<String>> {
-    let row = connection.fetch_one(sqlx::raw_sql(about_tables(EXPOSED))).await?;
-    let (roles, tables): (Option<String>, Option<String>) = (row.try_get(0)?, row.try_get(1)?);
-    Ok(roles.zip(tables).map(|(roles, tables)| {
-        format!(
+pub(in crate::storage::postgres) async fn exposure(connection: &mut PgConnection) -> Option<String> {
+    let warning = |(roles, tables): (Option<String>, Option<String>)| {
+        let (roles, tables) = roles.zip(tables)?;
+        Some(format!(
             "a data API such as Supabase's can let anybody read links and add API keys, because its roles can reach \
              Stint's tables: run `REVOKE ALL ON {tables} FROM {roles}` as their owner"
-        )
-    }))
+        ))
+    };
+    check(connection, EXPOSED, warning).await
 }
 
 /// A warning with the cure, if the connection's role lacks a privilege that nodes need.
-pub(in crate::storage::postgres) async fn lacking(connection: &mut PgConnection) -> sqlx::Result<Option<String>> {
-    let row = connection.fetch_one(sqlx::raw_sql(about_tables(LACKING))).await?;
-    let (privileges, tables): (Option<String>, Option<String>) = (row.try_get(0)?, row.try_get(1)?);
-    let role: String = row.try_get(2)?;
-    Ok(privileges.zip(tables).map(|(privileges, tables)| {
-        format!(
+pub(in crate::storage::postgres) async fn lacking(connection: &mut PgConnection) -> Option<String> {
+    let warning = |(privileges, tables, role): (Option<String>, Option<String>, String)| {
+        let (privileges, tables) = privileges.zip(tables)?;
+        Some(format!(
             "the database role lacks privileges, so some requests will fail: run `GRANT {privileges} ON {tables} TO \
              {role}` as the owner of the tables"
-        )
-    }))
+        ))
+    };
+    check(connection, LACKING, warning).await
+}
+
+/// The warning for the row of `query`. If the query fails, that is the warning.
+async fn check<R: for<'r> FromRow<'r, PgRow>>(
+    connection: &mut PgConnection,
+    query: &str,
+    warning: impl FnOnce(R) -> Option<String>,
+) -> Option<String> {
+    match connection.fetch_one(sqlx::raw_sql(about_tables(query))).await.and_then(|row| R::from_row(&row)) {
+        Ok(row) => warning(row),
+        Err(error) => Some(format!("the privileges on the database's tables can't be checked: {error}")),
+    }
 }
 
 /// A schema with Stint's tables, if the connection sees none.

@@ -11,12 +11,22 @@ use crate::ports::link_search::{IndexBatch, Indexed, TextOf};
 use crate::storage::letters::to_letters;
 use crate::storage::postgres::row::{self, LinkRow, owner_id, select_links};
 
-/// The next entries of the queue, up to 1,024 links. Other nodes skip them while this transaction is open.
-const TAKE: &str = "
-    SELECT id, first_key, last_key FROM (
-        SELECT *, sum(last_key - first_key + 1) OVER (ORDER BY id) AS links
-        FROM (SELECT * FROM search_queue ORDER BY id OFFSET $1 LIMIT 256 FOR UPDATE SKIP LOCKED) AS next
-    ) AS counted WHERE links <= 1024";
+/// The first of these entries of the queue, up to 1,024 links.
+macro_rules! first_entries {
+    ($entries:literal) => {
+        concat!(
+            "SELECT id, first_key, last_key FROM (
+                 SELECT *, sum(last_key - first_key + 1) OVER (ORDER BY id) AS links FROM (",
+            $entries,
+            ") AS next) AS counted WHERE links <= 1024"
+        )
+    };
+}
+
+/// The next entries of the queue. Other nodes skip them while this transaction is open.
+const TAKE: &str = first_entries!("SELECT * FROM search_queue ORDER BY id OFFSET $1 LIMIT 256 FOR UPDATE SKIP LOCKED");
+/// The entries of the queue after a position.
+pub(super) const WAITING: &str = first_entries!("SELECT * FROM search_queue WHERE id > $1 ORDER BY id LIMIT 256");
 /// The links of these entries, in their order. Those that certainly don't fit into `$4` bytes aren't sent.
 const LINKS: &str = select_links!(
     ", links.entry FROM (

@@ -13,14 +13,16 @@ pub(in crate::storage::postgres) const JUMP: i64 = 1 << 28;
 const LOCK: &str = "SET LOCAL lock_timeout = '4s'; SELECT pg_advisory_xact_lock(495875550836)";
 
 /// Older versions record a timeline only in the lanes. `$1` is [`restores::SETTING`].
-const READ: &str = "
-SELECT (SELECT value FROM settings WHERE name = 'code_key') AS code_key,
-       (SELECT value FROM settings WHERE name = 'system_identifier') AS required_system,
-       (SELECT split_part(value, ' ', 1) FROM settings WHERE name = $1)
-           <> (SELECT system_identifier FROM pg_control_system()) || '/' || 'lanes'::regclass::oid AS was_moved,
-       (SELECT value FROM settings WHERE name = 'timeline') AS timeline,
-       (SELECT max(timeline) FROM lanes WHERE lane IN (1, 2)) AS lanes_timeline,
-       EXISTS (SELECT FROM lanes) AS has_lanes";
+const READ: &str = concat!(
+    "SELECT (SELECT value FROM settings WHERE name = 'code_key') AS code_key,
+            (SELECT value FROM settings WHERE name = 'system_identifier') AS required_system,
+            (SELECT value FROM settings WHERE name = 'timeline') AS timeline,
+            (SELECT max(timeline) FROM lanes WHERE lane IN (1, 2)) AS lanes_timeline,
+            EXISTS (SELECT FROM lanes) AS has_lanes,
+            (SELECT split_part(value, ' ', 1) FROM settings WHERE name = $1) <> ",
+    restores::marks_table!(),
+    " AS was_moved"
+);
 
 /// The value is the timeline (`$1`), its offset (`$2`), and when it began (`$3`, or now).
 const WRITE: &str = "

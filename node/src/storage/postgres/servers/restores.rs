@@ -13,11 +13,20 @@ use crate::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 /// The row of `settings` that records where the marks were kept last.
 pub(super) const SETTING: &str = "marks_kept_in";
 
+/// An expression that identifies the table of the marks and its database cluster. In a restored dump, it differs.
+macro_rules! marks_table {
+    () => {
+        "(SELECT system_identifier FROM pg_control_system()) || '/' || 'lanes'::regclass::oid"
+    };
+}
+pub(super) use marks_table;
+
 /// The values of a [`MarksLocation`].
-pub(super) const LOCATION: &str = "
-SELECT (SELECT system_identifier FROM pg_control_system()) || '/' || 'lanes'::regclass::oid,
-       extract(epoch FROM pg_postmaster_start_time())::text,
-       (extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+pub(super) const LOCATION: &str = concat!(
+    "SELECT ",
+    marks_table!(),
+    ", extract(epoch FROM pg_postmaster_start_time())::text, (extract(epoch FROM clock_timestamp()) * 1000)::bigint"
+);
 
 /// `$1` how far the marks jump, `$2` the first mark of a lane that has none, `$3` the timeline. Marks that are 0 or
 /// missing jump as well, because the first blocks may have been lost.

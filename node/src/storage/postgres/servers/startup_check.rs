@@ -60,12 +60,11 @@ async fn check_tables(server: &Server, connection: &mut PgConnection) -> Result<
     if let Some(path) = &server.notes.search_path {
         path.check(connection, &server.name).await?;
     }
-    let mut warnings = vec![exposure(connection).await];
+    let mut warnings = Vec::from_iter(exposure(connection).await);
     if server.may_be_primary {
-        warnings.push(lacking(connection).await);
+        warnings.extend(lacking(connection).await);
     }
-    let unknown = |error| Some(format!("the privileges on the database's tables can't be checked: {error}"));
-    Ok(warnings.into_iter().filter_map(|warning| warning.unwrap_or_else(unknown)).collect())
+    Ok(warnings)
 }
 
 /// Whether a prepared statement still exists when it is used again. A pooler in transaction mode gives the session of
