@@ -46,8 +46,8 @@ const LAYERS: [(&str, &[&str]); 27] = [
     ("resp", &["domain", "service", "problem", "metrics"]),
     ("admin", &["service", "metrics", "lifecycle", "telemetry"]),
     ("tasks", &["domain", "ports", "batch", "service", "metrics"]),
-    // A client depends only on the HTTP API, and not on the server's code.
-    ("client", &["cli", "config", "ports"]),
+    // A client depends only on the HTTP API, and not on the server's code. They share the list of shorteners.
+    ("client", &["cli", "config", "domain::hosts::is_shortener", "ports"]),
     ("metrics", &[]),
     ("lifecycle", &["ports"]),
     ("config", &["domain::target_url"]),

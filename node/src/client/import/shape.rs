@@ -8,12 +8,10 @@ use tokio::io::AsyncBufRead;
 use super::lines::{Line, LineReader, MAX_ROW};
 use super::table::{DELIMITERS, Table, cells};
 use crate::cli::ImportFormat;
+use crate::domain::hosts::is_shortener;
 
 /// How many bytes to examine at most.
 const SAMPLE: usize = 64 << 10;
-/// Hosts whose URLs are recognised as short URLs. For other shorteners, the table needs a header row.
-const SHORTENERS: &str =
-    "bit.ly buff.ly cutt.ly dub.sh goo.gl is.gd kutt.it ow.ly rebrand.ly t.co t.ly tiny.cc tinyurl.com v.gd";
 
 /// How an input is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -216,9 +214,10 @@ fn is_one_url(text: &str) -> bool {
         && !text.contains(char::is_whitespace)
 }
 
+/// Whether the URL is one of a well-known shortener. For other shorteners, the table needs a header row.
 fn is_short_url(text: &str) -> bool {
     let host = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-    host.is_some_and(|host| SHORTENERS.split(' ').any(|known| known == host.trim_start_matches("www.")))
+    host.is_some_and(is_shortener)
 }
 
 fn is_code(text: &str) -> bool {
@@ -276,6 +275,7 @@ mod tests {
             ("http://bit.ly/1,http://a/1\rhttp://bit.ly/2,http://a/2\r", "no header in 1"),
             ("http://a/1,http://bit.ly/1\n", "url short_url"),
             ("http://bit.ly/1|http://a/1\n", "short_url url"),
+            ("http://www.rb.gy/1|http://a/1\n", "short_url url"),
             ("http://bit.ly/1;http://a/1;\n", "short_url url -"),
             ("a,http://a/1\n,http://a/2\n", "code url"),
             ("http://a/1\ta\n", "url code"),
