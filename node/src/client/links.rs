@@ -67,7 +67,7 @@ pub(super) async fn show(
     let mut link: Record = client.json(&Call::get(&*path)).await?;
     let mut statistics: Record = client.json(&Call::get(format!("{path}/stats"))).await?;
     for field in ["clicks", "days"] {
-        link.push(field, statistics.take(field));
+        link.set(field, statistics.take(field));
     }
     if args.json {
         return console.print(link);

@@ -2,37 +2,38 @@
 
 use std::fmt;
 
+use indexmap::IndexMap;
 use serde::de::{Error, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::table::printable;
 
 /// The fields of an object, in their order. Duplicate fields are refused, as by the server.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Record(Vec<(String, Value)>);
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub(super) struct Record(IndexMap<String, Value>);
 
 impl Record {
     pub(super) fn get(&self, name: &str) -> Option<&Value> {
-        self.0.iter().find(|(field, _)| field == name).map(|(_, value)| value)
+        self.0.get(name)
     }
 
     pub(super) fn take(&mut self, name: &str) -> Option<Value> {
-        let place = self.0.iter().position(|(field, _)| field == name)?;
-        Some(self.0.remove(place).1)
+        self.0.shift_remove(name)
     }
 
-    pub(super) fn push(&mut self, name: &str, value: impl Into<Value>) {
-        self.0.push((name.to_owned(), value.into()));
+    /// Sets a field. A new one comes last.
+    pub(super) fn set(&mut self, name: &str, value: impl Into<Value>) {
+        self.0.insert(name.to_owned(), value.into());
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(&str, &Value) -> bool) {
-        self.0.retain(|(field, value)| keep(field, value));
+        self.0.retain(|field, value| keep(field, value));
     }
 
     /// The names of the fields, in their order.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(field, _)| field.as_str())
+        self.0.keys().map(String::as_str)
     }
 
     /// A field's value as text for people. `-` if it is empty.
@@ -63,12 +64,7 @@ impl fmt::Display for Record {
     }
 }
 
-impl Serialize for Record {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(field, value)| (field, value)))
-    }
-}
-
+/// `IndexMap` itself would keep the last value of a repeated field.
 impl<'de> Deserialize<'de> for Record {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Fields;
@@ -86,7 +82,7 @@ impl<'de> Deserialize<'de> for Record {
                     if record.get(&field).is_some() {
                         return Err(A::Error::custom(format_args!("field `{field}` is given twice")));
                     }
-                    record.0.push((field, value));
+                    record.0.insert(field, value);
                 }
                 Ok(record)
             }

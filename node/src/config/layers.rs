@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use indexmap::IndexMap;
 use toml::{Table, Value};
 
 use super::source::Source;
@@ -12,7 +13,7 @@ pub(super) const DEFAULTS: &str = include_str!("../../config.default.toml");
 
 /// All settings with their defaults, in the order of `config.default.toml`.
 pub(super) struct Schema {
-    defaults: Vec<(String, Value)>,
+    defaults: IndexMap<String, Value>,
 }
 
 /// The defaults, and the values that replace them. There is no `Debug`, because the values include secrets.
@@ -24,19 +25,15 @@ pub(super) struct Layers {
 impl Schema {
     pub(super) fn builtin() -> Self {
         let table = DEFAULTS.parse::<Table>().expect("the built-in defaults are TOML, as a test shows");
-        Self { defaults: leaves(&table) }
+        Self { defaults: leaves(&table).into_iter().collect() }
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
-        self.defaults.iter().map(|(key, _)| key.as_str())
-    }
-
-    fn default_of(&self, key: &str) -> Option<&Value> {
-        self.defaults.iter().find(|(known, _)| known == key).map(|(_, default)| default)
+        self.defaults.keys().map(String::as_str)
     }
 
     pub(super) fn has_key(&self, key: &str) -> bool {
-        self.default_of(key).is_some()
+        self.defaults.contains_key(key)
     }
 
     pub(super) fn has_section(&self, name: &str) -> bool {
@@ -61,7 +58,7 @@ impl Layers {
     /// Sets a value from a text. The text is converted to the type of the setting's default, so `0123` stays a text if
     /// the setting is a text.
     pub(super) fn set_text(&mut self, key: &str, text: &str, source: Source) -> Result<(), String> {
-        let value = match self.schema.default_of(key) {
+        let value = match self.schema.defaults.get(key) {
             Some(Value::Integer(_)) => match text.trim().replace('_', "").parse() {
                 Ok(number) => Value::Integer(number),
                 Err(_) => return Err(format!("{text:?} is not a whole number")),

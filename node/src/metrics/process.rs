@@ -1,9 +1,6 @@
 //! The process, as reported by the kernel. The names are those that all Prometheus exporters use.
 
-use std::fs;
-
 use metrics::{Gauge, Recorder as _};
-use rustix::param::{clock_ticks_per_second, page_size};
 
 use super::Registry;
 
@@ -38,16 +35,17 @@ impl ProcessMetrics {
     /// Reads the current values.
     #[expect(clippy::cast_precision_loss, reason = "rounding above 2^53 does no harm")]
     pub(super) fn update(&self) {
-        if let Some([user, system, resident]) = fs::read_to_string("/proc/self/stat").ok().and_then(|text| stat(&text))
-        {
-            self.cpu_seconds.set((user + system) as f64 / clock_ticks_per_second() as f64);
-            self.resident_bytes.set((resident * page_size() as u64) as f64);
-        }
-        if let Ok(open) = fs::read_dir("/proc/self/fd") {
-            self.open_fds.set(open.count() as f64);
-        }
-        if let Some(limit) = fs::read_to_string("/proc/self/limits").ok().and_then(|text| max_open_files(&text)) {
-            self.max_fds.set(limit as f64);
+        // The crate's `Collector` would export the CPU time in whole seconds, or with the type of a gauge.
+        let now = metrics_process::collector::collect();
+        for (gauge, value) in [
+            (&self.cpu_seconds, now.cpu_seconds_total),
+            (&self.resident_bytes, now.resident_memory_bytes.map(|bytes| bytes as f64)),
+            (&self.open_fds, now.open_fds.map(|count| count as f64)),
+            (&self.max_fds, now.max_fds.map(|count| count as f64)),
+        ] {
+            if let Some(value) = value {
+                gauge.set(value);
+            }
         }
     }
 }
@@ -59,32 +57,9 @@ fn cpu_seconds(registry: &Registry) -> Gauge {
     registry.gauge(CPU_SECONDS, &[])
 }
 
-/// User and system ticks, resident pages: fields 14, 15 and 24 of `proc_pid_stat(5)`.
-fn stat(text: &str) -> Option<[u64; 3]> {
-    // The second field, the program's name, may contain anything, spaces and brackets included.
-    let fields: Vec<_> = text.rsplit_once(')')?.1.split_ascii_whitespace().collect();
-    let field = |number: usize| fields.get(number - 3)?.parse().ok();
-    Some([field(14)?, field(15)?, field(24)?])
-}
-
-fn max_open_files(limits: &str) -> Option<u64> {
-    limits.lines().find_map(|line| line.strip_prefix("Max open files"))?.split_ascii_whitespace().next()?.parse().ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn proc_files_are_parsed_whatever_the_program_is_called() {
-        let text = "7 (a) b (c) S 1 7 7 0 -1 4194560 900 0 0 0 50 25 0 0 20 0 4 0 100 1000000 321 18446744073709551615";
-        assert_eq!(stat(text), Some([50, 25, 321]));
-        assert_eq!(stat("7 (stint) S 1"), None);
-        assert_eq!(
-            max_open_files("Max cpu time  unlimited\nMax open files            1024  4096  files\n"),
-            Some(1024)
-        );
-    }
 
     #[test]
     fn the_metrics_of_this_process_have_values() {

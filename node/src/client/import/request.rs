@@ -95,11 +95,11 @@ fn read_link(line: &Line, shape: &Shape, keep_codes: bool) -> Result<Option<Reco
                 let detail = "the link would lose its password; export it with a key that has the scope `links:write`";
                 return Err(refusal(422, "invalid-field", detail));
             }
-            Ok(for_creation(record, keep_codes))
+            for_creation(record, keep_codes)
         }
         Shape::Table(table) => {
             let row = table.read(text).map_err(|detail| refusal(422, "invalid-field", detail))?;
-            Ok(for_creation(row, true))
+            for_creation(row, true)
         }
     }
 }
@@ -116,7 +116,7 @@ fn read_object(text: &str) -> Result<Record, ApiProblem> {
 /// Converts an exported link into a create request; `None` for a deleted link whose code isn't kept. A link that keeps
 /// its code also keeps its whole history. A link with a new code keeps its remaining visits, and its expiry even if
 /// that has passed.
-fn for_creation(mut record: Record, keep_codes: bool) -> Option<Record> {
+fn for_creation(mut record: Record, keep_codes: bool) -> Result<Option<Record>, ApiProblem> {
     record.retain(|field, value| !DEPLOYMENT_FIELDS.contains(&field) && !value.is_null());
     let code = record.take("code");
     // A new link couldn't have an expiry that has passed, or a rule for a country that doesn't exist.
@@ -125,17 +125,21 @@ fn for_creation(mut record: Record, keep_codes: bool) -> Option<Record> {
     let take = |field: &&str| Some(((*field).to_owned(), record.take(field)?));
     let mut restore: Map<String, Value> = RESTORE_FIELDS.iter().filter_map(take).collect();
     if code.is_none() && restore.get("deleted") == Some(&Value::Bool(true)) {
-        return None;
+        return Ok(None);
     }
     let is_limited = record.get("max_visits").is_some();
     restore.retain(|field, _| if field == "visits" { is_limited } else { code.is_some() || field == "password_hash" });
     if code.is_some() || needs_restore || !restore.is_empty() {
-        record.push("restore", restore);
+        if record.get("restore").is_some() {
+            let detail = "the line has both `restore` and fields of an export, such as `code`; remove one or the other";
+            return Err(refusal(422, "invalid-field", detail));
+        }
+        record.set("restore", restore);
     }
     if let Some(code) = code.filter(|_| record.get("alias").is_none()) {
-        record.push("alias", code);
+        record.set("alias", code);
     }
-    Some(record)
+    Ok(Some(record))
 }
 
 /// Creates these links, or only the first ones if the request would be too large. Returns their results.

@@ -110,12 +110,12 @@ impl Table {
                         "the link would lose its password or other options; use `stint links export`".to_owned()
                     );
                 }
-                Some(field) => record.push(field, value(field, cell)),
+                Some(field) => record.set(field, value(field, cell)),
                 None => {}
             }
         }
         if let Some(code) = short.filter(|_| record.get("code").is_none()) {
-            record.push("code", code);
+            record.set("code", code);
         }
         Ok(record)
     }

@@ -65,6 +65,14 @@ fn an_exported_link_keeps_its_visits_and_dates_with_its_code() {
 }
 
 #[test]
+fn the_restore_field_of_a_line_is_never_replaced() {
+    let own = r#"{"url":"u","max_visits":9,"restore":{"password_hash":"h"}}"#;
+    assert_eq!(json(own, true), own);
+    let (status, detail) = refused(&Shape::Ndjson, own.replace("9,", r#"9,"visits":7,"#).as_bytes());
+    assert!(status == 422 && detail.contains("`restore`"), "{status} {detail}");
+}
+
+#[test]
 fn a_deleted_link_is_restored_with_its_code_or_not_at_all() {
     let text = r#"{"code":"a","url":"","tags":[],"version":2,"deleted":true}"#;
     assert_eq!(json(text, true), r#"{"url":"","tags":[],"restore":{"deleted":true},"alias":"a"}"#);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use indexmap::IndexMap;
 use stint_idgen::allocator::HolderStatus;
 
 use crate::http::html::format::{number, rounded, span};
@@ -147,17 +148,14 @@ fn redis(overview: &Overview) -> Vec<Row> {
 
 /// The allocators list a process once for each kind of ID that it gives out. Here it is listed once.
 fn nodes(overview: &Overview) -> Vec<Row> {
-    let mut nodes: Vec<HolderStatus> = Vec::new();
+    let mut nodes: IndexMap<&str, HolderStatus> = IndexMap::new();
     for holder in overview.allocators.iter().flat_map(|status| &status.activity.holders) {
-        match nodes.iter_mut().find(|node| node.label == holder.label) {
-            Some(node) => node.ids += holder.ids,
-            None => nodes.push(holder.clone()),
-        }
+        nodes.entry(&holder.label).and_modify(|node| node.ids += holder.ids).or_insert_with(|| holder.clone());
     }
     let now_ms = u64::try_from(overview.at.get()).unwrap_or_default();
     let row = |node: HolderStatus| {
         let silence = Duration::from_millis(now_ms.saturating_sub(node.seen_ms));
         Row { name: node.label, level: None, state: rounded(node.ids), value: format!("{} ago", span(silence)) }
     };
-    nodes.into_iter().map(row).collect()
+    nodes.into_values().map(row).collect()
 }
