@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::address::Address;
 use self::refusals::RefusalLog;
+use crate::config::RedisUrl;
 use crate::ports::error_chain::Chain;
 
 pub(crate) use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
@@ -107,31 +108,24 @@ impl Default for Timeouts {
 impl RedisServer {
     /// The server at a URL. This doesn't connect to it yet.
     ///
-    /// - `redis://[user[:password]@]host[:port][/db]` is one server. With `rediss://`, the connection uses TLS. The
-    ///   server's certificate is checked against the system's roots, or against those in the file of
-    ///   `?ca_file=/path.pem`.
-    /// - `redis+sentinel://[user[:password]@]host[:port],…/service[/db]` asks Sentinels for the primary of `service`.
-    ///   With `rediss+sentinel://`, the connections to the Sentinels and to Redis use TLS. If the Sentinels need other
-    ///   credentials than Redis, add `?sentinel_user=…&sentinel_password=…`.
-    ///
     /// # Errors
-    /// [`RedisError`], if the URL can't be used.
-    pub fn open(url: &str) -> Result<Self, RedisError> {
+    /// [`RedisError`], if the URL's database number or `ca_file` can't be used.
+    pub fn open(url: &RedisUrl) -> Result<Self, RedisError> {
         Self::open_with(url, Timeouts::default())
     }
 
     /// The same as [`RedisServer::open`], with other time limits.
     ///
     /// # Errors
-    /// [`RedisError`], if the URL can't be used.
-    pub fn open_with(url: &str, timeouts: Timeouts) -> Result<Self, RedisError> {
+    /// [`RedisError`], if the URL's database number or `ca_file` can't be used.
+    pub fn open_with(url: &RedisUrl, timeouts: Timeouts) -> Result<Self, RedisError> {
         // The redis crate uses the process's TLS provider. There is no default one if two are compiled in. An existing
         // one is kept.
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
         let slot = Slot { connection: None, generation: 0, pause: FIRST_PAUSE, last_failure: None };
         Ok(Self {
             shared: Arc::new(Shared {
-                address: Address::parse(url)?,
+                address: Address::new(url)?,
                 timeouts,
                 slot: RwLock::new(slot),
                 state: watch::Sender::new(RedisState::Down),

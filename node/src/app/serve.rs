@@ -121,7 +121,7 @@ fn start_ids_only(
         stopping: ports.stopping(),
     };
     let api = Arc::new(id_api(id_parts, None, runtime));
-    ServeNode::open(ports, http::ids_only_router(Arc::clone(&api)), api, background, registry, runtime)
+    ServeNode::open(ports, http::ids_only_router(Arc::clone(&api)), &api, background, registry, runtime)
 }
 
 /// The name of this node in the allocators' records. In a container, the address would be `0.0.0.0` on every node.
@@ -135,13 +135,13 @@ impl ServeNode {
     fn open(
         ports: Ports,
         router: Routes,
-        api: Arc<IdApi>,
+        api: &IdApi,
         background: Tasks,
         registry: Registry,
         runtime: &Runtime,
     ) -> anyhow::Result<Self> {
         let (address, admin_address, public_url) = (ports.address, ports.admin_address, ports.public_url.clone());
-        let frontend = ports.open(router, &api, &registry, runtime)?;
+        let frontend = ports.open(router, api, &registry, runtime)?;
         background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
         Ok(Self { address, admin_address, public_url, frontend, background })
     }

@@ -4,11 +4,14 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
-use url::Url;
+use url::{Position, Url};
 
 use super::database::{masked, not_a_url};
 use super::text;
 use super::value::{BadValue, Span};
+
+const REDIS_PORT: u16 = 6379;
+const SENTINEL_PORT: u16 = 26_379;
 
 /// Section `cache`.
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -24,18 +27,30 @@ pub struct CacheConfig {
     pub l1_ttl: Span,
 }
 
-/// The URL of a Redis server (`redis://` or `rediss://`) or of Sentinels: `redis+sentinel://h1:26379,h2:26379/service`.
-/// `Debug` and `Display` mask the passwords.
+/// The URL of a Redis server or of Sentinels. `Debug` and `Display` mask the passwords.
+///
+/// - `redis://[user[:password]@]host[:port][/db]` is one server. With `rediss://`, the connection uses TLS. The
+///   server's certificate is checked against the system's roots, or against those in the file of
+///   `?ca_file=/path.pem`.
+/// - `redis+sentinel://[user[:password]@]host[:port],…/service[/db]` asks Sentinels for the primary of `service`.
+///   With `rediss+sentinel://`, the connections to the Sentinels and to Redis use TLS. If the Sentinels need other
+///   credentials than Redis, add `?sentinel_user=…&sentinel_password=…`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RedisUrl {
-    text: String,
+    /// The host and port of the server, or of each Sentinel. There is at least one.
+    pub(crate) nodes: Vec<(String, u16)>,
+    /// The service for which to ask the Sentinels. `None` without Sentinels.
+    pub(crate) service: Option<String>,
+    pub(crate) has_tls: bool,
+    /// A `redis://` URL with the user, password, database and options.
+    pub(crate) settings: Url,
     shown: String,
 }
 
 impl RedisUrl {
-    /// The URL with its password (percent-encoded), for connecting.
-    pub fn expose(&self) -> &str {
-        &self.text
+    /// The value of an option in the query.
+    pub(crate) fn option(&self, name: &str) -> Option<String> {
+        self.settings.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
     }
 }
 
@@ -44,33 +59,43 @@ impl FromStr for RedisUrl {
 
     fn from_str(text: &str) -> Result<Self, BadValue> {
         let malformed = || not_a_url("redis://user:password@host:6379/0");
-        let (scheme, rest) = text.split_once("://").ok_or_else(malformed)?;
-        let hosts = match scheme {
-            "redis" | "rediss" => None,
-            "redis+sentinel" | "rediss+sentinel" => {
-                let authority = &rest[..rest.find(['/', '?', '#']).unwrap_or(rest.len())];
-                Some(authority.rsplit_once('@').map_or(authority, |(_, hosts)| hosts))
-            }
+        let (scheme, rest) = text.trim_end().split_once("://").ok_or_else(malformed)?;
+        let (has_tls, has_sentinels) = match scheme {
+            "redis" => (false, false),
+            "rediss" => (true, false),
+            "redis+sentinel" => (false, true),
+            "rediss+sentinel" => (true, true),
             _ => {
                 let schemes = "redis://, rediss://, redis+sentinel:// or rediss+sentinel://";
                 return Err(BadValue::new(format!("scheme {scheme:?} is not {schemes}")));
             }
         };
-        // The URL parser accepts only one host. Parse the URL with the first one, and show all.
-        let first = hosts.and_then(|hosts| hosts.split(',').next());
-        let single = match (hosts, first) {
-            (Some(hosts), Some(first)) => text.replacen(hosts, first, 1),
-            _ => text.to_owned(),
+        let (authority, rest) = split_before(rest, &['/', '?', '#']);
+        let (login, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
+        let (service, rest) = match rest.strip_prefix('/').map(|path| split_before(path, &['/', '?'])) {
+            _ if !has_sentinels => (None, rest),
+            Some((service, rest)) if !service.is_empty() => (Some(service.to_owned()), rest),
+            _ => return Err(BadValue::new("the URL has no service name, as in redis+sentinel://h1,h2/service")),
         };
-        let url = Url::parse(&single).ok().filter(Url::has_host).ok_or_else(malformed)?;
-        let shown = masked(&url);
-        let shown = match (hosts, first) {
-            (Some(hosts), Some(first)) => shown.replacen(first, hosts, 1),
-            _ => shown,
+        // The URL parser accepts only one host, so each one gets a URL of its own.
+        let parse = |host| Url::parse(&format!("redis://{login}{host}{rest}")).ok().filter(Url::has_host);
+        let urls = hosts.split(|character| has_sentinels && character == ',').map(parse);
+        let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or_else(malformed)?;
+        let node = |url: &Url| {
+            // Connecting to an IPv6 address needs it without brackets.
+            let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+            (host.to_owned(), url.port().unwrap_or(if has_sentinels { SENTINEL_PORT } else { REDIS_PORT }))
         };
-        let text = if hosts.is_some() { text.to_owned() } else { url.into() };
-        Ok(Self { text, shown })
+        let (masked, path) = (masked(&urls[0]), service.as_ref().map(|name| format!("/{name}")).unwrap_or_default());
+        let (login, rest) = (&masked[Position::BeforeUsername..Position::BeforeHost], &masked[Position::BeforePath..]);
+        let shown = format!("{scheme}://{login}{hosts}{path}{rest}");
+        Ok(Self { nodes: urls.iter().map(node).collect(), service, has_tls, settings: urls[0].clone(), shown })
     }
+}
+
+/// The text before the first of these characters, and the rest.
+fn split_before<'a>(text: &'a str, ends: &[char]) -> (&'a str, &'a str) {
+    text.split_at(text.find(ends).unwrap_or(text.len()))
 }
 
 impl fmt::Display for RedisUrl {

@@ -113,7 +113,7 @@ fn servers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<DatabaseUrl
 }
 
 /// The URL with masked passwords. They can be in the authority and in the query (`?password=`, `?sslpassword=`).
-pub(super) fn masked(url: &Url) -> String {
+pub(super) fn masked(url: &Url) -> Url {
     let mut url = url.clone();
     if url.password().is_some() {
         // This fails only for a URL without a host, which has no password.
@@ -127,7 +127,7 @@ pub(super) fn masked(url: &Url) -> String {
         let query = query.split('&').map(mask).collect::<Vec<_>>().join("&");
         url.set_query(Some(&query));
     }
-    url.into()
+    url
 }
 
 /// Whether a parameter is a password, a token, or a key that isn't in a file.
@@ -138,7 +138,7 @@ fn is_secret(name: &str, value: &str) -> bool {
 
 impl fmt::Display for DatabaseUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&masked(&self.given))
+        f.write_str(masked(&self.given).as_str())
     }
 }
 

@@ -138,7 +138,7 @@ fn an_empty_variable_counts_as_not_set() {
         environment: &[("REDIS_URL", ""), ("STINT_CODE_KEY_FILE", ""), ("STINT_HTTP__MAX_CONNECTIONS", "")],
         ..Case::default()
     };
-    assert_eq!(case.load().config.cache.redis_url.unwrap().expose(), "redis://cache");
+    assert_eq!(case.load().config.cache.redis_url.unwrap().to_string(), "redis://cache");
 }
 
 #[test]
@@ -168,9 +168,10 @@ fn both_schemes_of_postgres_and_of_redis_are_accepted() {
         "rediss://user:p@h:6380/2",
         "redis://:p@[::1]:6379",
         "redis+sentinel://user:p@h1:26379,h2:26379/main/1",
+        "rediss+sentinel://s,[::1]/main?sentinel_user=u",
     ] {
         let config = environment(&[("REDIS_URL", url)]).load().config;
-        assert_eq!(config.cache.redis_url.unwrap().expose(), url);
+        assert_eq!(config.cache.redis_url.unwrap().to_string(), url.replace(":p@", ":***@"));
     }
 }
 
@@ -204,7 +205,7 @@ fn passwords_stay_percent_encoded_and_are_never_shown() {
     .load();
     let database = &loaded.config.database;
     assert_eq!(database.primary_urls[1].expose(), "postgres://u:p%40s%2Fs%3A%2Cw@h2/db");
-    assert_eq!(loaded.config.cache.redis_url.as_ref().unwrap().expose(), "rediss://:r%23dis@h:6379");
+    assert_eq!(loaded.config.cache.redis_url.as_ref().unwrap().settings.password(), Some("r%23dis"));
     for shown in [loaded.show(), format!("{loaded:?}"), format!("{:?}", loaded.config)] {
         for secret in ["p%40s", "qu%26ery", "r%23dis", "00112233", "adm1n", "s3cret"] {
             assert!(!shown.contains(secret), "{secret} in {shown}");

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval};
 
 use crate::lifecycle::Tasks;
-use crate::ports::id_source::{IdError, KeySource, NamespaceSource as _, SnowflakeSource as _};
+use crate::ports::id_source::{IdError, KeySource};
 
 /// How long anything may take before a test gives up.
 const DEADLINE: Duration = Duration::from_secs(90);

@@ -31,7 +31,7 @@ fn local(rate: Rate) -> Arc<LocalLimiter> {
 fn shared(redis: &Redis, policy: Policy, rate: Rate) -> SharedLimiter {
     let long = Duration::from_secs(3);
     let timeouts = Timeouts { connect: long, response: long, redirect: long };
-    let server = RedisServer::open_with(&redis.url(), timeouts).unwrap();
+    let server = RedisServer::open_with(&redis.url().parse().unwrap(), timeouts).unwrap();
     SharedLimiter::new(server, "test:", policy, rate, local(rate))
 }
 

@@ -1,4 +1,7 @@
 //! The address of Redis: one server, or the primary that the Sentinels name, with credentials and TLS.
+//!
+//! This doesn't use `redis::sentinel`. Its time limits are fixed, and so long that one silent Sentinel uses up a whole
+//! attempt to connect. It also needs more permissions on the Sentinels than the one command that is sent here.
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,11 +14,11 @@ use redis::{
     TlsCertificates, Value,
 };
 use tokio::time::timeout;
-use url::Url;
+
+use crate::config::RedisUrl;
 
 /// How long one Sentinel may take to answer before the next one is asked.
 const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);
-const SENTINEL_PORT: u16 = 26_379;
 
 /// Where to connect.
 #[derive(Debug)]
@@ -39,35 +42,26 @@ struct Sentinel {
 
 impl Address {
     /// # Errors
-    /// [`RedisError`], if the URL is invalid or its file can't be read.
-    pub(super) fn parse(text: &str) -> Result<Self, RedisError> {
-        let (scheme, rest) = text.split_once("://").ok_or_else(|| unusable("it has no scheme"))?;
-        let (has_tls, is_sentinel) = match scheme {
-            "redis" => (false, false),
-            "rediss" => (true, false),
-            "redis+sentinel" => (false, true),
-            "rediss+sentinel" => (true, true),
-            _ => return Err(unusable("its scheme is not redis, rediss, redis+sentinel or rediss+sentinel")),
-        };
-        let (nodes, url, service) = if is_sentinel { split_sentinels(rest)? } else { single(rest)? };
-        let roots = match query(&url, "ca_file") {
+    /// [`RedisError`], if the database number is invalid, or `ca_file` can't be read.
+    pub(super) fn new(url: &RedisUrl) -> Result<Self, RedisError> {
+        let roots = match url.option("ca_file") {
             Some(path) => Some(std::fs::read(&path).map_err(|error| {
                 RedisError::from((ErrorKind::InvalidClientConfig, "ca_file can't be read", format!("{path}: {error}")))
             })?),
             None => None,
         };
-        let sentinel = service.map(|service| {
+        let sentinel = url.service.clone().map(|service| {
             let mut login = RedisConnectionInfo::default();
-            if let Some(user) = query(&url, "sentinel_user") {
+            if let Some(user) = url.option("sentinel_user") {
                 login = login.set_username(user);
             }
-            if let Some(password) = query(&url, "sentinel_password") {
+            if let Some(password) = url.option("sentinel_password") {
                 login = login.set_password(password);
             }
             Sentinel { service, login, first: AtomicUsize::new(0) }
         });
-        let login = url.into_connection_info()?.redis_settings().clone();
-        Ok(Self { nodes, sentinel, login, has_tls, roots })
+        let login = url.settings.clone().into_connection_info()?.redis_settings().clone();
+        Ok(Self { nodes: url.nodes.clone(), sentinel, login, has_tls: url.has_tls, roots })
     }
 
     /// A client of the server, or of the primary that a Sentinel names.
@@ -150,52 +144,14 @@ impl fmt::Display for Address {
     }
 }
 
-/// The nodes, the URL that contains login, database and options, and the service to ask Sentinels for.
-type Parts = (Vec<(String, u16)>, Url, Option<String>);
-
-fn single(rest: &str) -> Result<Parts, RedisError> {
-    let url = as_redis(rest)?;
-    let node = node(&url, 6379)?;
-    Ok((vec![node], url, None))
-}
-
-fn split_sentinels(rest: &str) -> Result<Parts, RedisError> {
-    let (authority, path) = rest.split_once('/').ok_or_else(|| unusable("it has no service name"))?;
-    let (login, hosts) = authority.rsplit_once('@').map_or(("", authority), |(login, hosts)| (login, hosts));
-    let nodes = hosts.split(',').map(|host| node(&as_redis(host)?, SENTINEL_PORT)).collect::<Result<Vec<_>, _>>()?;
-    let end = path.find(['/', '?']).unwrap_or(path.len());
-    let (service, rest) = path.split_at(end);
-    if service.is_empty() {
-        return Err(unusable("it has no service name"));
-    }
-    let url = as_redis(&format!("{login}{}sentinel{rest}", if login.is_empty() { "" } else { "@" }))?;
-    Ok((nodes, url, Some(service.to_owned())))
-}
-
-fn as_redis(rest: &str) -> Result<Url, RedisError> {
-    Url::parse(&format!("redis://{rest}")).map_err(|error| {
-        RedisError::from((ErrorKind::InvalidClientConfig, "the URL of Redis can't be used", error.to_string()))
-    })
-}
-
-fn node(url: &Url, port: u16) -> Result<(String, u16), RedisError> {
-    let host = url.host_str().filter(|host| !host.is_empty()).ok_or_else(|| unusable("it has no host"))?;
-    // Connecting to an IPv6 address needs it without brackets.
-    let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-    Ok((host, url.port().unwrap_or(port)))
-}
-
-fn query(url: &Url, name: &str) -> Option<String> {
-    url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
-}
-
-fn unusable(why: &str) -> RedisError {
-    (ErrorKind::InvalidClientConfig, "the URL of Redis can't be used", why.to_owned()).into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn address(url: &str) -> Result<Address, String> {
+        let url = url.parse::<RedisUrl>().map_err(|error| error.to_string())?;
+        Address::new(&url).map_err(|error| error.to_string())
+    }
 
     #[test]
     fn urls_of_one_server_and_of_sentinels_are_read() {
@@ -206,13 +162,13 @@ mod tests {
             ("redis+sentinel://a,b:1/main", "a:26379,b:1/main", 0, None, None),
             ("rediss+sentinel://u:p@a:5,b/main/3?sentinel_password=q", "a:5,b:26379/main", 3, Some("u"), Some("p")),
         ] {
-            let address = Address::parse(url).unwrap();
+            let address = address(url).unwrap();
             assert_eq!(address.to_string(), shown, "{url}");
             assert_eq!(address.login.db(), db, "{url}");
             assert_eq!((address.login.username(), address.login.password()), (user, password), "{url}");
             assert_eq!(address.has_tls, url.starts_with("rediss"), "{url}");
         }
-        let address = Address::parse("redis+sentinel://a/main?sentinel_user=s&sentinel_password=q%26").unwrap();
+        let address = address("redis+sentinel://a/main?sentinel_user=s&sentinel_password=q%26").unwrap();
         let login = address.sentinel.unwrap().login;
         assert_eq!((login.username(), login.password()), (Some("s"), Some("q&")));
     }
@@ -228,7 +184,7 @@ mod tests {
             "redis+sentinel://:secret@h/",
             "rediss://:secret@h?ca_file=/nowhere/ca.pem",
         ] {
-            let error = Address::parse(url).unwrap_err().to_string();
+            let error = address(url).unwrap_err();
             assert!(!error.contains("secret"), "{url}: {error}");
         }
     }

@@ -10,7 +10,7 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// A server with long time limits, so that it doesn't seem unreachable on a busy machine.
 fn patient(url: &str) -> RedisServer {
     let long = Duration::from_secs(3);
-    RedisServer::open_with(url, Timeouts { connect: long, response: long, redirect: long }).unwrap()
+    RedisServer::open_with(&url.parse().unwrap(), Timeouts { connect: long, response: long, redirect: long }).unwrap()
 }
 
 async fn ping(server: &RedisServer) -> Result<(), RedisError> {
@@ -75,7 +75,7 @@ async fn while_redis_hangs_callers_fail_immediately_and_the_node_reconnects() {
 
 #[tokio::test]
 async fn without_the_connection_task_one_caller_connects_and_the_next_ones_fail_immediately() {
-    let server = RedisServer::open("redis://127.0.0.1:1").unwrap();
+    let server = RedisServer::open(&"redis://127.0.0.1:1".parse().unwrap()).unwrap();
     assert!(server.connection().await.is_err());
     let began = Instant::now();
     assert!(server.connection().await.is_err());
@@ -175,6 +175,21 @@ async fn after_a_failover_the_sentinels_lead_to_the_new_primary() {
     let mut connection = server.connection().await.unwrap();
     redis::cmd("SET").arg("x").arg("1").exec_async(&mut connection).await.unwrap();
     assert_eq!(replica.ask(&["GET", "x"]), "1");
-    let unknown = RedisServer::open(&url.replace("main", "other")).unwrap();
+    let unknown = RedisServer::open(&url.replace("main", "other").parse().unwrap()).unwrap();
     assert!(unknown.connection().await.is_err());
+}
+
+#[tokio::test]
+async fn a_silent_sentinel_is_skipped_and_the_others_need_to_allow_only_one_command() {
+    let primary = Redis::start();
+    let (silent, sentinel) = (Redis::sentinel(&primary), Redis::sentinel(&primary));
+    silent.pause();
+    let user = ["ACL", "SETUSER", "app", "on", ">secret", "+sentinel|get-master-addr-by-name"];
+    assert_eq!(sentinel.ask(&user), "OK");
+    let hosts = format!("127.0.0.1:{},127.0.0.1:{}", silent.port(), sentinel.port());
+    let url = format!("redis+sentinel://{hosts}/main?sentinel_user=app&sentinel_password=secret");
+    let server = RedisServer::open(&url.parse().unwrap()).unwrap();
+    let _tasks = keep(&server);
+    state(&server, |state| *state != RedisState::Down).await;
+    assert_eq!(sentinel.ask(&["ACL", "LOG"]), "", "no command was refused");
 }

@@ -17,7 +17,7 @@ const LAYERS: [(&str, &[&str]); 27] = [
     ("problem", &["domain", "ports", "batch", "shares", "service"]),
     ("keys_file", &["domain", "ports", "metrics"]),
     ("hosts_file", &["domain", "ports", "metrics"]),
-    ("redis_server", &["ports"]),
+    ("redis_server", &["config::RedisUrl", "ports"]),
     ("storage", &["domain", "ports", "batch", "metrics"]),
     ("cache", &["domain", "ports", "batch", "metrics", "redis_server"]),
     ("clicks", &["domain", "ports", "batch", "metrics", "redis_server"]),

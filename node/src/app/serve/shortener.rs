@@ -125,7 +125,7 @@ pub(super) async fn start_shortener(
         known: Arc::new(ServersOfNode { node: label, servers, redis, has_allocators, registry: registry.clone() }),
     };
     let api = Arc::new(link_api(id_parts, links, runtime).await);
-    ServeNode::open(ports, http::router(Arc::clone(&api)), Arc::clone(&api.common), background, registry, runtime)
+    ServeNode::open(ports, http::router(Arc::clone(&api)), &api.common, background, registry, runtime)
 }
 
 fn configured_code_key(config: &Config) -> anyhow::Result<CodeKey> {
@@ -155,9 +155,8 @@ const fn adopts(args: &ServeArgs) -> Adopts {
 /// # Errors
 /// If its URL is invalid.
 pub(in crate::app) fn redis_server(config: &Config) -> anyhow::Result<Option<RedisServer>> {
-    let open = |url: &RedisUrl| {
-        RedisServer::open(url.expose()).map_err(|error| anyhow!("Redis (cache.redis_url): {}", Chain(&error)))
-    };
+    let open =
+        |url: &RedisUrl| RedisServer::open(url).map_err(|error| anyhow!("Redis (cache.redis_url): {}", Chain(&error)));
     config.cache.redis_url.as_ref().map(open).transpose()
 }
 

@@ -42,7 +42,7 @@ impl Node {
         let (tasks, registry) = (Tasks::default(), Registry::new().unwrap());
         // Redis must not seem unreachable on a busy machine.
         let timeouts = Timeouts { connect: TIMEOUT, response: TIMEOUT, redirect: TIMEOUT };
-        let server = RedisServer::open_with(&redis.url(), timeouts).unwrap();
+        let server = RedisServer::open_with(&redis.url().parse().unwrap(), timeouts).unwrap();
         let kept = server.clone();
         tasks.start_endless("redis", async move { kept.keep_connected().await });
         let clock = Arc::<ManualClock>::default();

@@ -208,7 +208,7 @@ impl LaneNode {
     /// Takes blocks of this size from Redis.
     pub(in crate::ids) fn redis(url: &str, marks: &Arc<PgMarks>, block: u64) -> Self {
         let timelines = watch::Sender::new(Some(1));
-        let server = RedisServer::open(url).unwrap();
+        let server = RedisServer::open(&url.parse().unwrap()).unwrap();
         Self::make(block, &timelines, |parts| LaneKeys::redis(server, Arc::clone(marks) as _, "test", parts))
     }
 

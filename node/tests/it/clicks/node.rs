@@ -178,7 +178,7 @@ impl Node {
             let _inside = runtime.enter();
             clicks::start(
                 options,
-                redis.map(|redis| RedisServer::open(&redis.url()).unwrap()),
+                redis.map(|redis| RedisServer::open(&redis.url().parse().unwrap()).unwrap()),
                 // Connections end with the runtime that opened them, so the node needs its own.
                 Database::connect(&database.url, Arc::clone(&database.fault)),
                 clock,

@@ -21,7 +21,7 @@ use crate::ports::coordination::{
     Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceStatus,
 };
 use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource as _, NamespaceSource as _};
+use crate::ports::id_source::{IdError, KeySource as _};
 use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 pub(in crate::ids) const PATIENCE: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use crate::ports::timeline::TimelineRegister as _;
 const KEY: &str = "stint:timeline:test";
 
 fn register(redis: &Redis) -> RedisTimeline {
-    RedisTimeline::new(RedisServer::open(&redis.url()).unwrap(), "test", std::sync::Arc::default())
+    RedisTimeline::new(RedisServer::open(&redis.url().parse().unwrap()).unwrap(), "test", std::sync::Arc::default())
 }
 
 #[tokio::test]
@@ -57,7 +57,8 @@ async fn while_redis_is_down_the_register_returns_errors_and_then_recovers() {
 #[tokio::test]
 async fn a_node_that_waits_for_a_newer_timeline_stores_its_own_again_if_redis_has_lost_it() {
     let (redis, announced) = (Redis::start(), std::sync::Arc::new(tokio::sync::Notify::new()));
-    let waiting = RedisTimeline::new(RedisServer::open(&redis.url()).unwrap(), "test", announced.clone());
+    let waiting =
+        RedisTimeline::new(RedisServer::open(&redis.url().parse().unwrap()).unwrap(), "test", announced.clone());
     assert_eq!(waiting.raise(4).await.unwrap(), 4);
     redis.flush();
     let (newer, ()) = tokio::join!(waiting.raised_above(4), async {
