@@ -8,8 +8,6 @@
 mod bucket;
 mod local;
 mod shared;
-#[cfg(test)]
-mod tests;
 
 pub use local::LocalLimiter;
 pub use shared::SharedLimiter;

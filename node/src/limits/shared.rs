@@ -114,3 +114,6 @@ impl RateLimiter for SharedLimiter {
         self.use_actions(client, 1, Mode::Owe).await
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::*;
 use crate::domain::rate::{Client, Policy, Rate};
+use crate::limits::{LocalLimiter, SharedLimiter};
 use crate::ports::clock::{ManualClock, SystemClock};
 use crate::ports::rate_limiter::{RateLimiter, Taken};
 use crate::redis_server::real::Redis;
