@@ -5,6 +5,7 @@ mod columns;
 #[cfg(test)]
 mod conformance;
 mod letters;
+mod link_row;
 pub mod migrations;
 mod new_links;
 mod page;

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::batch::portion::Portion;
+use crate::domain::link::LEAST_WEIGHT;
 use crate::domain::timestamp::UnixMs;
 use crate::metrics::Registry;
 use crate::ports::change_feed::ChangeFeed;
@@ -33,8 +34,6 @@ const INDEX_LINKS_EVERY: Duration = Duration::from_secs(1);
 /// The cost of a batch for the index, in bytes: about 150 ordinary links, or four with long targets.
 const SMALL_INDEX_BATCH: usize = 64 << 10;
 const LARGEST_INDEX_BATCH: usize = 4 << 20;
-/// No link costs less, so a smaller batch has only one.
-const LEAST_LINK_COST: usize = 320;
 /// How often a node looks for changed domains. They must apply within a second.
 const REFRESH_DOMAINS_EVERY: Duration = Duration::from_millis(400);
 const SAVE_KEY_USES_EVERY: Duration = Duration::from_secs(1);
@@ -108,7 +107,8 @@ pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
                 if !std::mem::replace(&mut is_failing, true) {
                     tracing::warn!(error = %Chain(&error), "can't add new links to the search index; trying again");
                 }
-                skipped += u32::from(portion.size() < LEAST_LINK_COST);
+                // A batch that is smaller than any link has only one.
+                skipped += u32::from(portion.size() < LEAST_WEIGHT);
                 portion.failed();
                 INDEX_LINKS_EVERY
             }

@@ -222,7 +222,6 @@ impl Floors {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::label::Tags;
     use crate::domain::link::LinkContent;
     use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
@@ -287,15 +286,7 @@ mod tests {
     fn a_long_link_counts_as_several() {
         let (cache, _) = cache();
         let url = format!("https://example.com/{}", "x".repeat(10 * BYTES_PER_ENTRY)).parse().unwrap();
-        let content = LinkContent {
-            url,
-            expires_at: None,
-            limit: None,
-            title: None,
-            tags: Tags::default(),
-            disabled: None,
-            options: Sparse::default(),
-        };
+        let content = LinkContent::new(url);
         for number in 1..=1000 {
             let key = Key::new(number).unwrap();
             cache.remember(&Arc::new(Link { key, content: Some(content.clone()), ..Link::clone(&link(1)) }));

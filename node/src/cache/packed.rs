@@ -1,6 +1,6 @@
 //! A link in as few bytes as possible (postcard), for both caches. Its key and version are not included.
 //!
-//! After a change here, raise `FORMAT` in `redis/value.rs`.
+//! After a change here, raise `FORMAT` in `redis/value.rs`. A test there fails until you do.
 
 use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
@@ -41,23 +41,19 @@ struct ContentBody<'a> {
 
 /// Appends the link to `start`.
 pub(super) fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
-    let content = link.content.as_ref().map(|content| ContentBody {
-        url: content.url.as_str(),
-        expires_at: content.expires_at.map(UnixMs::get),
-        limit: content.limit.map(|limit| (limit.max, limit.visits)),
-        title: content.title.as_ref().map(Title::as_str),
-        tags: content.tags.iter().collect(),
-        disabled: content.disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
-        options: content.options.to_stored(),
-    });
-    let alias = link.alias.as_ref().map(Alias::as_str);
-    let body = LinkBody {
-        alias,
-        owner: link.owner.0,
-        created_at: link.created_at.get(),
-        content,
-        naming: link.naming.to_stored(),
-    };
+    let Link { key: _, alias, owner, version: _, created_at, content, naming } = link;
+    let content =
+        content.as_ref().map(|LinkContent { url, expires_at, limit, title, tags, disabled, options }| ContentBody {
+            url: url.as_str(),
+            expires_at: expires_at.map(UnixMs::get),
+            limit: limit.map(|VisitLimit { max, visits }| (max, visits)),
+            title: title.as_ref().map(Title::as_str),
+            tags: tags.iter().collect(),
+            disabled: disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
+            options: options.to_stored(),
+        });
+    let alias = alias.as_ref().map(Alias::as_str);
+    let body = LinkBody { alias, owner: owner.0, created_at: created_at.get(), content, naming: naming.to_stored() };
     postcard::to_extend(&body, start).expect("a link in memory always has a postcard form")
 }
 

@@ -1,5 +1,7 @@
 //! A link. After it is deleted, a tombstone remains, so that its key is never used again.
 
+use std::sync::LazyLock;
+
 use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
 
@@ -17,6 +19,8 @@ pub const MAX_FORMER_CODES: usize = 10;
 /// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
 /// a restored link keeps its generated code as one.
 pub const MAX_RESTORED_CODES: usize = 100;
+/// The [`Link::weight`] of a link without its texts. No link weighs less.
+pub const LEAST_WEIGHT: usize = 320;
 
 /// A stored link. Every change increases `version`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +60,9 @@ pub struct Naming {
 }
 
 /// The content of a link. Deleting the link erases all of it.
+///
+/// A function that must consider every field takes this apart without `..`, so that the compiler reports a new one. See
+/// `docs/add-a-field.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkContent {
     /// The target.
@@ -134,20 +141,34 @@ impl Link {
         }
     }
 
+    /// The link's content. For a deleted link, this is [`LinkContent::blank`].
+    pub fn content_or_blank(&self) -> &LinkContent {
+        self.content.as_ref().unwrap_or_else(|| LinkContent::blank())
+    }
+
+    /// The link for a sender who may not read it: with this content instead of its own, and without its former names.
+    #[must_use]
+    pub fn showing_only(&self, content: Option<LinkContent>) -> Self {
+        let Self { key, ref alias, owner, version, created_at, content: _, naming: _ } = *self;
+        Self { key, alias: alias.clone(), owner, version, created_at, content, naming: Sparse::default() }
+    }
+
     /// Roughly how many bytes the link takes in memory, or as JSON.
     pub fn weight(&self) -> usize {
-        /// The bytes of a link without its texts, and those that a text or a list takes besides its content.
-        const FIXED: usize = 320;
+        /// The bytes that a text or a list takes besides its content.
         const PART: usize = 32;
-        let Some(content) = &self.content else { return FIXED };
-        let values = content.options.rules.iter().map(|rule| {
-            let Rule { devices, languages, countries, .. } = rule;
-            PART * (4 + devices.len() + languages.len() + countries.len())
+        let Self { key: _, alias, owner: _, version: _, created_at: _, content, naming } = self;
+        let Some(LinkContent { url, expires_at: _, limit: _, title, tags, disabled: _, options }) = content else {
+            return LEAST_WEIGHT;
+        };
+        let RedirectOptions { valid_from: _, password_hash: _, forward_query: _, forward_path: _, rules } = &**options;
+        let rules = rules.iter().map(|Rule { url, devices, languages, countries, from: _, until: _ }| {
+            url.as_str().len() + PART * (5 + devices.len() + languages.len() + countries.len())
         });
-        let names = self.alias.iter().chain(&self.naming.former_codes).map(Alias::as_str);
-        let texts = content.targets().map(TargetUrl::as_str).chain(content.title.as_ref().map(Title::as_str));
-        let texts = texts.chain(content.tags.iter()).chain(names).map(|text| PART + text.len());
-        FIXED + texts.chain(values).sum::<usize>()
+        let names = alias.iter().chain(&naming.former_codes).map(Alias::as_str);
+        let labels = title.iter().map(Title::as_str).chain(tags.iter());
+        let texts = names.chain([url.as_str()]).chain(labels).map(|text| PART + text.len());
+        LEAST_WEIGHT + texts.chain(rules).sum::<usize>()
     }
 
     /// The reuse hashes that may have applied to the earlier version `before`, but don't apply to this one.
@@ -161,14 +182,99 @@ impl Link {
 }
 
 impl LinkContent {
+    /// A target, and nothing else.
+    pub fn new(url: TargetUrl) -> Self {
+        let (tags, options) = (Tags::default(), Sparse::default());
+        Self { url, expires_at: None, limit: None, title: None, tags, disabled: None, options }
+    }
+
+    /// Nothing at all: even the target is empty.
+    pub fn blank() -> &'static Self {
+        static BLANK: LazyLock<LinkContent> = LazyLock::new(|| LinkContent::new(TargetUrl::from_stored("")));
+        &BLANK
+    }
+
     /// Whether the link has no expiry, limit or options, and isn't disabled. Only then can it be reused when its owner
     /// shortens the same URL again.
     pub const fn is_plain(&self) -> bool {
-        self.expires_at.is_none() && self.limit.is_none() && self.disabled.is_none() && self.options.is_empty()
+        let Self { url: _, expires_at, limit, title: _, tags: _, disabled, options } = self;
+        expires_at.is_none() && limit.is_none() && disabled.is_none() && options.is_empty()
+    }
+
+    /// Whether a request with this content can get an existing link, which is found by its target and tags.
+    pub const fn has_only_target_and_tags(&self) -> bool {
+        let Self { url: _, expires_at, limit, title, tags: _, disabled, options } = self;
+        expires_at.is_none() && limit.is_none() && title.is_none() && disabled.is_none() && options.is_empty()
+    }
+
+    /// The content without its labels, which describe the link to its owner and make no difference to visitors.
+    #[must_use]
+    pub fn without_labels(self) -> Self {
+        let Self { url, expires_at, limit, title: _, tags: _, disabled, options } = self;
+        Self { expires_at, limit, disabled, options, ..Self::new(url) }
+    }
+
+    /// Takes the labels that this content lacks from `other`.
+    pub fn fill_labels(&mut self, other: &Self) {
+        let Self { url: _, expires_at: _, limit: _, title, tags, disabled: _, options: _ } = self;
+        *title = title.take().or_else(|| other.title.clone());
+        if tags.is_empty() {
+            tags.clone_from(&other.tags);
+        }
     }
 
     /// The target, and those of the rules.
     pub fn targets(&self) -> impl Iterator<Item = &TargetUrl> {
         std::iter::once(&self.url).chain(self.options.rules.iter().map(|rule| &rule.url))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl LinkContent {
+        /// A value in every field. The tests of the stores and caches use it to show that none gets lost.
+        pub(crate) fn example() -> Self {
+            let at = |ms| Some(UnixMs::new(ms).unwrap());
+            let rule = Rule {
+                url: "https://example.com/de".parse().unwrap(),
+                devices: vec!["ios".to_owned()],
+                languages: vec!["de".to_owned()],
+                countries: vec!["AT".to_owned()],
+                from: at(1),
+                until: at(2),
+            };
+            let options = RedirectOptions {
+                valid_from: at(3),
+                password_hash: Some("x".to_owned()),
+                forward_query: true,
+                forward_path: true,
+                rules: vec![rule],
+            };
+            Self {
+                url: "https://example.com/été?a=1#b".parse().unwrap(),
+                expires_at: Some(UnixMs::MAX),
+                limit: Some(VisitLimit { max: 5, visits: 2 }),
+                title: Some("Summer 🏖️".parse().unwrap()),
+                tags: Tags::parse(&["b", "a"]).unwrap(),
+                disabled: Some(Disabled::new(true, Some("A court order".to_owned())).unwrap()),
+                options: options.into(),
+            }
+        }
+    }
+
+    #[test]
+    fn the_example_has_a_value_in_every_field() {
+        let shown = format!("{:?}", LinkContent::example());
+        assert!(!["None", "[]", "false", "\"\""].iter().any(|empty| shown.contains(empty)), "{shown}");
+    }
+
+    #[test]
+    fn the_labels_that_are_hidden_are_those_that_a_request_can_leave_out() {
+        let mut content = LinkContent::example().without_labels();
+        assert!(content.title.is_none() && content.tags.is_empty());
+        content.fill_labels(&LinkContent::example());
+        assert_eq!(content, LinkContent::example());
     }
 }

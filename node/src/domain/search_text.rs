@@ -4,7 +4,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::alias::Alias;
 use super::label::Title;
-use super::link::Link;
+use super::link::{Link, LinkContent};
 use super::target_url::readable;
 
 /// Shorter ASCII search terms would match too many links, so they must match a whole field.
@@ -24,13 +24,14 @@ pub struct Words(Vec<String>);
 /// The text of a link with this code: a line each for its code, target, names, title and tags, between line breaks.
 /// The target is there as it is stored, and also in readable form if that differs. `None` if the link was deleted.
 pub fn search_text(link: &Link, code: &str) -> Option<String> {
-    let content = link.content.as_ref()?;
-    let url = content.url.as_str();
+    let Link { key: _, alias, owner: _, version: _, created_at: _, content, naming } = link;
+    let LinkContent { url, expires_at: _, limit: _, title, tags, disabled: _, options: _ } = content.as_ref()?;
+    let url = url.as_str();
     let url = url.get(..SEARCHED_BYTES).unwrap_or(url);
     let mut fields = vec![code.to_lowercase(), url.to_lowercase(), normalize(readable(url))];
-    fields.extend(link.alias.iter().chain(&link.naming.former_codes).map(Alias::as_str).map(str::to_lowercase));
-    fields.extend(content.title.as_ref().map(Title::as_str).map(str::to_lowercase).map(normalize));
-    fields.extend(content.tags.iter().map(str::to_lowercase).map(normalize));
+    fields.extend(alias.iter().chain(&naming.former_codes).map(Alias::as_str).map(str::to_lowercase));
+    fields.extend(title.as_ref().map(Title::as_str).map(str::to_lowercase).map(normalize));
+    fields.extend(tags.iter().map(str::to_lowercase).map(normalize));
     // Most targets are stored in their readable form.
     fields.dedup();
     Some(format!("\n{}\n", fields.join("\n")))
@@ -117,19 +118,14 @@ mod tests {
     use super::*;
     use crate::domain::access::OwnerId;
     use crate::domain::label::Tags;
-    use crate::domain::link::LinkContent;
     use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
 
     fn text(url: &str, title: &str) -> String {
         let content = LinkContent {
-            url: url.parse().unwrap(),
-            expires_at: None,
-            limit: None,
             title: Some(title.parse().unwrap()),
             tags: Tags::parse(&["News", "a b"]).unwrap(),
-            disabled: None,
-            options: Sparse::default(),
+            ..LinkContent::new(url.parse().unwrap())
         };
         let link = Link {
             key: Key::new(1).unwrap(),

@@ -12,12 +12,9 @@ pub use self::edit::{Edit, EditRefusal, LinkChange, Rename};
 
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, Naming, VisitLimit};
-use crate::domain::redirect::RedirectOptions;
+use crate::domain::link::{Link, LinkContent, Naming};
 use crate::domain::sparse::Sparse;
-use crate::domain::target_url::{TargetUrl, UrlHash};
+use crate::domain::target_url::UrlHash;
 use crate::domain::timestamp::UnixMs;
 
 /// Why a store gave no result. It can be cloned, because the error of a batch goes to every request in it.
@@ -78,26 +75,12 @@ pub struct NewLink {
     pub nonce: Option<i32>,
     /// The owner.
     pub owner: OwnerId,
-    /// The target. It is `None` for a pointer, and if a deleted link is restored so that its name stays reserved.
-    pub url: Option<TargetUrl>,
+    /// The content. It is `None` for a pointer, and if a deleted link is restored so that its name stays reserved.
+    pub content: Option<LinkContent>,
     /// When the link was created. For restored links, this is in the past.
     pub created_at: UnixMs,
     /// When the request to create it was made.
     pub requested_at: UnixMs,
-    /// From this time on, the link doesn't redirect any more.
-    pub expires_at: Option<UnixMs>,
-    /// The maximum number of visits.
-    pub max_visits: Option<i64>,
-    /// The number of visits so far, for links with a limit. It is 0 except for restored links.
-    pub visits: i64,
-    /// Its title.
-    pub title: Option<Title>,
-    /// Its tags.
-    pub tags: Tags,
-    /// Why visitors can't follow it. `None` if they can.
-    pub disabled: Option<Disabled>,
-    /// How it treats different visitors.
-    pub options: Sparse<RedirectOptions>,
     /// Whether the owner's existing link with the same target can be used instead. Only true if the request contains
     /// nothing but a URL and tags.
     pub reuse: bool,
@@ -140,25 +123,14 @@ impl NewLink {
     /// The hash under which the link can be reused, if it can. A link with tags has one even without `reuse`, because a
     /// later request may ask for it.
     pub fn reusable_hash(&self) -> Option<UrlHash> {
-        let is_plain = || self.nonce.is_none() && self.link().content.is_some_and(|content| content.is_plain());
-        self.url
-            .as_ref()
-            .filter(|_| self.reuse || (!self.tags.is_empty() && is_plain()))
-            .map(|url| url.hash(&self.tags))
+        let content = self.content.as_ref()?;
+        let is_reusable = self.reuse || (!content.tags.is_empty() && self.nonce.is_none() && content.is_plain());
+        is_reusable.then(|| content.url.hash(&content.tags))
     }
 
     /// The link that is created from this.
     pub fn link(&self) -> Link {
-        let content = self.url.clone().map(|url| LinkContent {
-            url,
-            expires_at: self.expires_at,
-            limit: self.max_visits.map(|max| VisitLimit { max, visits: self.visits }),
-            title: self.title.clone(),
-            tags: self.tags.clone(),
-            disabled: self.disabled.clone(),
-            options: self.options.clone(),
-        });
-        let (alias, created_at) = (self.alias.clone(), self.created_at);
+        let (alias, created_at, content) = (self.alias.clone(), self.created_at, self.content.clone());
         Link { key: self.key, alias, owner: self.owner, version: 1, created_at, content, naming: self.naming.clone() }
     }
 }

@@ -18,10 +18,8 @@ use super::tiers::Tiers;
 use crate::batch::{BatchError, Batcher};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::{Alias, is_reserved};
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, MAX_RESTORED_CODES};
-use crate::domain::redirect::{RedirectOptions, Rule};
+use crate::domain::link::{Link, LinkContent, MAX_RESTORED_CODES};
+use crate::domain::redirect::Rule;
 use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
@@ -44,22 +42,10 @@ const NO_FREE_KEY: StoreError = StoreError::Corrupt { what: "new link keys that 
 pub struct CreateRequest {
     /// The owner of the new link.
     pub owner: OwnerId,
-    /// The target. It is `None` if a deleted link is restored.
-    pub url: Option<TargetUrl>,
+    /// The content, without the password. It is `None` if a deleted link is restored.
+    pub content: Option<LinkContent>,
     /// The requested alias.
     pub alias: Option<Alias>,
-    /// From this time on, the link doesn't redirect any more.
-    pub expires_at: Option<UnixMs>,
-    /// The maximum number of visits.
-    pub max_visits: Option<i64>,
-    /// Its title.
-    pub title: Option<Title>,
-    /// Its tags.
-    pub tags: Tags,
-    /// Why visitors can't follow it. `None` if they can.
-    pub disabled: Option<Disabled>,
-    /// How it treats different visitors.
-    pub options: Sparse<RedirectOptions>,
     /// The password that visitors need.
     pub password: Option<Password>,
     /// The history of the link, if it is restored.
@@ -79,8 +65,6 @@ pub struct CreateRequest {
 pub struct Restored {
     /// When the link was created. `None` means now.
     pub created_at: Option<UnixMs>,
-    /// The number of visits so far, for links with a limit.
-    pub visits: i64,
     /// The code that was generated for it, if it also has an alias.
     pub drawn_code: Option<Alias>,
     /// Its earlier names, if it was renamed.
@@ -91,39 +75,27 @@ pub struct Restored {
 }
 
 impl CreateRequest {
-    /// A request with nothing but an owner and a target.
-    pub fn new(owner: OwnerId, url: Option<TargetUrl>) -> Self {
-        Self {
-            owner,
-            url,
-            alias: None,
-            expires_at: None,
-            max_visits: None,
-            title: None,
-            tags: Tags::default(),
-            disabled: None,
-            options: Sparse::default(),
-            password: None,
-            restored: None,
-            reuse: None,
-            idempotency: None,
-            is_bulk: false,
-        }
+    /// A request for a name without content.
+    fn for_name(owner: OwnerId, name: Alias, restored: Restored) -> Self {
+        let (alias, restored) = (Some(name), Some(restored));
+        Self { owner, content: None, alias, password: None, restored, reuse: None, idempotency: None, is_bulk: false }
+    }
+
+    /// The target, unless the request has tags. Only such a request can get a link that was found by its target alone.
+    fn untagged_target(&self) -> Option<&TargetUrl> {
+        self.content.as_ref().filter(|content| content.tags.is_empty()).map(|content| &content.url)
     }
 
     /// Whether an existing link can be used instead.
     fn allows_reuse(&self) -> Result<bool, CreateError> {
-        let is_plain = self.alias.is_none()
-            && self.expires_at.is_none()
-            && self.max_visits.is_none()
-            && self.title.is_none()
-            && self.options.is_empty()
-            && self.password.is_none()
-            && self.disabled.is_none()
-            && self.restored.is_none();
-        match self.reuse {
-            Some(true) if !is_plain && self.alias.is_none() => Err(CreateError::ReuseNotPlain),
-            reuse => Ok(is_plain && reuse.unwrap_or(self.tags.is_empty())),
+        let Self { owner: _, content, alias, password, restored, reuse, idempotency: _, is_bulk: _ } = self;
+        let is_plain = content.as_ref().is_some_and(LinkContent::has_only_target_and_tags)
+            && alias.is_none()
+            && password.is_none()
+            && restored.is_none();
+        match reuse {
+            Some(true) if !is_plain && alias.is_none() => Err(CreateError::ReuseNotPlain),
+            reuse => Ok(is_plain && reuse.unwrap_or(self.untagged_target().is_some())),
         }
     }
 }
@@ -232,8 +204,7 @@ impl CreateLinks {
         // Requests with an idempotency key always go to the store, which saves the key together with the result.
         if reuse
             && request.idempotency.is_none()
-            && request.tags.is_empty()
-            && let Some(link) = request.url.as_ref().and_then(|url| self.tiers.reusable(request.owner, url))
+            && let Some(link) = request.untagged_target().and_then(|url| self.tiers.reusable(request.owner, url))
             && !self.targets.blocks(&link)
         {
             return Ok(CreatedLink { link, created: false });
@@ -242,7 +213,9 @@ impl CreateLinks {
         let refused = match self.complete(&request, reuse).await {
             Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
             Ok(new) => return self.insert(new, request.is_bulk).await,
-            Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_))) if reuse && request.tags.is_empty() => {
+            Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_)))
+                if reuse && request.untagged_target().is_some() =>
+            {
                 return Box::pin(self.find_shortened(&request)).await?.ok_or(error);
             }
             Err(error) => error,
@@ -301,16 +274,17 @@ impl CreateLinks {
     /// Checks the request, and gives the link its key.
     async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
         let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
-        self.check_targets(request.url.as_ref(), &request.options.rules, restored_by_admin)?;
-        CreateError::check_period(request.options.valid_from, request.expires_at)?;
-        let now = self.now();
-        if let Some(expiry) = request.expires_at.filter(|expiry| *expiry <= now && request.restored.is_none()) {
-            return Err(CreateError::ExpiryPassed(expiry));
-        }
-        let mut options = request.options.clone();
-        if let Some(password) = &request.password {
-            let hash = Box::pin(self.passwords.hash(request.owner.into(), password.clone())).await?;
-            options.update(|options| options.password_hash = Some(hash));
+        let (now, mut content) = (self.now(), request.content.clone());
+        if let Some(content) = &mut content {
+            self.check_targets(Some(&content.url), &content.options.rules, restored_by_admin)?;
+            CreateError::check_period(content.options.valid_from, content.expires_at)?;
+            if let Some(expiry) = content.expires_at.filter(|expiry| *expiry <= now && request.restored.is_none()) {
+                return Err(CreateError::ExpiryPassed(expiry));
+            }
+            if let Some(password) = &request.password {
+                let hash = Box::pin(self.passwords.hash(request.owner.into(), password.clone())).await?;
+                content.options.update(|options| options.password_hash = Some(hash));
+            }
         }
         let named_key = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
         let restored = request.restored.clone().unwrap_or_default();
@@ -332,16 +306,9 @@ impl CreateLinks {
             naming: Sparse::default(),
             alias: request.alias.clone().filter(|_| named_key.is_none()),
             owner: request.owner,
-            url: request.url.clone(),
+            content,
             created_at: restored.created_at.unwrap_or(now).min(now),
             requested_at: now,
-            expires_at: request.expires_at,
-            max_visits: request.max_visits,
-            visits: restored.visits,
-            title: request.title.clone(),
-            tags: request.tags.clone(),
-            disabled: request.disabled.clone(),
-            options,
             reuse,
             idempotency: request.idempotency.clone(),
         })
@@ -369,7 +336,7 @@ impl CreateLinks {
                 if let Some(alias) = &link.alias {
                     self.tiers.remember_alias(alias, link.key, as_of);
                 }
-                if is_reusable && new.tags.is_empty() {
+                if is_reusable && new.content.as_ref().is_some_and(|content| content.tags.is_empty()) {
                     self.tiers.remember_reusable(&link);
                 }
             }

@@ -11,11 +11,8 @@ use crate::domain::access::{Caller, OwnerId, Scope};
 use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::identity::Identity;
-use crate::domain::label::Tags;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::permit::{Permit, ReadLinks, WriteLinks};
-use crate::domain::sparse::Sparse;
-use crate::domain::target_url::TargetUrl;
 use crate::ports::link_store::{Edit, LinkChange, StoreError};
 
 /// For how long an owner can reclaim a link after deleting it.
@@ -70,9 +67,7 @@ pub struct ManageLinks {
 impl ChangeRequest {
     /// A link's content with nothing but the values of this request.
     fn content(&self) -> LinkContent {
-        let (url, tags, options) = (TargetUrl::from_stored(""), Tags::default(), Sparse::default());
-        let mut content =
-            LinkContent { url, expires_at: None, limit: None, title: None, tags, disabled: None, options };
+        let mut content = LinkContent::blank().clone();
         let password_hash = self.password.as_ref().map(|_| Some(String::new()));
         LinkChange { password_hash, ..self.change.clone() }.apply(&mut content);
         content
@@ -80,22 +75,9 @@ impl ChangeRequest {
 
     /// The names of the fields that it sets. Their values stay out of the audit log, from which nothing can be erased.
     fn fields(&self) -> Vec<&'static str> {
-        let Self { change, alias, .. } = self;
-        let fields = [
-            ("alias", alias.is_some()),
-            ("password", change.password_hash.is_some()),
-            ("url", change.url.is_some()),
-            ("expires_at", change.expires_at.is_some()),
-            ("max_visits", change.max_visits.is_some()),
-            ("title", change.title.is_some()),
-            ("tags", change.tags.is_some()),
-            ("disabled", change.disabled.is_some()),
-            ("valid_from", change.valid_from.is_some()),
-            ("forward_query", change.forward_query.is_some()),
-            ("forward_path", change.forward_path.is_some()),
-            ("rules", change.rules.is_some()),
-        ];
-        fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect()
+        // A new password is also in `change`.
+        let Self { change, alias, password: _ } = self;
+        alias.iter().map(|_| "alias").chain(change.fields()).collect()
     }
 }
 
@@ -129,7 +111,7 @@ impl ManageLinks {
     pub async fn update(&self, name: &str, request: ChangeRequest, by: &Permit<WriteLinks>) -> Result<Link, LinkError> {
         let sent = (!by.caller.scopes.allow(Scope::LinksRead)).then(|| request.content());
         let link = self.change(name, request, by).await?;
-        Ok(if sent.is_some() { Link { content: sent, naming: Sparse::default(), ..link } } else { link })
+        Ok(if sent.is_some() { link.showing_only(sent) } else { link })
     }
 
     async fn change(&self, name: &str, request: ChangeRequest, by: &Identity) -> Result<Link, LinkError> {

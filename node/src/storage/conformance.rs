@@ -70,6 +70,7 @@ macro_rules! conforms {
         }
         $crate::storage::conformance::conforms! { $fresh, changing:
             each_field_can_be_changed_alone
+            a_change_writes_every_field
             several_fields_change_in_one_version
             deleted_and_missing_links_can_not_be_changed
             changing_the_limit_keeps_the_visits_and_removing_it_resets_them
@@ -102,6 +103,7 @@ macro_rules! conforms {
             pages_of_large_links_end_at_their_bytes_and_miss_none
             matches_are_paged_newest_first
             a_link_is_found_only_by_its_current_text
+            a_link_is_indexed_again_whichever_field_has_changed
         }
         $crate::storage::conformance::conforms! { $fresh, extremes:
             the_smallest_and_largest_keys_are_kept
@@ -187,7 +189,7 @@ fn disabled(is_legal: bool, reason: Option<&str>) -> Disabled {
 }
 
 /// An ordinary link. Links with different numbers have only the owner in common.
-fn new(number: i64) -> NewLink {
+pub(super) fn new(number: i64) -> NewLink {
     NewLink {
         key: key(number),
         alias: None,
@@ -195,25 +197,43 @@ fn new(number: i64) -> NewLink {
         forms: Vec::new(),
         parents: Vec::new(),
         naming: Sparse::default(),
-        options: Sparse::default(),
         owner: OwnerId(1),
-        url: Some(url(&format!("https://example.com/{number}"))),
+        content: Some(LinkContent::new(url(&format!("https://example.com/{number}")))),
         created_at: at(number),
         requested_at: at(number),
-        expires_at: None,
-        max_visits: None,
-        visits: 0,
-        title: None,
-        tags: Tags::default(),
-        disabled: None,
         reuse: false,
         idempotency: None,
     }
 }
 
+impl NewLink {
+    /// The same link with a change to its content.
+    pub(super) fn with(mut self, change: impl FnOnce(&mut LinkContent)) -> Self {
+        change(self.content.as_mut().unwrap());
+        self
+    }
+
+    pub(super) fn leading_to(self, target: &str) -> Self {
+        self.with(|content| content.url = url(target))
+    }
+
+    pub(super) fn tagged(self, texts: &[&str]) -> Self {
+        self.with(|content| content.tags = tags(texts))
+    }
+
+    pub(super) fn limited_to(self, max: i64, visits: i64) -> Self {
+        self.with(|content| content.limit = Some(VisitLimit { max, visits }))
+    }
+}
+
+/// A link with an alias, and with a value in every field of its content.
+pub(super) fn with_everything(number: i64) -> NewLink {
+    NewLink { content: Some(LinkContent::example()), ..with_alias(number, "a-name-of-its-own") }
+}
+
 /// A link that may be reused.
 fn reusable(number: i64, target: &str) -> NewLink {
-    NewLink { url: Some(url(target)), reuse: true, ..new(number) }
+    NewLink { reuse: true, ..new(number).leading_to(target) }
 }
 
 fn with_alias(number: i64, text: &str) -> NewLink {
@@ -221,11 +241,11 @@ fn with_alias(number: i64, text: &str) -> NewLink {
 }
 
 fn with_tags(number: i64, texts: &[&str]) -> NewLink {
-    NewLink { tags: tags(texts), ..new(number) }
+    new(number).tagged(texts)
 }
 
 fn limited(number: i64, max: i64) -> NewLink {
-    NewLink { max_visits: Some(max), ..new(number) }
+    new(number).limited_to(max, 0)
 }
 
 fn repeatable(new: NewLink, idempotency_key: &str, hash: u8) -> NewLink {
@@ -234,22 +254,13 @@ fn repeatable(new: NewLink, idempotency_key: &str, hash: u8) -> NewLink {
 
 /// The link that is created from `new`.
 fn made(new: &NewLink) -> Link {
-    let content = new.url.clone().map(|url| LinkContent {
-        url,
-        expires_at: new.expires_at,
-        limit: new.max_visits.map(|max| VisitLimit { max, visits: new.visits }),
-        title: new.title.clone(),
-        tags: new.tags.clone(),
-        disabled: new.disabled.clone(),
-        options: new.options.clone(),
-    });
     Link {
         key: new.key,
         alias: new.alias.clone(),
         owner: new.owner,
         version: 1,
         created_at: new.created_at,
-        content,
+        content: new.content.clone(),
         naming: new.naming.clone(),
     }
 }

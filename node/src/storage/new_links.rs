@@ -102,8 +102,9 @@ impl Existing {
         if new.reuse
             && let Some(link) = hash.and_then(|hash| self.links.get(self.targets.get(&hash)?))
             && link.owner == new.owner
-            && link.content.as_ref().map(|content| &content.url) == new.url.as_ref()
-            && (new.tags.is_empty() || link.content.as_ref().is_some_and(|content| content.tags == new.tags))
+            && let (Some(existing), Some(wanted)) = (&link.content, &new.content)
+            && existing.url == wanted.url
+            && (wanted.tags.is_empty() || existing.tags == wanted.tags)
         {
             let link = link.clone();
             self.note_request(new, link.key, false, inserts);

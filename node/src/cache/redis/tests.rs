@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::*;
 use crate::cache::memory::MemoryLinkCache;
 use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
 use crate::domain::link::LinkContent;
 use crate::domain::sparse::Sparse;
 use crate::domain::timestamp::UnixMs;
@@ -114,15 +113,9 @@ const fn at(seq: i64) -> FeedPosition {
 }
 
 fn link(key: i64, version: i64) -> Arc<Link> {
-    let content = LinkContent {
-        url: format!("https://example.com/a/page/of/average/length?with=a-query&version={version}").parse().unwrap(),
-        expires_at: None,
-        limit: None,
-        title: None,
-        tags: Tags::default(),
-        disabled: None,
-        options: Sparse::default(),
-    };
+    let content = LinkContent::new(
+        format!("https://example.com/a/page/of/average/length?with=a-query&version={version}").parse().unwrap(),
+    );
     Arc::new(Link {
         key: Key::new(key).unwrap(),
         alias: None,

@@ -105,9 +105,7 @@ fn checksum_of(name: &[u8], content: &[u8]) -> [u8; CHECKSUM] {
 mod tests {
     use super::*;
     use crate::domain::access::OwnerId;
-    use crate::domain::disabled::Disabled;
-    use crate::domain::label::Tags;
-    use crate::domain::link::{LinkContent, VisitLimit};
+    use crate::domain::link::LinkContent;
     use crate::domain::sparse::Sparse;
     use crate::domain::timestamp::UnixMs;
 
@@ -121,16 +119,17 @@ mod tests {
             version: 4,
             naming: Sparse::from_stored(Some(r#"{"former_codes":["sale"]}"#)).unwrap(),
             created_at: UnixMs::new(12).unwrap(),
-            content: Some(LinkContent {
-                url: "https://example.com/été?a=1#b".parse().unwrap(),
-                expires_at: Some(UnixMs::MAX),
-                options: Sparse::from_stored(Some(r#"{"password_hash":"x"}"#)).unwrap(),
-                limit: Some(VisitLimit { max: 5, visits: 2 }),
-                title: Some("Summer 🏖️".parse().unwrap()),
-                tags: Tags::parse(&["b", "a"]).unwrap(),
-                disabled: Some(Disabled::new(true, Some("A court order".to_owned())).unwrap()),
-            }),
+            content: Some(LinkContent::example()),
         }
+    }
+
+    #[test]
+    fn the_bytes_of_a_link_change_only_together_with_the_format() {
+        // Add a line for a new format, but never change one.
+        let formats = [(3, "a249c1e283f15a01")];
+        let hash = hex::encode(&Sha256::digest(pack(&full(), Vec::new()))[..8]);
+        assert_eq!(formats.last(), Some(&(FORMAT, hash.as_str())), "raise FORMAT, and add its line");
+        assert!(formats.is_sorted_by(|older, newer| older.0 < newer.0));
     }
 
     #[test]

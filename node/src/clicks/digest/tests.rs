@@ -14,15 +14,8 @@ use crate::ports::entropy::OsEntropy;
 const BROWSER: &[u8] = b"Mozilla/5.0 (X11; Linux x86_64; rv:145.0) Gecko/20100101 Firefox/145.0";
 
 fn link(number: i64, owner: i64, tags: &[&str]) -> Arc<Link> {
-    let content = LinkContent {
-        url: "https://example.com/".parse().unwrap(),
-        expires_at: None,
-        limit: None,
-        title: None,
-        tags: Tags::parse(tags).unwrap(),
-        disabled: None,
-        options: Sparse::default(),
-    };
+    let content =
+        LinkContent { tags: Tags::parse(tags).unwrap(), ..LinkContent::new("https://example.com/".parse().unwrap()) };
     let (key, created_at) = (Key::new(number).unwrap(), UnixMs::new(0).unwrap());
     Arc::new(Link {
         key,

@@ -103,7 +103,7 @@ pub(in crate::http) async fn create(
 
 /// Creates a link from a valid request.
 async fn create_valid(api: &Api, author: Author, request: CreateRequest) -> Result<CreatedLink, Problem> {
-    let is_restored_as_deleted = request.url.is_none();
+    let is_restored_as_deleted = request.content.is_none();
     let created = api.create.create(author, request).await?;
     if created.link.content.is_none() && !is_restored_as_deleted {
         return Err(Problem::new(ProblemKind::LinkDeleted, "the link that this request created was deleted since"));

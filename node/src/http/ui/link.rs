@@ -15,7 +15,7 @@ use super::statistics::{Statistics, StatisticsQuery, StatisticsScope};
 use crate::domain::access::Scope;
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkContent, LinkState};
-use crate::domain::redirect::Rule;
+use crate::domain::redirect::{RedirectOptions, Rule};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, Query};
@@ -162,17 +162,20 @@ impl LinkPage {
 impl EditForm {
     /// The form with the current values.
     fn of(alias: String, content: &LinkContent) -> Self {
+        let LinkContent { url, expires_at, limit, title, tags, disabled: _, options } = content;
+        let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules: _ } = &**options;
         Self {
-            url: content.url.to_string(),
-            title: content.title.as_ref().map_or_else(String::new, ToString::to_string),
-            tags: content.tags.iter().collect::<Vec<_>>().join(", "),
-            expires_at: content.expires_at.map_or_else(String::new, date_field),
-            max_visits: content.limit.map_or_else(String::new, |limit| limit.max.to_string()),
+            url: url.to_string(),
+            title: title.as_ref().map_or_else(String::new, ToString::to_string),
+            tags: tags.iter().collect::<Vec<_>>().join(", "),
+            expires_at: expires_at.map_or_else(String::new, date_field),
+            max_visits: limit.map_or_else(String::new, |limit| limit.max.to_string()),
             alias,
-            valid_from: content.options.valid_from.map_or_else(String::new, date_field),
-            forward_query: content.options.forward_query.then(String::new),
-            forward_path: content.options.forward_path.then(String::new),
-            ..Self::default()
+            valid_from: valid_from.map_or_else(String::new, date_field),
+            password: String::new(),
+            remove_password: None,
+            forward_query: forward_query.then(String::new),
+            forward_path: forward_path.then(String::new),
         }
     }
 
@@ -198,7 +201,8 @@ impl EditForm {
             password: changed(&self.password, "").or_else(|| self.remove_password.as_ref().map(|_| None)),
             forward_query: toggled(self.forward_query.is_some(), before.forward_query.is_some()),
             forward_path: toggled(self.forward_path.is_some(), before.forward_path.is_some()),
-            ..UpdateLinkRequest::default()
+            disabled: None,
+            rules: None,
         })
     }
 }
@@ -219,6 +223,15 @@ fn conditions(rule: &Rule) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A field that the browser doesn't send counts as emptied, so saving the form would remove its value.
+    #[test]
+    fn the_page_has_an_input_for_every_field_of_the_form() {
+        let page = include_str!("../../../templates/link.html");
+        for (field, _) in format!("{:#?}", EditForm::default()).lines().filter_map(|line| line.trim().split_once(':')) {
+            assert!(page.contains(&format!("name=\"{field}\"")), "link.html has no input for `{field}`");
+        }
+    }
 
     #[test]
     fn only_fields_that_were_edited_are_changed() {

@@ -5,7 +5,7 @@ use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
 use crate::domain::link::{Link, LinkContent, MAX_FORMER_CODES, MAX_RESTORED_CODES, VisitLimit};
-use crate::domain::redirect::Rule;
+use crate::domain::redirect::{RedirectOptions, Rule};
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 
@@ -170,20 +170,53 @@ impl LinkChange {
     /// admin may have disabled it after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
         let may_enable = self.by_admin || !self.needs_admin(content);
-        set(&mut content.disabled, self.disabled.filter(|_| may_enable));
-        set(&mut content.url, self.url);
-        set(&mut content.expires_at, self.expires_at);
-        let visits = content.limit.map_or(0, |limit| limit.visits);
-        set(&mut content.limit, self.max_visits.map(|limit| limit.map(|max| VisitLimit { max, visits })));
-        set(&mut content.title, self.title);
-        set(&mut content.tags, self.tags);
-        content.options.update(|options| {
-            set(&mut options.valid_from, self.valid_from);
-            set(&mut options.password_hash, self.password_hash);
-            set(&mut options.forward_query, self.forward_query);
-            set(&mut options.forward_path, self.forward_path);
-            set(&mut options.rules, self.rules);
+        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
+        set(disabled, self.disabled.filter(|_| may_enable));
+        set(url, self.url);
+        set(expires_at, self.expires_at);
+        let visits = limit.map_or(0, |limit| limit.visits);
+        set(limit, self.max_visits.map(|limit| limit.map(|max| VisitLimit { max, visits })));
+        set(title, self.title);
+        set(tags, self.tags);
+        options.update(|RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules }| {
+            set(valid_from, self.valid_from);
+            set(password_hash, self.password_hash);
+            set(forward_query, self.forward_query);
+            set(forward_path, self.forward_path);
+            set(rules, self.rules);
         });
+    }
+
+    /// The names of the fields that it sets, as the API has them.
+    pub fn fields(&self) -> impl Iterator<Item = &'static str> {
+        let Self {
+            url,
+            expires_at,
+            max_visits,
+            title,
+            tags,
+            disabled,
+            valid_from,
+            password_hash,
+            forward_query,
+            forward_path,
+            rules,
+            by_admin: _,
+        } = self;
+        let fields = [
+            ("password", password_hash.is_some()),
+            ("url", url.is_some()),
+            ("expires_at", expires_at.is_some()),
+            ("max_visits", max_visits.is_some()),
+            ("title", title.is_some()),
+            ("tags", tags.is_some()),
+            ("disabled", disabled.is_some()),
+            ("valid_from", valid_from.is_some()),
+            ("forward_query", forward_query.is_some()),
+            ("forward_path", forward_path.is_some()),
+            ("rules", rules.is_some()),
+        ];
+        fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name))
     }
 }
 

@@ -6,9 +6,8 @@ use super::{CreateError, CreateLinks, CreateRequest, CreatedLink};
 use crate::batch::BatchError;
 use crate::domain::access::{OwnerId, Scope};
 use crate::domain::identity::Identity;
-use crate::domain::link::{Link, LinkContent, LinkState, VisitLimit};
+use crate::domain::link::{Link, LinkContent, LinkState};
 use crate::domain::permit::{Denied, Permit, WriteLinks};
-use crate::domain::sparse::Sparse;
 use crate::ports::link_store::{Edit, EditRefusal};
 use crate::shares::{Shares, Sizes};
 
@@ -99,19 +98,25 @@ impl CreateLinks {
         Ok(self.edits.submit((link.key, edit)).await??)
     }
 
+    /// The link with the content of the request. Only its visits, and a target that visitors can see, are its own.
     fn as_sent(&self, link: &Link, sent: CreateRequest) -> Arc<Link> {
-        let url = match link.state_at(self.now()) {
-            LinkState::Live(url) if link.options().password_hash.is_none() => Some(url.clone()),
+        let CreateRequest { owner: _, content, alias: _, password, restored: _, reuse: _, idempotency: _, is_bulk: _ } =
+            sent;
+        let mut content = match link.state_at(self.now()) {
+            LinkState::Live(url) if link.options().password_hash.is_none() => {
+                content.map(|content| LinkContent { url: url.clone(), ..content })
+            }
             LinkState::Deleted => None,
-            _ => sent.url,
+            _ => content,
         };
-        let CreateRequest { expires_at, max_visits, title, tags, disabled, mut options, password, .. } = sent;
-        if password.is_some() {
-            options.update(|options| options.password_hash = Some(String::new()));
+        if let Some(content) = &mut content {
+            if password.is_some() {
+                content.options.update(|options| options.password_hash = Some(String::new()));
+            }
+            if let Some(limit) = &mut content.limit {
+                limit.visits = link.content_or_blank().limit.map_or(0, |limit| limit.visits);
+            }
         }
-        let visits = link.content.as_ref().and_then(|content| content.limit).map_or(0, |limit| limit.visits);
-        let limit = max_visits.map(|max| VisitLimit { max, visits });
-        let content = url.map(|url| LinkContent { url, expires_at, limit, title, tags, disabled, options });
-        Arc::new(Link { content, naming: Sparse::default(), ..link.clone() })
+        Arc::new(link.showing_only(content))
     }
 }

@@ -9,9 +9,7 @@ use std::sync::Arc;
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, NO_FREE_KEY, Restored, TRIES};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::label::Tags;
 use crate::domain::link::{Link, LinkContent, LinkState};
-use crate::domain::sparse::Sparse;
 use crate::ports::link_store::{AliasForm, Edit, EditRefusal, LinkChange, NewLink, Parent, Rename, Sharing};
 use crate::service::resolve::Located;
 
@@ -19,7 +17,7 @@ impl CreateLinks {
     /// Creates a link with an alias. If the owner already has this alias, its link is returned or reclaimed if
     /// possible.
     pub(super) async fn insert_named(&self, new: NewLink, request: CreateRequest) -> Result<CreatedLink, CreateError> {
-        let mut created = match (new.link().content, self.insert(new, request.is_bulk).await) {
+        let mut created = match (new.content.clone(), self.insert(new, request.is_bulk).await) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
                 self.use_existing(&alias, content, &request).await?.ok_or(CreateError::AliasTaken(alias))?
             }
@@ -64,7 +62,7 @@ impl CreateLinks {
         }
     }
 
-    /// Whether an existing link treats visitors exactly as wanted, and has the title and tags that the request names.
+    /// Whether an existing link treats visitors exactly as wanted, and has the labels that the request names.
     async fn satisfies(
         &self,
         existing: &LinkContent,
@@ -88,17 +86,14 @@ impl CreateLinks {
         {
             wanted.options.update(|options| options.password_hash = Some(hash.clone()));
         }
-        wanted.title = wanted.title.or_else(|| existing.title.clone());
-        if wanted.tags.is_empty() {
-            wanted.tags = existing.tags.clone();
-        }
+        wanted.fill_labels(existing);
         Ok(wanted == *existing)
     }
 
     /// The link whose short URL a request wants to shorten. Of another owner's link, this reveals only its target, and
     /// only if visitors can see that too.
     pub(super) async fn find_shortened(&self, request: &CreateRequest) -> Result<Option<CreatedLink>, CreateError> {
-        let Some(name) = request.url.as_ref().and_then(|url| self.targets.own_host.name_in(url)) else {
+        let Some(name) = request.untagged_target().and_then(|url| self.targets.own_host.name_in(url)) else {
             return Ok(None);
         };
         let Some(Located { link, rest_at: None, .. }) = self.resolve.locate(&name).await? else { return Ok(None) };
@@ -107,11 +102,7 @@ impl CreateLinks {
             return Ok(Some(CreatedLink { link, created: false }));
         }
         let is_public = matches!(link.state_at(self.now()), LinkState::Live(_)) && content.options.is_empty();
-        // All fields are named, so that a new one isn't revealed by accident.
-        let LinkContent { url, expires_at, limit, disabled, options, .. } = content;
-        let content =
-            Some(LinkContent { url, expires_at, limit, disabled, options, title: None, tags: Tags::default() });
-        let link = Arc::new(Link { content, naming: Sparse::default(), ..Link::clone(&link) });
+        let link = Arc::new(link.showing_only(Some(content.without_labels())));
         Ok(is_public.then_some(CreatedLink { link, created: false }))
     }
 
@@ -152,8 +143,7 @@ impl CreateLinks {
         by_admin: bool,
         edit: impl Fn(Box<NewLink>) -> Edit,
     ) -> Result<Option<Arc<Link>>, CreateError> {
-        let restored = Some(Restored { by_admin, ..Restored::default() });
-        let request = CreateRequest { alias: Some(name), restored, ..CreateRequest::new(link.owner, None) };
+        let request = CreateRequest::for_name(link.owner, name, Restored { by_admin, ..Restored::default() });
         let mut pointer = Box::new(self.complete(&request, false).await?);
         pointer.naming.update(|naming| naming.points_to = Some(link.key));
         for tried in 0..TRIES {

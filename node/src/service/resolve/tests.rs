@@ -18,7 +18,6 @@ use tokio::sync::Semaphore;
 use super::*;
 use crate::cache::memory::MemoryLinkCache;
 use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
 use crate::domain::link::{LinkContent, VisitLimit};
 use crate::domain::sparse::Sparse;
 use crate::lifecycle::Tasks;
@@ -206,15 +205,7 @@ fn link(version: i64) -> Arc<Link> {
     let stint_idgen::AliasPlace::Key(key) = KeyCodec::new(&CodeKey::from_bytes([0; 16])).place_alias(NAME) else {
         panic!("a short name is a key")
     };
-    let content = LinkContent {
-        url: format!("https://example.com/{version}").parse().unwrap(),
-        expires_at: None,
-        limit: None,
-        title: None,
-        tags: Tags::default(),
-        disabled: None,
-        options: Sparse::default(),
-    };
+    let content = LinkContent::new(format!("https://example.com/{version}").parse().unwrap());
     let created_at = UnixMs::new(0).unwrap();
     Arc::new(Link {
         key,

@@ -1,14 +1,14 @@
 //! Changing and deleting links: versions, reuse, and the tombstone that keeps the name of a deleted link taken.
 
 use super::{
-    DELETE, Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url, with_alias,
+    DELETE, Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url,
+    with_alias, with_everything,
 };
 use crate::domain::access::OwnerId;
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::sparse::Sparse;
 use crate::ports::link_store::EditRefusal::NotApplicable;
-use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, Rename, VisitOutcome};
 
 /// A change, and its effect on the content of a link.
 type Case = (LinkChange, fn(&mut LinkContent));
@@ -40,14 +40,10 @@ fn expiry(offset_ms: Option<i64>) -> LinkChange {
 }
 
 pub(in crate::storage) async fn each_field_can_be_changed_alone(store: &dyn Store) {
-    let whole = NewLink {
-        alias: Some(alias("a-name-of-its-own")),
-        expires_at: Some(at(1_000)),
-        max_visits: Some(3),
-        title: Some("Summer".parse().unwrap()),
-        tags: tags(&["a", "b"]),
-        ..new(1)
-    };
+    let whole = with_alias(1, "a-name-of-its-own").limited_to(3, 0).tagged(&["a", "b"]).with(|content| {
+        content.expires_at = Some(at(1_000));
+        content.title = Some("Summer".parse().unwrap());
+    });
     insert(store, [whole.clone(), new(2)]).await;
     let mut expected = made(&whole);
     let mut content = expected.content.clone().unwrap();
@@ -77,6 +73,16 @@ pub(in crate::storage) async fn each_field_can_be_changed_alone(store: &dyn Stor
     assert_eq!(found(store, 2).await, made(&new(2)));
 }
 
+pub(in crate::storage) async fn a_change_writes_every_field(store: &dyn Store) {
+    insert(store, [with_alias(1, "first-name")]).await;
+    store.edit(key(1), Edit::Delete { reclaim_until: Some(at(9)) }).await.unwrap().unwrap();
+    let rename = Rename { to: alias("second-name"), code: alias("code") };
+    let reclaim = Edit::Reclaim { content: LinkContent::example(), rename, now: at(1) };
+    let changed = store.edit(key(1), reclaim).await.unwrap().unwrap();
+    assert_eq!(changed.content, Some(LinkContent::example()));
+    assert_eq!(found(store, 1).await, changed);
+}
+
 pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn Store) {
     insert(store, [new(1)]).await;
     let all = LinkChange {
@@ -90,13 +96,12 @@ pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn
         ..LinkChange::default()
     };
     let content = LinkContent {
-        url: url("https://b.example/"),
         expires_at: Some(at(5)),
         limit: Some(VisitLimit { max: 2, visits: 0 }),
         title: Some("Winter".parse().unwrap()),
         tags: tags(&["c"]),
         disabled: Some(disabled(true, None)),
-        options: Sparse::default(),
+        ..LinkContent::new(url("https://b.example/"))
     };
     assert_eq!(change(store, 1, all).await, Link { version: 2, content: Some(content), ..made(&new(1)) });
     assert_eq!(change(store, 1, LinkChange::default()).await.version, 3);
@@ -104,7 +109,7 @@ pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn
 
 pub(in crate::storage) async fn only_an_admin_can_disable_a_link_for_legal_reasons_and_enable_it(store: &dyn Store) {
     let blocked = Some(disabled(true, None));
-    insert(store, [NewLink { disabled: blocked.clone(), ..new(1) }, new(2)]).await;
+    insert(store, [new(1).with(|content| content.disabled.clone_from(&blocked)), new(2)]).await;
     assert_eq!(change(store, 2, disabling(blocked.clone())).await.content.unwrap().disabled, None);
     for attempt in [None, Some(disabled(false, None))] {
         let edit = LinkChange { title: Some(None), ..disabling(attempt) };
@@ -178,14 +183,10 @@ pub(in crate::storage) async fn a_link_that_is_no_longer_reused_does_not_affect_
 }
 
 pub(in crate::storage) async fn deleting_leaves_a_tombstone(store: &dyn Store) {
-    let whole = NewLink {
-        alias: Some(alias("a-name-of-its-own")),
-        title: Some("Summer".parse().unwrap()),
-        tags: tags(&["a"]),
-        ..limited(1, 3)
-    };
+    let whole = with_everything(1);
     insert(store, [whole.clone()]).await;
-    let tombstone = Link { version: 2, content: None, ..made(&whole) };
+    let mut tombstone = Link { version: 2, content: None, ..made(&whole) };
+    tombstone.naming.update(|naming| naming.forwarded_paths = true);
     assert_eq!(store.edit(key(1), DELETE).await.unwrap(), Ok(tombstone.clone()));
     assert_eq!(found(store, 1).await, tombstone);
 }
@@ -200,7 +201,7 @@ pub(in crate::storage) async fn a_tombstone_keeps_its_key_and_alias_taken(store:
 
 pub(in crate::storage) async fn a_deleted_link_is_neither_listed_nor_reused(store: &dyn Store) {
     let address = "https://a.example/";
-    insert(store, [NewLink { tags: tags(&["a"]), ..reusable(1, address) }]).await;
+    insert(store, [reusable(1, address).tagged(&["a"])]).await;
     store.edit(key(1), DELETE).await.unwrap().unwrap();
     for (owner, tag) in [(Some(OwnerId(1)), None), (Some(OwnerId(1)), Some("a".to_owned())), (None, None)] {
         let query = ListQuery { owner, tag, deleted: false, after: None, limit: 10 };

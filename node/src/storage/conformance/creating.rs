@@ -1,27 +1,19 @@
 //! Creating links: what is stored, and how conflicts are resolved, within a batch and with existing links.
 
 use super::{
-    Store, alias, at, create, disabled, found, insert, key, limited, made, new, repeatable, reusable, tags, url,
-    with_alias,
+    Store, alias, at, create, disabled, found, insert, key, made, new, repeatable, reusable, with_alias,
+    with_everything,
 };
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 pub(in crate::storage) async fn a_created_link_is_found_as_it_was_given(store: &dyn Store) {
-    let whole = NewLink {
-        alias: Some(alias("a-name-of-its-own")),
-        expires_at: Some(at(1_000)),
-        max_visits: Some(3),
-        title: Some("Summer".parse().unwrap()),
-        tags: tags(&["b", "a"]),
-        disabled: Some(disabled(true, Some("A court order"))),
-        ..new(7)
-    };
+    let whole = with_everything(7);
     assert_eq!(create(store, whole.clone()).await, CreateOutcome::Created(made(&whole)));
     assert_eq!(found(store, 7).await, made(&whole));
     assert_eq!(store.find_alias(&whole.alias.unwrap()).await.unwrap(), Some(key(7)));
-    insert(store, [NewLink { disabled: Some(disabled(false, None)), ..new(9) }]).await;
+    insert(store, [new(9).with(|content| content.disabled = Some(disabled(false, None)))]).await;
     assert_eq!(found(store, 9).await.content.unwrap().disabled, Some(disabled(false, None)));
     assert_eq!(store.find(key(8)).await.unwrap(), None);
     assert_eq!(store.find_alias(&alias("another-name")).await.unwrap(), None);
@@ -74,7 +66,7 @@ pub(in crate::storage) async fn of_equal_aliases_the_first_wins(store: &dyn Stor
 }
 
 pub(in crate::storage) async fn of_equal_keys_the_first_wins(store: &dyn Store) {
-    let other = NewLink { url: Some(url("https://other.example/")), ..new(1) };
+    let other = new(1).leading_to("https://other.example/");
     let outcomes = store.create(vec![new(1), other.clone()]).await.unwrap();
     assert_eq!(outcomes, [CreateOutcome::Created(made(&new(1))), CreateOutcome::KeyTaken]);
     assert_eq!(create(store, other).await, CreateOutcome::KeyTaken);
@@ -119,8 +111,7 @@ pub(in crate::storage) async fn a_large_batch_is_created_whole(store: &dyn Store
     let batch: Vec<NewLink> = (1..=512)
         .map(|number| NewLink {
             alias: Some(alias(&format!("the-link-{number}"))),
-            tags: tags(&["all", &format!("t{}", number % 7)]),
-            ..new(number)
+            ..new(number).tagged(&["all", &format!("t{}", number % 7)])
         })
         .collect();
     let expected: Vec<Link> = batch.iter().map(made).collect();
@@ -139,9 +130,8 @@ pub(in crate::storage) async fn aliases_are_case_sensitive(store: &dyn Store) {
 }
 
 pub(in crate::storage) async fn a_restored_link_keeps_its_creation_time_and_visits(store: &dyn Store) {
-    let restored = NewLink { created_at: at(-9_000), visits: 2, ..repeatable(limited(1, 3), "again", 1) };
-    insert(store, [restored.clone(), NewLink { visits: 3, ..limited(2, 3) }, NewLink { visits: 9, ..limited(3, 3) }])
-        .await;
+    let restored = NewLink { created_at: at(-9_000), ..repeatable(new(1).limited_to(3, 2), "again", 1) };
+    insert(store, [restored.clone(), new(2).limited_to(3, 3), new(3).limited_to(3, 9)]).await;
     assert_eq!(found(store, 1).await, made(&restored));
     let outcomes = store.count_visits([1, 1, 2, 3].map(key).to_vec()).await.unwrap();
     assert_eq!(outcomes, [VisitOutcome::Counted, VisitOutcome::UsedUp, VisitOutcome::UsedUp, VisitOutcome::UsedUp]);
@@ -149,7 +139,7 @@ pub(in crate::storage) async fn a_restored_link_keeps_its_creation_time_and_visi
 }
 
 pub(in crate::storage) async fn a_deleted_link_can_be_restored_as_deleted(store: &dyn Store) {
-    let deleted = NewLink { url: None, ..with_alias(2, "a-name-of-its-own") };
+    let deleted = NewLink { content: None, ..with_alias(2, "a-name-of-its-own") };
     insert(store, [new(1), deleted.clone(), new(3)]).await;
     assert_eq!(found(store, 2).await, made(&deleted));
     assert_eq!(found(store, 2).await.content, None);

@@ -2,7 +2,7 @@
 
 use stint_idgen::Key;
 
-use super::{Store, alias, create, found, insert, key, limited, made, new, reusable, tags, url, with_alias};
+use super::{Store, alias, create, found, insert, key, limited, made, new, reusable, url, with_alias};
 use crate::domain::access::OwnerId;
 use crate::domain::label::Tags;
 use crate::domain::link::VisitLimit;
@@ -16,8 +16,7 @@ pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &d
     let whole = |(number, key): (usize, Key)| NewLink {
         key,
         alias: Some(alias(&format!("name-of-key-{number}"))),
-        tags: tags(&["a"]),
-        ..reusable(1, &format!("https://{number}.example/"))
+        ..reusable(1, &format!("https://{number}.example/")).tagged(&["a"])
     };
     let links: Vec<NewLink> = keys.into_iter().enumerate().map(whole).collect();
     insert(store, links.clone()).await;
@@ -38,7 +37,7 @@ pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &d
 pub(in crate::storage) async fn the_earliest_and_latest_times_are_kept(store: &dyn Store) {
     let moments = [UnixMs::MAX, UnixMs::new(0).unwrap()];
     for (number, moment) in (1..).zip(moments) {
-        let link = NewLink { created_at: moment, expires_at: Some(moment), tags: tags(&["a"]), ..new(number) };
+        let link = NewLink { created_at: moment, ..new(number).tagged(&["a"]).with(|it| it.expires_at = Some(moment)) };
         insert(store, [link.clone()]).await;
         assert_eq!(found(store, number).await, made(&link));
     }
@@ -76,7 +75,7 @@ pub(in crate::storage) async fn titles_and_tags_keep_every_character(store: &dyn
     for (number, text) in (1..).zip(texts) {
         // The parser would remove the spaces that a stored tag can have.
         let tags = |texts: &[&str]| Tags::from_stored(texts.iter().map(ToString::to_string).collect());
-        let link = NewLink { title: Some(text.parse().unwrap()), tags: tags(&[text, "all"]), ..new(number) };
+        let link = new(number).with(|it| (it.title, it.tags) = (Some(text.parse().unwrap()), tags(&[text, "all"])));
         insert(store, [link.clone()]).await;
         assert_eq!(found(store, number).await, made(&link));
         let query =

@@ -34,8 +34,7 @@ fn many() -> Vec<NewLink> {
         .map(|((number, moment), index)| NewLink {
             created_at: at(moment),
             owner: OwnerId(if index % 4 == 3 { 2 } else { 1 }),
-            tags: tags(if index % 3 == 0 { &["a", "b"] } else { &["b"] }),
-            ..new(number)
+            ..new(number).tagged(if index % 3 == 0 { &["a", "b"] } else { &["b"] })
         })
         .collect()
 }
@@ -54,7 +53,9 @@ pub(in crate::storage) async fn links_are_listed_newest_first_whatever_the_page_
 pub(in crate::storage) async fn a_tag_lists_its_links_in_the_same_order(store: &dyn Store) {
     insert(store, many()).await;
     for tag in ["a", "b"] {
-        let has_tag = |link: &NewLink| link.owner == OwnerId(1) && link.tags.iter().any(|known| known == tag);
+        let has_tag = |link: &NewLink| {
+            link.owner == OwnerId(1) && link.content.as_ref().unwrap().tags.iter().any(|known| known == tag)
+        };
         let tagged: Vec<_> = many().into_iter().filter(has_tag).collect();
         let expected = sorted_by(tagged, |link| (link.created_at, link.key));
         assert!(expected.len() > 2);

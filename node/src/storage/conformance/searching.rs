@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 
-use super::{DELETE, Store, at, insert, key, new, tags, url, with_tags};
+use super::{DELETE, Store, at, insert, key, new, url, with_tags};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::domain::search_text::{search_terms, search_text};
@@ -56,10 +56,9 @@ pub(in crate::storage) async fn any_part_of_any_field_is_found_in_any_script(sto
         "https://example.com/%D0%9C%D0%BE%D1%81%D0%BA%D0%B2%D0%B0",
         "https://a.example/under_score",
     ];
-    let links = (1..).zip(targets).map(|(number, target)| NewLink { url: Some(url(target)), ..new(number) });
+    let links = (1..).zip(targets).map(|(number, target)| new(number).leading_to(target));
     insert(store, links).await;
-    let titled =
-        NewLink { title: Some("“Été” 🏖️ 50% off_".parse().unwrap()), ..with_tags(5, &["Spring sale"]) };
+    let titled = with_tags(5, &["Spring sale"]).with(|it| it.title = Some("“Été” 🏖️ 50% off_".parse().unwrap()));
     insert(store, [titled]).await;
     index_all(store).await;
     for (text, expected) in [
@@ -95,9 +94,8 @@ pub(in crate::storage) async fn matches_are_paged_newest_first(store: &dyn Store
     let links = (1..=40).map(|number| NewLink {
         created_at: at(number * 7 % 20),
         owner: OwnerId(1 + number % 2),
-        tags: tags(if number % 3 == 0 { &["New", "x"] } else { &["new"] }),
-        url: Some(url(&format!("https://{}.example/", if number % 5 == 0 { "rare" } else { "common" }))),
-        ..new(number)
+        ..with_tags(number, if number % 3 == 0 { &["New", "x"] } else { &["new"] })
+            .leading_to(&format!("https://{}.example/", if number % 5 == 0 { "rare" } else { "common" }))
     });
     let links: Vec<NewLink> = links.collect();
     store.create(links.clone()).await.unwrap();
@@ -105,9 +103,9 @@ pub(in crate::storage) async fn matches_are_paged_newest_first(store: &dyn Store
     for text in ["https://", "common", "rare"] {
         for (owner, tag) in [(None, None), (Some(1), None), (Some(2), Some("New")), (Some(1), Some("new"))] {
             let matches = |link: &&NewLink| {
-                link.url.as_ref().unwrap().as_str().contains(text)
+                link.content.as_ref().unwrap().url.as_str().contains(text)
                     && owner.is_none_or(|owner| link.owner == OwnerId(owner))
-                    && tag.is_none_or(|tag| link.tags.iter().any(|known| known == tag))
+                    && tag.is_none_or(|tag| link.content.as_ref().unwrap().tags.iter().any(|known| known == tag))
             };
             let mut expected: Vec<&NewLink> = links.iter().filter(matches).collect();
             expected.sort_by_key(|link| std::cmp::Reverse((link.created_at, link.key)));
@@ -138,6 +136,15 @@ pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: 
     assert_eq!(found(store, None, None, "example.com", 10).await, [3, 1]);
 }
 
+/// So a new field that the search finds needs no change to the trigger `queue_changed_link`.
+pub(in crate::storage) async fn a_link_is_indexed_again_whichever_field_has_changed(store: &dyn Store) {
+    insert(store, [new(1)]).await;
+    index_all(store).await;
+    let change = LinkChange { max_visits: Some(Some(1)), ..LinkChange::default() };
+    store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
+    assert_eq!(unindexed(store, None).await, [1]);
+}
+
 /// Postgres looks up only the rare parts of a text, unless too many links have them.
 pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
     let target = |number| match number {
@@ -146,7 +153,7 @@ pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_
         4..=10 => "https://common.example/often",
         _ => "https://common.example/",
     };
-    insert(store, (1..=60).map(|number| NewLink { url: Some(url(target(number))), ..new(number) })).await;
+    insert(store, (1..=60).map(|number| new(number).leading_to(target(number)))).await;
     index_all(store).await;
     for limit in [1, 100] {
         assert_eq!(found(store, None, None, "common.example/rare", limit).await, [2, 1]);
@@ -159,7 +166,7 @@ pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_
 pub(in crate::storage) async fn a_batch_of_the_index_ends_at_its_cost_and_can_leave_out_the_first_entry(
     store: &dyn Store,
 ) {
-    let long = |number| NewLink { url: Some(url(&format!("https://a.example/{}", "x".repeat(5000)))), ..new(number) };
+    let long = |number| new(number).leading_to(&format!("https://a.example/{}", "x".repeat(5000)));
     insert(store, [new(1)]).await;
     store.create((2..=11).map(long).collect()).await.unwrap();
     // A link costs its bytes, and those of its text.
@@ -174,7 +181,7 @@ pub(in crate::storage) async fn a_batch_of_the_index_ends_at_its_cost_and_can_le
 
 pub(in crate::storage) async fn pages_of_large_links_end_at_their_bytes_and_miss_none(store: &dyn Store) {
     let target = |number| url(&format!("https://a.example/{number}/{}", "x".repeat(65_000)));
-    let links = (1..=100).map(|number| NewLink { url: Some(target(number)), created_at: at(number), ..new(number) });
+    let links = (1..=100).map(|number| new(number).with(|content| content.url = target(number)));
     store.create(links.collect()).await.unwrap();
     index_all(store).await;
     let query = ListQuery { owner: Some(OwnerId(1)), tag: None, deleted: false, after: None, limit: 1000 };

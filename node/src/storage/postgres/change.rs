@@ -6,22 +6,24 @@ use stint_idgen::Key;
 use tokio::time::Instant;
 
 use super::create::{create_pointer, has_lost_race};
-use super::row::{self, LinkRow, owner_id, select_links};
+use super::row::{self, LinkRow, Statement, owner_id, select_links};
 use super::statements::MAX_RETRY_TIME;
 use super::{PgStore, PgTransaction, failed};
-use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
+use crate::domain::label::Tags;
 use crate::domain::link::Link;
-use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::{Edit, EditRefusal, StoreError};
+use crate::storage::link_row::{self, Cell};
 use crate::storage::new_links::target_hash;
 
-const WRITE: &str = "
-    WITH changed AS (INSERT INTO changes (key, version) VALUES ($1, $2))
-    UPDATE links SET version = $2, url = $3, expires_at = $4, max_visits = $5, visits = $6, title = $7,
-                     tags = string_to_array($8, ','), disabled = $9, options = $10, naming = $11, alias = $12
-    WHERE key = $1";
+static LOCK: Statement = Statement::new(|| select_links("FROM links WHERE key = $1 FOR UPDATE"));
+static WRITE: Statement = Statement::new(|| {
+    let values =
+        link_row::list(3, |number, name, cell| format!("{name} = {}", row::stored(&format!("${number}"), cell)));
+    format!(
+        "WITH changed AS (INSERT INTO changes (key, version) VALUES ($1, $2))
+         UPDATE links SET version = $2, {values} WHERE key = $1"
+    )
+});
 
 impl PgStore {
     /// Edits a link.
@@ -67,37 +69,24 @@ async fn edit_link(
 
 /// Reads a link and locks it until the transaction ends.
 async fn lock(connection: &mut PgConnection, key: Key) -> Result<Option<Link>, sqlx::Error> {
-    let find = select_links!("FROM links WHERE key = $1 FOR UPDATE");
-    let row: Option<LinkRow> = sqlx::query_as(find).bind(key.get()).fetch_optional(connection).await?;
+    let row: Option<LinkRow> = sqlx::query_as(LOCK.as_str()).bind(key.get()).fetch_optional(connection).await?;
     row.map(row::link).transpose()
 }
 
 /// Writes the new version of a link, with everything that belongs to it.
 async fn write(connection: &mut PgConnection, before: &Link, after: &Link) -> Result<(), sqlx::Error> {
-    let content = after.content.as_ref();
-    let limit = content.and_then(|content| content.limit);
     // Each change needs a new version number. After 2^31 changes, this is an error, not an overflow.
     let version = i32::try_from(after.version).map_err(|_| StoreError::Corrupt { what: "a version past 2^31" });
-    sqlx::query(WRITE)
-        .bind(after.key.get())
-        .bind(version.map_err(row::decode_error)?)
-        .bind(content.map(|content| content.url.as_str()))
-        .bind(content.and_then(|content| content.expires_at).map(UnixMs::get))
-        .bind(limit.map(|limit| limit.max))
-        .bind(limit.map(|limit| limit.visits))
-        .bind(content.and_then(|content| content.title.as_ref()).map(Title::as_str))
-        .bind(content.and_then(|content| row::write_tags(&content.tags)))
-        .bind(content.and_then(|content| content.disabled.as_ref()).map(Disabled::to_stored))
-        .bind(content.and_then(|content| content.options.to_stored()))
-        .bind(after.naming.to_stored())
-        .bind(after.alias.as_ref().map(Alias::as_str))
-        .execute(&mut *connection)
-        .await?;
+    let mut write = sqlx::query(WRITE.as_str()).bind(after.key.get()).bind(version.map_err(row::decode_error)?);
+    for (_, cell) in link_row::of_changed(after) {
+        write = if let Cell::Integer(number) = cell { write.bind(number) } else { write.bind(row::text(&cell)) };
+    }
+    write.execute(&mut *connection).await?;
     for hash in after.lost_hashes(before) {
         let forget = sqlx::query("DELETE FROM targets WHERE hash = $1 AND key = $2");
         forget.bind(target_hash(before.owner, hash)).bind(before.key.get()).execute(&mut *connection).await?;
     }
-    rewrite_tags(connection, before, content.map(|content| &content.tags)).await
+    rewrite_tags(connection, before, after.content.as_ref().map(|content| &content.tags)).await
 }
 
 async fn rewrite_tags(connection: &mut PgConnection, before: &Link, tags: Option<&Tags>) -> Result<(), sqlx::Error> {

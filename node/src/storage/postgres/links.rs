@@ -9,7 +9,7 @@ use sqlx::postgres::PgPool;
 use stint_idgen::Key;
 
 use super::connection::ANSWERED_WITHIN;
-use super::row::{self, LinkRow, decode_error, owner_id, select_links, select_page};
+use super::row::{self, LinkRow, Statement, decode_error, owner_id, select_links, select_page};
 use super::servers::Servers;
 use super::statements::within;
 use super::{PgStore, failed};
@@ -28,25 +28,31 @@ const FORGET: &str = "
     DELETE FROM idempotency WHERE (owner_id, idempotency_key) IN
         (SELECT owner_id, idempotency_key FROM idempotency WHERE created_at < $1 ORDER BY created_at LIMIT 10000)";
 
-const FIND: &str = select_links!("FROM links WHERE key = ANY($1)");
+static FIND: Statement = Statement::new(|| select_links("FROM links WHERE key = ANY($1)"));
 const FIND_ALIASES: &str = "SELECT alias, key FROM aliases WHERE alias = ANY($1)";
 
 // All lists have the same parameters: owner, tag, the creation time and key of the last link before, and the limit.
-pub(super) const OF_OWNER: &str = select_page!(
-    "FROM links WHERE owner_id = $1 AND url IS NOT NULL AND (created_at, key) < ($3, $4)
-     ORDER BY created_at DESC, key DESC LIMIT $5"
-);
-const WITH_TAG: &str = select_page!(
-    "FROM link_tags AS tagged JOIN links USING (key)
-     WHERE tagged.owner_id = $1 AND tagged.tag = $2 AND (tagged.created_at, tagged.key) < ($3, $4)
-     ORDER BY tagged.created_at DESC, tagged.key DESC LIMIT $5"
-);
+pub(super) static OF_OWNER: Statement = Statement::new(|| {
+    select_page(
+        "FROM links WHERE owner_id = $1 AND url IS NOT NULL AND (created_at, key) < ($3, $4)
+         ORDER BY created_at DESC, key DESC LIMIT $5",
+    )
+});
+static WITH_TAG: Statement = Statement::new(|| {
+    select_page(
+        "FROM link_tags AS tagged JOIN links USING (key)
+         WHERE tagged.owner_id = $1 AND tagged.tag = $2 AND (tagged.created_at, tagged.key) < ($3, $4)
+         ORDER BY tagged.created_at DESC, tagged.key DESC LIMIT $5",
+    )
+});
 /// The order is the same as in the other lists. NULLS LAST selects its index.
-pub(super) const OF_ALL: &str = select_page!(
-    "FROM links WHERE url IS NOT NULL AND (created_at, key) < ($3, $4)
-     ORDER BY created_at DESC NULLS LAST, key DESC NULLS LAST LIMIT $5"
-);
-const WITH_DELETED: &str = select_page!("FROM links WHERE key < $4 ORDER BY key DESC LIMIT $5");
+pub(super) static OF_ALL: Statement = Statement::new(|| {
+    select_page(
+        "FROM links WHERE url IS NOT NULL AND (created_at, key) < ($3, $4)
+         ORDER BY created_at DESC NULLS LAST, key DESC NULLS LAST LIMIT $5",
+    )
+});
+static WITH_DELETED: Statement = Statement::new(|| select_page("FROM links WHERE key < $4 ORDER BY key DESC LIMIT $5"));
 
 #[async_trait]
 impl LinkStore for PgStore {
@@ -163,7 +169,7 @@ pub(super) async fn read_aliases(servers: Arc<Servers>, aliases: Vec<Alias>) -> 
 }
 
 async fn find_links(pool: PgPool, keys: Vec<i64>) -> Result<HashMap<Key, Link>, sqlx::Error> {
-    let rows: Vec<LinkRow> = sqlx::query_as(FIND).bind(keys).fetch_all(&pool).await?;
+    let rows: Vec<LinkRow> = sqlx::query_as(FIND.as_str()).bind(keys).fetch_all(&pool).await?;
     rows.into_iter().map(|row| row::link(row).map(|link| (link.key, link))).collect()
 }
 
@@ -179,13 +185,13 @@ async fn list(pool: PgPool, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error>
     let (created_at, key) =
         query.after.map_or((UnixMs::MAX.get(), i64::MAX), |after| (after.created_at.get(), after.key.get()));
     let statement = match (query.owner, &query.tag) {
-        (Some(_), Some(_)) => WITH_TAG,
-        (Some(_), None) => OF_OWNER,
-        (None, _) if query.deleted => WITH_DELETED,
-        (None, _) => OF_ALL,
+        (Some(_), Some(_)) => &WITH_TAG,
+        (Some(_), None) => &OF_OWNER,
+        (None, _) if query.deleted => &WITH_DELETED,
+        (None, _) => &OF_ALL,
     };
     let mut transaction = pool.begin().await?;
-    let list = sqlx::query_as(statement).persistent(false).bind(query.owner.map(owner_id)).bind(&query.tag);
+    let list = sqlx::query_as(statement.as_str()).persistent(false).bind(query.owner.map(owner_id)).bind(&query.tag);
     let list = list.bind(created_at).bind(key).bind(i64::try_from(query.limit).unwrap_or(i64::MAX));
     let links = page::read_links(list.fetch(&mut *transaction), row::link).await?;
     transaction.commit().await?;

@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgPool;
 
-use super::row::{self, LinkRow, owner_id, select_links, select_page};
+use super::row::{self, LinkRow, Statement, owner_id, select_links, select_page};
 use super::{PgStore, failed};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
@@ -75,26 +75,33 @@ const OLDER: &str = "
     )
     SELECT key FROM found ORDER BY created_at DESC, key DESC LIMIT $7";
 
-const FOUND: &str = select_page!("FROM links WHERE key = ANY($1) ORDER BY created_at DESC, key DESC");
+static FOUND: Statement =
+    Statement::new(|| select_page("FROM links WHERE key = ANY($1) ORDER BY created_at DESC, key DESC"));
 
-const IN_RANGES: &str = select_links!(
-    "FROM unnest($1::bigint[], $2::bigint[]) AS range (first_key, last_key)
-     JOIN links ON links.key BETWEEN range.first_key AND range.last_key
-     WHERE $3::integer IS NULL OR links.owner_id = $3"
-);
+static IN_RANGES: Statement = Statement::new(|| {
+    select_links(
+        "FROM unnest($1::bigint[], $2::bigint[]) AS range (first_key, last_key)
+         JOIN links ON links.key BETWEEN range.first_key AND range.last_key
+         WHERE $3::integer IS NULL OR links.owner_id = $3",
+    )
+});
 
 /// The links that were followed most: first the query for an owner, then the one for all owners.
-const BY_CLICKS: [&str; 2] = [
-    select_page!(
-        ", total.clicks FROM click_totals AS total JOIN links USING (key)
-         WHERE total.owner_id = $1 AND links.url IS NOT NULL AND (total.clicks, total.key) < ($2, $3)
-         ORDER BY total.clicks DESC, total.key DESC LIMIT $4"
-    ),
-    select_page!(
-        ", total.clicks FROM click_totals AS total JOIN links USING (key)
-         WHERE total.owner_id IS NOT NULL AND links.url IS NOT NULL AND (total.clicks, total.key) < ($2, $3)
-         ORDER BY total.clicks DESC NULLS LAST, total.key DESC NULLS LAST LIMIT $4"
-    ),
+static BY_CLICKS: [Statement; 2] = [
+    Statement::new(|| {
+        select_page(
+            ", total.clicks FROM click_totals AS total JOIN links USING (key)
+             WHERE total.owner_id = $1 AND links.url IS NOT NULL AND (total.clicks, total.key) < ($2, $3)
+             ORDER BY total.clicks DESC, total.key DESC LIMIT $4",
+        )
+    }),
+    Statement::new(|| {
+        select_page(
+            ", total.clicks FROM click_totals AS total JOIN links USING (key)
+             WHERE total.owner_id IS NOT NULL AND links.url IS NOT NULL AND (total.clicks, total.key) < ($2, $3)
+             ORDER BY total.clicks DESC NULLS LAST, total.key DESC NULLS LAST LIMIT $4",
+        )
+    }),
 ];
 
 #[derive(sqlx_macros::FromRow)]
@@ -175,7 +182,7 @@ async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Li
             keys.extend(older.fetch_all(&mut *transaction).await?);
         }
     }
-    let mut links = read_links(sqlx::query_as(FOUND).bind(keys).fetch(&mut *transaction), row::link).await?;
+    let mut links = read_links(sqlx::query_as(FOUND.as_str()).bind(keys).fetch(&mut *transaction), row::link).await?;
     transaction.commit().await?;
     links.truncate(query.limit);
     Ok(links)
@@ -185,7 +192,7 @@ async fn unindexed(pool: PgPool, owner: Option<i32>, after: i64, each: &EachLink
     let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(index::WAITING).bind(after).fetch_all(&pool).await?;
     let (ids, first, last): (Vec<i64>, Vec<i64>, Vec<i64>) = waiting.into_iter().collect();
     if !ids.is_empty() {
-        let mut rows = sqlx::query_as(IN_RANGES).bind(first).bind(last).bind(owner).fetch(&pool);
+        let mut rows = sqlx::query_as(IN_RANGES.as_str()).bind(first).bind(last).bind(owner).fetch(&pool);
         while let Some(row) = rows.try_next().await? {
             each(row::link(row)?);
         }
@@ -201,7 +208,7 @@ async fn by_clicks(
 ) -> Result<Vec<(Link, i64)>, sqlx::Error> {
     let (clicks, key) = after.map_or((i64::MAX, i64::MAX), |after| (after.clicks, after.key.get()));
     let mut transaction = pool.begin().await?;
-    let query = sqlx::query_as(BY_CLICKS[usize::from(owner.is_none())]).persistent(false).bind(owner);
+    let query = sqlx::query_as(BY_CLICKS[usize::from(owner.is_none())].as_str()).persistent(false).bind(owner);
     let query = query.bind(clicks).bind(key).bind(i64::try_from(limit).unwrap_or(i64::MAX));
     let convert = |row: ClickedRow| Ok((row::link(row.link)?, row.clicks));
     let links = read_page(query.fetch(&mut *transaction), convert).await?;

@@ -11,13 +11,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::*;
-use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
-use crate::domain::sparse::Sparse;
 use crate::domain::timestamp::UnixMs;
 use crate::lifecycle::Tasks;
-use crate::ports::link_store::NewLink;
-use crate::storage::conformance::conforms;
+use crate::ports::link_store::{LinkStore as _, NewLink};
+use crate::storage::conformance::{DELETE, conforms, new, with_everything};
 use crate::storage::test_postgres::{migrated_database, shared};
 
 /// Ends all other connections to the database.
@@ -72,27 +69,8 @@ pub(super) fn key(number: i64) -> Key {
 
 /// A link that can be reused. Each number has its own creation time.
 pub(super) fn plain(number: i64, target: &str) -> NewLink {
-    NewLink {
-        key: key(number),
-        alias: None,
-        nonce: None,
-        owner: OwnerId(1),
-        url: Some(target.parse().unwrap()),
-        created_at: UnixMs::new(number.abs()).unwrap(),
-        requested_at: UnixMs::new(number.abs()).unwrap(),
-        expires_at: None,
-        max_visits: None,
-        visits: 0,
-        title: None,
-        tags: Tags::default(),
-        disabled: None,
-        reuse: true,
-        idempotency: None,
-        forms: Vec::new(),
-        parents: Vec::new(),
-        naming: Sparse::default(),
-        options: Sparse::default(),
-    }
+    let at = UnixMs::new(number.abs()).unwrap();
+    NewLink { created_at: at, requested_at: at, reuse: true, ..new(number).leading_to(target) }
 }
 
 pub(super) fn named(number: i64, alias: &str) -> NewLink {
@@ -122,4 +100,14 @@ pub(super) async fn until_one_waits(store: &PgStore) {
     while number(store, waiting).await == 0 {
         assert!(started.elapsed() < Duration::from_secs(30), "no statement waits for a lock");
     }
+}
+
+#[tokio::test]
+async fn deleting_erases_what_the_link_held() {
+    let (store, ()) = fresh().await;
+    store.create(vec![with_everything(1)]).await.unwrap();
+    store.edit(key(1), DELETE).await.unwrap().unwrap();
+    let left = "SELECT json_object_keys(json_strip_nulls(to_json(links))) FROM links";
+    let left: Vec<String> = sqlx::query_scalar(left).fetch_all(&store.servers.primary().unwrap().pool).await.unwrap();
+    assert_eq!(left, ["key", "created_at", "owner_id", "version", "nonce", "alias", "naming"]);
 }

@@ -3,23 +3,32 @@
 //! The transaction holds SQLite's write lock, so nothing that it has read can change before it commits. A batch of any
 //! size takes at most four reads and five inserts, because each set of rows is one JSON parameter.
 
+use std::sync::LazyLock;
+
 use serde_json::{Value, json};
 use sqlx::{Sqlite, SqliteConnection, Transaction};
 
-use super::row::{LinkRow, write_tags};
+use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::Title;
 use crate::domain::link::Link;
-use crate::domain::target_url::{TargetUrl, UrlHash};
-use crate::domain::timestamp::UnixMs;
+use crate::domain::target_url::UrlHash;
 use crate::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
-use crate::storage::columns;
 use crate::storage::new_links::{Existing, Inserts, earlier_request, keys_to_find, names_to_find, target_hash};
+use crate::storage::{columns, link_row};
 
 type Transact<'a> = Transaction<'a, Sqlite>;
+
+/// Inserts links, each from the array of [`new_row`].
+static INSERT: LazyLock<String> = LazyLock::new(|| {
+    let names = link_row::list(3, |_, name, _| name.to_owned());
+    let values = link_row::list(3, |index, _, _| format!("value ->> {index}"));
+    format!(
+        "INSERT INTO links (version, key, owner_id, created_at, {names})
+         SELECT 1, value ->> 0, value ->> 1, value ->> 2, {values} FROM json_each(?)"
+    )
+});
 
 impl SqliteStore {
     pub(super) async fn create_batch(&self, batch: Vec<NewLink>) -> Result<Vec<CreateOutcome>, StoreError> {
@@ -128,7 +137,8 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
         reusable.and(new.reusable_hash()).map(|hash| json!([new.owner.0, hex::encode(hash.0), new.key.get()]))
     };
     let tags = |new: &NewLink| -> Vec<Value> {
-        new.tags.iter().map(|tag| json!([new.owner.0, tag, new.created_at.get(), new.key.get()])).collect()
+        let tags = new.content.iter().flat_map(|content| content.tags.iter());
+        tags.map(|tag| json!([new.owner.0, tag, new.created_at.get(), new.key.get()])).collect()
     };
     let requests = inserts.requests.iter().map(|(new, request, link, created)| {
         let (hash, created, at) = (hex::encode(request.request_hash), i64::from(*created), new.requested_at.get());
@@ -140,13 +150,7 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
              SELECT value ->> 0, unhex(value ->> 1), value ->> 2 FROM json_each(?)",
             inserts.links.iter().filter_map(target).collect(),
         ),
-        (
-            "INSERT INTO links (key, owner_id, version, created_at, url, expires_at, max_visits, visits, alias, title, tags,
-                                disabled, options, naming)
-             SELECT value ->> 0, value ->> 1, 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6,
-                    value ->> 7, value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12 FROM json_each(?)",
-            links().map(link_row).collect(),
-        ),
+        (INSERT.as_str(), links().map(new_row).collect()),
         (
             "INSERT INTO aliases (alias, key) SELECT value ->> 0, value ->> 1 FROM json_each(?)",
             inserts.aliases.iter().map(|(alias, key)| json!([alias.as_str(), key.get()])).collect(),
@@ -171,22 +175,9 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
     Ok(())
 }
 
-fn link_row(new: &NewLink) -> Value {
-    json!([
-        new.key.get(),
-        new.owner.0,
-        new.created_at.get(),
-        new.url.as_ref().map(TargetUrl::as_str),
-        new.expires_at.map(UnixMs::get),
-        new.max_visits,
-        new.max_visits.map(|_| new.visits),
-        new.alias.as_ref().map(Alias::as_str),
-        new.title.as_ref().map(Title::as_str),
-        write_tags(&new.tags),
-        new.disabled.as_ref().map(Disabled::to_stored),
-        new.options.to_stored(),
-        new.naming.to_stored(),
-    ])
+fn new_row(new: &NewLink) -> Value {
+    let bookkeeping = [new.key.get(), new.owner.0, new.created_at.get()].map(Value::from);
+    bookkeeping.into_iter().chain(values(link_row::of_new(new))).collect()
 }
 
 /// The rows of a query whose only parameter is a JSON array. If the array is empty, this returns no rows without a

@@ -1,27 +1,35 @@
 //! Finds, lists, changes and deletes links, and counts their visits.
 
+use std::sync::LazyLock;
+
 use async_trait::async_trait;
+use serde_json::Value;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
 
 use super::create::create_pointer;
-use super::row::{LinkRow, link, write_tags};
+use super::row::{LinkRow, link, values};
 use super::{SqliteStore, begin, failed};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
+use crate::domain::label::Tags;
 use crate::domain::link::Link;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::link_store::{
     CreateOutcome, EarlierRequest, Edit, EditRefusal, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
 };
-use crate::storage::columns;
 use crate::storage::new_links::earlier_request;
 use crate::storage::page::read_links;
+use crate::storage::{columns, link_row};
 
 /// How many idempotency keys are deleted in one transaction. It blocks other writes for a few milliseconds.
 const FORGOTTEN_AT_ONCE: i64 = 1000;
+
+/// Writes the version `?2` of the link `?1`. `?3` is a JSON array with the other values.
+static WRITE: LazyLock<String> = LazyLock::new(|| {
+    let values = link_row::list(0, |index, name, _| format!("{name} = ?3 ->> {index}"));
+    format!("UPDATE links SET version = ?2, {values} WHERE key = ?1")
+});
 
 #[async_trait]
 impl LinkStore for SqliteStore {
@@ -178,34 +186,15 @@ async fn write_change(
     before: &Link,
     after: &Link,
 ) -> Result<(), StoreError> {
-    let content = after.content.as_ref();
-    let limit = content.and_then(|content| content.limit);
-    sqlx::query(
-        "UPDATE links SET version = ?2, url = ?3, expires_at = ?4, max_visits = ?5, visits = ?6, title = ?7, tags = ?8,
-                          disabled = ?9, options = ?10, naming = ?11, alias = ?12
-         WHERE key = ?1",
-    )
-    .bind(after.key.get())
-    .bind(after.version)
-    .bind(content.map(|content| content.url.as_str()))
-    .bind(content.and_then(|content| content.expires_at).map(UnixMs::get))
-    .bind(limit.map(|limit| limit.max))
-    .bind(limit.map(|limit| limit.visits))
-    .bind(content.and_then(|content| content.title.as_ref()).map(Title::as_str))
-    .bind(content.and_then(|content| write_tags(&content.tags)))
-    .bind(content.and_then(|content| content.disabled.as_ref()).map(Disabled::to_stored))
-    .bind(content.and_then(|content| content.options.to_stored()))
-    .bind(after.naming.to_stored())
-    .bind(after.alias.as_ref().map(Alias::as_str))
-    .execute(&mut **transaction)
-    .await
-    .map_err(failed("write a changed link"))?;
+    let values: Value = values(link_row::of_changed(after)).collect();
+    let write = sqlx::query(WRITE.as_str()).bind(after.key.get()).bind(after.version).bind(values.to_string());
+    write.execute(&mut **transaction).await.map_err(failed("write a changed link"))?;
     for hash in after.lost_hashes(before) {
         let forget = sqlx::query("DELETE FROM targets WHERE owner_id = ? AND url_hash = ? AND key = ?");
         let forget = forget.bind(before.owner.0).bind(hash.0.as_slice()).bind(before.key.get());
         forget.execute(&mut **transaction).await.map_err(failed("stop reusing a link"))?;
     }
-    rewrite_tags(transaction, before, content.map(|content| &content.tags)).await
+    rewrite_tags(transaction, before, after.content.as_ref().map(|content| &content.tags)).await
 }
 
 async fn rewrite_tags(

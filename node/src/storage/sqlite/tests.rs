@@ -3,23 +3,21 @@
 use std::error::Error as _;
 use std::path::PathBuf;
 
+use sqlx::{Column, Row as _, ValueRef as _};
 use stint_idgen::{Key, Lane};
 use tempfile::TempDir;
 
 use super::*;
 use crate::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
-use crate::domain::disabled::Disabled;
 use crate::domain::identity::Namespaces;
 use crate::domain::label::Tags;
-use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::key_store::{KeyStore as _, NewKey};
 use crate::ports::link_store::{
     CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
 };
-use crate::storage::conformance::DELETE;
-use crate::storage::conformance::{clicks_conform, conforms};
+use crate::storage::conformance::{DELETE, clicks_conform, conforms, new, with_everything};
 
 conforms!(crate::storage::sqlite::tests::fresh);
 clicks_conform!(crate::storage::sqlite::tests::fresh);
@@ -39,42 +37,14 @@ fn key(number: i64) -> Key {
 
 fn whole(number: i64, target: &str) -> NewLink {
     NewLink {
-        key: key(number),
         alias: Some(format!("the-alias-{number}").parse().unwrap()),
-        nonce: None,
-        owner: OwnerId(1),
-        url: Some(target.parse().unwrap()),
-        created_at: UnixMs::new(number).unwrap(),
-        requested_at: UnixMs::new(number).unwrap(),
-        expires_at: Some(UnixMs::MAX),
-        max_visits: Some(10),
-        visits: 0,
-        title: Some("A title".parse().unwrap()),
-        tags: Tags::parse(&["a"]).unwrap(),
-        disabled: Some(Disabled::new(false, None).unwrap()),
-        reuse: false,
         idempotency: Some(Idempotency { key: number.to_string(), request_hash: [1; 32] }),
-        forms: Vec::new(),
-        parents: Vec::new(),
-        naming: Sparse::default(),
-        options: Sparse::default(),
+        ..with_everything(number).leading_to(target)
     }
 }
 
 fn plain(number: i64, target: &str) -> NewLink {
-    let all = whole(number, target);
-    let reuse = true;
-    NewLink {
-        alias: None,
-        expires_at: None,
-        max_visits: None,
-        title: None,
-        tags: Tags::default(),
-        disabled: None,
-        idempotency: None,
-        reuse,
-        ..all
-    }
+    NewLink { reuse: true, ..new(number).leading_to(target) }
 }
 
 async fn run(store: &SqliteStore, statement: &'static str) {
@@ -160,11 +130,10 @@ async fn deleting_erases_what_the_link_held() {
     store.edit(key(1), DELETE).await.unwrap().unwrap();
     store.edit(key(2), DELETE).await.unwrap().unwrap();
     let mut writer = store.writer().await.unwrap();
-    let left = pragma::<i64>(
-        &mut writer,
-        "SELECT count(*) FROM links WHERE coalesce(url, expires_at, max_visits, visits, title, tags, disabled) IS NOT NULL",
-    );
-    assert_eq!(left.await, 0);
+    let row = sqlx::query("SELECT * FROM links WHERE key = 1").fetch_one(&mut *writer).await.unwrap();
+    let left = row.columns().iter().map(Column::name).filter(|name| !row.try_get_raw(name).unwrap().is_null());
+    assert_eq!(left.collect::<Vec<_>>(), ["key", "owner_id", "version", "created_at", "alias", "naming"]);
+    assert_eq!(pragma::<i64>(&mut writer, "SELECT count(url) FROM links").await, 0);
     assert_eq!(pragma::<i64>(&mut writer, "SELECT count(*) FROM link_tags").await, 0);
     assert_eq!(pragma::<i64>(&mut writer, "SELECT count(*) FROM targets").await, 0);
     assert_eq!(pragma::<i64>(&mut writer, "SELECT count(*) FROM aliases").await, 1);

@@ -12,7 +12,6 @@ use stint::clicks::{Profile, Target, Visit};
 use stint::domain::access::OwnerId;
 use stint::domain::label::Tags;
 use stint::domain::link::{Link, LinkContent};
-use stint::domain::sparse::Sparse;
 use stint::domain::statistics::calendar::{Calendar, Interval};
 use stint::domain::statistics::period::Day;
 use stint::domain::statistics::report::{Counts, Report};
@@ -91,13 +90,8 @@ fn traffic() -> Vec<Click> {
 /// Links 1 to 3 belong to owner 1, and the others to owner 2. Those with an even number have a tag.
 fn tagged_link(number: i64) -> Arc<Link> {
     let content = LinkContent {
-        url: "https://example.com/".parse().unwrap(),
-        expires_at: None,
-        limit: None,
-        title: None,
         tags: Tags::parse(if number % 2 == 0 { &["sale"][..] } else { &[] }).unwrap(),
-        disabled: None,
-        options: Sparse::default(),
+        ..LinkContent::new("https://example.com/".parse().unwrap())
     };
     Arc::new(Link { owner: OwnerId(1 + i64::from(number > 3)), content: Some(content), ..link(number) })
 }

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use hyper::StatusCode;
 
 use super::*;
+use crate::client::import::table::Table;
 
 const URLS: Shape = Shape::Urls { named: false };
 const PROBLEM: &str = r#"{"type":"/docs/problems/x","title":"t","status":STATUS,"detail":"no host","request_id":"1"}"#;
@@ -32,6 +33,34 @@ fn judged(status: u16, body: &str) -> Result<Vec<String>, ClientError> {
 
 fn failed(status: u16) -> String {
     format!(r#"{{"index":0,"status":{status},"problem":{}}}"#, PROBLEM.replace("STATUS", &status.to_string()))
+}
+
+/// The fields of a schema of the API, sorted.
+fn fields_of(schema: &str) -> Vec<String> {
+    let document: Value = serde_json::from_str(&crate::http::document()).unwrap();
+    sorted(document["components"]["schemas"][schema]["properties"].as_object().unwrap().keys())
+}
+
+fn sorted(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+    let mut names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
+    names.sort_unstable();
+    names
+}
+
+#[test]
+fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_with() {
+    let exported: Map<_, _> = fields_of("LinkResponse").into_iter().map(|field| (field, true.into())).collect();
+    let sent: Map<_, _> = serde_json::from_str(&json(&Value::from(exported).to_string(), true)).unwrap();
+    let not_exported = ["password", "reuse"];
+    assert_eq!(sorted(sent.keys().map(String::as_str).chain(not_exported)), fields_of("CreateLinkRequest"));
+    assert_eq!(sorted(sent["restore"].as_object().unwrap().keys()), fields_of("RestoreRequest"));
+}
+
+#[test]
+fn a_table_can_have_a_column_for_every_field_except_these() {
+    let table = Table::named_by(&fields_of("CreateLinkRequest").join(",")).unwrap();
+    let ignored = ["disabled", "forward_path", "forward_query", "password", "restore", "reuse", "rules", "valid_from"];
+    assert_eq!(table.ignored, ignored, "add a new field to `NAMES` in table.rs");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::rules::{self, RuleBody};
 use crate::domain::disabled::Disabled;
 use crate::domain::label::Tags;
-use crate::domain::link::Link;
+use crate::domain::link::{Link, LinkContent, VisitLimit};
 use crate::domain::redirect::RedirectOptions;
 use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
@@ -255,56 +255,69 @@ impl CreateLinkRequest {
             forward_path: self.forward_path.unwrap_or_default(),
             rules: validate_rules(self.rules)?,
         };
-        Ok(CreateRequest {
-            owner: author.owner(),
-            url: if is_deleted { None } else { Some(self.url.parse()?) },
-            alias: self.alias.map(|alias| alias.parse()).transpose()?,
-            expires_at: parse_optional("expires_at", self.expires_at)?,
-            restored: self.restore.map(|restore| restore.validate(author)).transpose()?,
-            max_visits: self.max_visits.map(visits).transpose()?,
-            title: parse_optional("title", self.title)?,
-            tags: tags(self.tags)?,
-            disabled,
-            options: options.into(),
-            password: parse_optional("password", self.password)?,
-            reuse: self.reuse,
-            idempotency,
-            is_bulk: false,
-        })
+        let url = if is_deleted { None } else { Some(self.url.parse()?) };
+        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let expires_at = parse_optional("expires_at", self.expires_at)?;
+        let so_far = self.restore.as_ref().map_or(0, RestoreRequest::visits);
+        let restored = self.restore.map(|restore| restore.validate(author)).transpose()?;
+        let limit = self.max_visits.map(visits).transpose()?.map(|max| VisitLimit { max, visits: so_far });
+        let title = parse_optional("title", self.title)?;
+        let tags = tags(self.tags)?;
+        let content =
+            url.map(|url| LinkContent { url, expires_at, limit, title, tags, disabled, options: options.into() });
+        let password = parse_optional("password", self.password)?;
+        let (owner, reuse) = (author.owner(), self.reuse);
+        Ok(CreateRequest { owner, content, alias, password, restored, reuse, idempotency, is_bulk: false })
     }
 
     /// Refuses a `restore` that is contradictory.
     fn check_restore(&self, is_deleted: bool) -> Result<(), Problem> {
-        let Some(restore) = &self.restore else { return Ok(()) };
+        let Self {
+            url,
+            alias,
+            expires_at,
+            max_visits,
+            title,
+            tags,
+            disabled,
+            valid_from,
+            password,
+            forward_query,
+            forward_path,
+            rules,
+            reuse: _,
+            restore,
+        } = self;
+        let Some(restore) = restore else { return Ok(()) };
         let refused = |field: &str, detail: &str| Err(Problem::field(ProblemKind::InvalidField, field, detail));
-        let is_erased = self.url.is_empty()
-            && self.expires_at.is_none()
-            && self.max_visits.is_none()
-            && self.title.is_none()
-            && self.tags.as_ref().is_none_or(Vec::is_empty)
-            && self.disabled.is_none()
-            && self.valid_from.is_none()
-            && self.password.is_none()
-            && self.forward_query != Some(true)
-            && self.forward_path != Some(true)
-            && self.rules.is_none()
+        let is_erased = url.is_empty()
+            && expires_at.is_none()
+            && max_visits.is_none()
+            && title.is_none()
+            && tags.as_ref().is_none_or(Vec::is_empty)
+            && disabled.is_none()
+            && valid_from.is_none()
+            && password.is_none()
+            && *forward_query != Some(true)
+            && *forward_path != Some(true)
+            && rules.is_none()
             && restore.password_hash.is_none();
-        if is_deleted && !(is_erased && self.alias.is_some()) {
+        if is_deleted && !(is_erased && alias.is_some()) {
             return refused("restore.deleted", "a deleted link has an `alias`, an empty `url`, and nothing else");
         }
-        if restore.visits.is_some() && self.max_visits.is_none() {
+        if restore.visits.is_some() && max_visits.is_none() {
             return refused("restore.visits", "visits are counted only if there is a limit; set `max_visits` as well");
         }
         if restore.password_hash.as_ref().is_some_and(|hash| !Passwords::is_own_hash(hash)) {
             return refused("restore.password_hash", "use a hash from an export of Stint, or set `password` instead");
         }
-        if restore.former_codes.is_some() && self.alias.is_none() {
+        if restore.former_codes.is_some() && alias.is_none() {
             return refused(
                 "restore.former_codes",
                 "`former_codes` are only possible with an `alias`; set that as well",
             );
         }
-        if restore.drawn_code.is_some() && self.alias.is_none() {
+        if restore.drawn_code.is_some() && alias.is_none() {
             return refused("restore.drawn_code", "a `drawn_code` is only possible with an `alias`; set that as well");
         }
         Ok(())
@@ -329,6 +342,10 @@ impl DisabledBody {
 }
 
 impl RestoreRequest {
+    fn visits(&self) -> i64 {
+        i64::try_from(self.visits.unwrap_or(0).min(MAX_VISITS)).unwrap_or(i64::MAX)
+    }
+
     fn validate(self, author: Author) -> Result<Restored, Problem> {
         // Otherwise, a link could list the names of others, and get them at the next import.
         if self.former_codes.is_some() && !author.is_admin() {
@@ -336,10 +353,8 @@ impl RestoreRequest {
             return Err(Problem::field(ProblemKind::Forbidden, "restore.former_codes", detail));
         }
         let former_codes = self.former_codes.iter().flatten().map(|name| parse_field("restore.former_codes", name));
-        let visits = self.visits.unwrap_or(0);
         Ok(Restored {
             created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.is_admin()),
-            visits: i64::try_from(visits.min(MAX_VISITS)).unwrap_or(i64::MAX),
             drawn_code: parse_optional("restore.drawn_code", self.drawn_code)?,
             former_codes: former_codes.collect::<Result<_, _>>()?,
             by_admin: author.is_admin(),
@@ -394,45 +409,35 @@ fn tags(texts: Option<Vec<String>>) -> Result<Tags, Problem> {
 impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
     pub(in crate::http) fn new(api: &Api, link: &Link) -> Self {
-        let options = link.options();
+        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = link.content_or_blank();
+        let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = &**options;
         let code = api.code(link);
-        let content = link.content.as_ref();
-        let limit = content.and_then(|content| content.limit);
         Self {
             short_url: api.short_url(&code),
             code,
-            url: content.map_or_else(String::new, |content| content.url.as_str().to_owned()),
+            url: url.as_str().to_owned(),
             created_at: link.created_at.to_string(),
-            expires_at: content.and_then(|content| content.expires_at).map(|moment| moment.to_string()),
+            expires_at: expires_at.map(|moment| moment.to_string()),
             max_visits: limit.map(|limit| limit.max),
             visits: limit.map(|limit| limit.visits),
             clicks: None,
-            title: content.and_then(|content| content.title.as_ref()).map(ToString::to_string),
-            tags: content.map_or_else(Vec::new, |content| content.tags.iter().map(str::to_owned).collect()),
-            disabled: content.and_then(|content| content.disabled.as_ref()).map(DisabledBody::new),
-            valid_from: options.valid_from.map(|moment| moment.to_string()),
-            has_password: options.password_hash.as_ref().map(|_| true),
+            title: title.as_ref().map(ToString::to_string),
+            tags: tags.iter().map(str::to_owned).collect(),
+            disabled: disabled.as_ref().map(DisabledBody::new),
+            valid_from: valid_from.map(|moment| moment.to_string()),
+            has_password: password_hash.as_ref().map(|_| true),
             password_hash: None,
-            forward_query: options.forward_query.then_some(true),
-            forward_path: options.forward_path.then_some(true),
-            rules: options.rules.iter().map(RuleBody::new).collect(),
+            forward_query: forward_query.then_some(true),
+            forward_path: forward_path.then_some(true),
+            rules: rules.iter().map(RuleBody::new).collect(),
             former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect(),
             owner_id: link.owner.0,
             version: link.version,
             drawn_code: link.alias.as_ref().map(|_| api.code_of(link.key, None)),
-            deleted: content.is_none().then_some(true),
+            deleted: link.content.is_none().then_some(true),
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_change_distinguishes_null_from_a_missing_field() {
-        let change: UpdateLinkRequest = serde_json::from_str(r#"{"title":null,"max_visits":3}"#).unwrap();
-        let change = change.validate().unwrap().change;
-        assert_eq!((change.title, change.max_visits, change.expires_at), (Some(None), Some(Some(3)), None));
-    }
-}
+mod tests;

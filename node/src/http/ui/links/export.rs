@@ -31,9 +31,8 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (header::CACHE_CONTROL, "no-store"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
-/// The names under which an import expects the columns. The mark in front tells Excel that the text is UTF-8.
-const TITLES: &str =
-    "\u{feff}short_url,url,title,tags,clicks,created_at,expires_at,max_visits,visits,disabled,code,has_options\n";
+/// Tells Excel that the text is UTF-8.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// Rows of the table, and the cursor of the next ones.
 type Part = (Vec<u8>, Option<String>);
@@ -49,7 +48,7 @@ pub(super) async fn download(
     // The order by clicks changes while the table is read, so some links would be missing.
     let filter = Filter { sort: String::new(), ..filter };
     let (rows, next) = read(&api, &session, &filter, "").await?;
-    let first = once(ready(Ok([TITLES.as_bytes(), &rows].concat())));
+    let first = once(ready(Ok([titles(&api).as_bytes(), &rows].concat())));
     let others = try_unfold((next, (api, filter, request, place)), async |(next, mut state)| {
         let Some(cursor) = next else { return Ok(None) };
         let (api, filter, request, _) = &mut state;
@@ -77,27 +76,40 @@ fn table(api: &Api, links: &[(Link, u64)]) -> Vec<u8> {
     for (link, clicks) in links {
         let Some(content) = &link.content else { continue };
         let cells = cells(api, api.code(link), link.created_at, content, *clicks);
-        table.write_record(cells.map(|cell| safe(&cell))).expect(WRITABLE);
+        table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
 }
 
-fn cells(api: &Api, code: String, created_at: UnixMs, content: &LinkContent, clicks: u64) -> [String; 12] {
+/// The first line of the table.
+fn titles(api: &Api) -> String {
+    let titles = cells(api, String::new(), UnixMs::MAX, LinkContent::blank(), 0).map(|(title, _)| title);
+    format!("{BYTE_ORDER_MARK}{}\n", titles.join(","))
+}
+
+/// The cells of a row, each with the title under which an import expects its column.
+fn cells(
+    api: &Api,
+    code: String,
+    created_at: UnixMs,
+    content: &LinkContent,
+    clicks: u64,
+) -> [(&'static str, String); 12] {
     let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
     [
-        api.short_url(&code),
-        safe_url(url.as_str()),
-        shown(title.as_ref()),
-        tags.iter().collect::<Vec<_>>().join(", "),
-        clicks.to_string(),
-        created_at.to_string(),
-        shown(*expires_at),
-        shown(limit.map(|limit| limit.max)),
-        shown(limit.map(|limit| limit.visits)),
-        shown(disabled.as_ref().map(Disabled::to_stored)),
+        ("short_url", api.short_url(&code)),
+        ("url", safe_url(url.as_str())),
+        ("title", shown(title.as_ref())),
+        ("tags", tags.iter().collect::<Vec<_>>().join(", ")),
+        ("clicks", clicks.to_string()),
+        ("created_at", created_at.to_string()),
+        ("expires_at", shown(*expires_at)),
+        ("max_visits", shown(limit.map(|limit| limit.max))),
+        ("visits", shown(limit.map(|limit| limit.visits))),
+        ("disabled", shown(disabled.as_ref().map(Disabled::to_stored))),
         // Without this, an import takes the last part of the short URL.
-        shown(code.contains('/').then_some(code)),
-        shown((!options.is_empty()).then_some("yes")),
+        ("code", shown(code.contains('/').then_some(code))),
+        ("has_options", shown((!options.is_empty()).then_some("yes"))),
     ]
 }
 

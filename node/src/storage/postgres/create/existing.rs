@@ -7,40 +7,43 @@ use crate::domain::alias::Alias;
 use crate::domain::link::Link;
 use crate::ports::link_store::{NewLink, StoreError};
 use crate::storage::new_links::{Existing, earlier_request, keys_to_find, names_to_find, reusable_hash};
-use crate::storage::postgres::row::{LinkRow, decode_error, owner_id, select_links};
+use crate::storage::postgres::row::{LinkRow, Statement, decode_error, owner_id, select_links};
 
 /// Finds links by their target (`$1`), alias (`$2`), idempotency key (`$3`, `$4`) and key (`$5`).
 ///
 /// Postgres plans this only once for each connection. If it knew the number of values, which the `SELECT` in `unnest`
 /// hides, it would plan each batch again, which takes longer than finding the links. `OFFSET 0` makes it look up each
 /// value by itself, for which it always has an index.
-const FIND: &str = select_links!(
-    ", found.hash, found.request, found.request_hash, found.created, found.name
-     FROM (
-         SELECT key, hash, NULL::text AS request, NULL::bytea AS request_hash, NULL::boolean AS created,
-                NULL::text AS name
-         FROM unnest((SELECT $1::bigint[])) AS wanted (hash)
-              CROSS JOIN LATERAL (SELECT key FROM targets WHERE targets.hash = wanted.hash OFFSET 0) AS target
-         UNION ALL
-         SELECT key, NULL, NULL, NULL, NULL, alias
-         FROM unnest((SELECT $2::text[])) AS wanted (alias)
-              CROSS JOIN LATERAL (SELECT key FROM aliases WHERE aliases.alias = wanted.alias OFFSET 0) AS named
-         UNION ALL
-         SELECT link_key, NULL, request, request_hash, created, NULL
-         FROM unnest((SELECT $3::integer[]), (SELECT $4::text[])) AS wanted (owner_id, request)
-              CROSS JOIN LATERAL (SELECT link_key, request_hash, created FROM idempotency
-                                  WHERE idempotency.owner_id = wanted.owner_id AND idempotency_key = request
-                                  OFFSET 0) AS earlier
-         UNION ALL
-         SELECT key, NULL, NULL, NULL, NULL, NULL FROM unnest((SELECT $5::bigint[])) AS wanted (key)
-     ) AS found CROSS JOIN LATERAL (SELECT * FROM links WHERE links.key = found.key OFFSET 0) AS links"
-);
+static FIND: Statement = Statement::new(|| {
+    select_links(
+        ", links.nonce, found.hash, found.request, found.request_hash, found.created, found.name
+         FROM (
+             SELECT key, hash, NULL::text AS request, NULL::bytea AS request_hash, NULL::boolean AS created,
+                    NULL::text AS name
+             FROM unnest((SELECT $1::bigint[])) AS wanted (hash)
+                  CROSS JOIN LATERAL (SELECT key FROM targets WHERE targets.hash = wanted.hash OFFSET 0) AS target
+             UNION ALL
+             SELECT key, NULL, NULL, NULL, NULL, alias
+             FROM unnest((SELECT $2::text[])) AS wanted (alias)
+                  CROSS JOIN LATERAL (SELECT key FROM aliases WHERE aliases.alias = wanted.alias OFFSET 0) AS named
+             UNION ALL
+             SELECT link_key, NULL, request, request_hash, created, NULL
+             FROM unnest((SELECT $3::integer[]), (SELECT $4::text[])) AS wanted (owner_id, request)
+                  CROSS JOIN LATERAL (SELECT link_key, request_hash, created FROM idempotency
+                                      WHERE idempotency.owner_id = wanted.owner_id AND idempotency_key = request
+                                      OFFSET 0) AS earlier
+             UNION ALL
+             SELECT key, NULL, NULL, NULL, NULL, NULL FROM unnest((SELECT $5::bigint[])) AS wanted (key)
+         ) AS found CROSS JOIN LATERAL (SELECT * FROM links WHERE links.key = found.key OFFSET 0) AS links",
+    )
+});
 
 /// A link, and for which target, alias or earlier request it was found.
 #[derive(sqlx_macros::FromRow)]
 struct FoundRow {
     #[sqlx(flatten)]
     link: LinkRow,
+    nonce: Option<i32>,
     hash: Option<i64>,
     request: Option<String>,
     request_hash: Option<Vec<u8>>,
@@ -68,7 +71,7 @@ pub(super) async fn find(
     if targets.is_empty() && aliases.is_empty() && requests.is_empty() && keys.is_empty() {
         return Ok(existing);
     }
-    let query = sqlx::query_as(FIND).bind(targets).bind(aliases).bind(owners).bind(requests).bind(keys);
+    let query = sqlx::query_as(FIND.as_str()).bind(targets).bind(aliases).bind(owners).bind(requests).bind(keys);
     let found: Vec<FoundRow> = query.fetch_all(connection).await?;
     for row in found {
         add(&mut existing, row, earlier).map_err(decode_error)?;
@@ -77,8 +80,7 @@ pub(super) async fn find(
 }
 
 fn add(existing: &mut Existing, row: FoundRow, earlier: Earlier) -> Result<(), StoreError> {
-    let FoundRow { link, hash, request, request_hash, created, name } = row;
-    let nonce = link.nonce;
+    let FoundRow { link, nonce, hash, request, request_hash, created, name } = row;
     let link = Link::try_from(link)?;
     if let Some(name) = name {
         existing.add_alias(Alias::from_stored(name), link.key);

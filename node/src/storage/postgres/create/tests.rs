@@ -8,7 +8,6 @@ use futures_util::future::join_all;
 
 use super::*;
 use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
 use crate::ports::link_store::{Idempotency, LinkStore as _, Parent};
 use crate::storage::conformance::DELETE;
 use crate::storage::new_links::Existing;
@@ -48,9 +47,8 @@ async fn a_batch_takes_one_statement_to_read_and_one_to_write() {
     let store = open(&url);
     let whole = |number: i64| NewLink {
         alias: (number % 2 == 0).then(|| format!("the-alias-{number}").parse().unwrap()),
-        tags: Tags::parse(&["a", "b"]).unwrap(),
         idempotency: Some(Idempotency { key: number.to_string(), request_hash: [1; 32] }),
-        ..plain(number, &format!("https://example.com/{number}"))
+        ..plain(number, &format!("https://example.com/{number}")).tagged(&["a", "b"])
     };
     let plain = |number: i64| plain(number, &format!("https://example.com/{}", number % 10_000));
     let batches: [Vec<NewLink>; 2] = [(1..=512).map(whole).collect(), (1001..=1512).map(plain).collect()];
@@ -145,7 +143,8 @@ async fn stores_that_create_the_same_links_at_once_create_each_only_once() {
         let mut made: HashMap<String, Vec<CreateOutcome>> = HashMap::new();
         for (batch, outcomes) in join_all(batches).await {
             for (new, outcome) in batch.into_iter().zip(outcomes) {
-                let name = new.alias.map_or(new.url.unwrap().as_str().to_owned(), |alias| alias.as_str().to_owned());
+                let name =
+                    new.alias.map_or(new.content.unwrap().url.as_str().to_owned(), |alias| alias.as_str().to_owned());
                 made.entry(name).or_default().push(outcome);
             }
         }

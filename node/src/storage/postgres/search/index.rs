@@ -9,7 +9,7 @@ use sqlx::PgConnection;
 use crate::domain::link::Link;
 use crate::ports::link_search::{IndexBatch, Indexed, TextOf};
 use crate::storage::letters::to_letters;
-use crate::storage::postgres::row::{self, LinkRow, owner_id, select_links};
+use crate::storage::postgres::row::{self, LinkRow, Statement, owner_id, select_links};
 
 /// The first of these entries of the queue, up to 1,024 links.
 macro_rules! first_entries {
@@ -28,14 +28,16 @@ const TAKE: &str = first_entries!("SELECT * FROM search_queue ORDER BY id OFFSET
 /// The entries of the queue after a position.
 pub(super) const WAITING: &str = first_entries!("SELECT * FROM search_queue WHERE id > $1 ORDER BY id LIMIT 256");
 /// The links of these entries, in their order. Those that certainly don't fit into `$4` bytes aren't sent.
-const LINKS: &str = select_links!(
-    ", links.entry FROM (
-         SELECT links.*, entry, sum(coalesce(octet_length(url), 0) + coalesce(octet_length(options), 0)) OVER (
-                    ORDER BY entry, key ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
-         FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) AS range (entry, first_key, last_key)
-         JOIN links ON links.key BETWEEN range.first_key AND range.last_key
-     ) AS links WHERE coalesce(bytes_before, 0) < 2 * $4 ORDER BY entry, key"
-);
+static LINKS: Statement = Statement::new(|| {
+    select_links(
+        ", links.entry FROM (
+             SELECT links.*, entry, sum(coalesce(octet_length(url), 0) + coalesce(octet_length(options), 0)) OVER (
+                        ORDER BY entry, key ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+             FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) AS range (entry, first_key, last_key)
+             JOIN links ON links.key BETWEEN range.first_key AND range.last_key
+         ) AS links WHERE coalesce(bytes_before, 0) < 2 * $4 ORDER BY entry, key",
+    )
+});
 /// Removes the entries `$1` from the queue, up to the key `$3` of the entry `$2`.
 const FINISH: &str = "
     WITH rest AS (UPDATE search_queue SET first_key = $3 + 1 WHERE id = $2 AND last_key > $3)
@@ -64,7 +66,7 @@ pub(super) async fn index(connection: &mut PgConnection, text_of: &TextOf, batch
         return Ok(Indexed { cost: 0, waiting: 0 });
     }
     let (ids, first, last): (Vec<i64>, Vec<i64>, Vec<i64>) = entries.into_iter().collect();
-    let links = sqlx::query_as(LINKS).bind(&ids).bind(first).bind(last);
+    let links = sqlx::query_as(LINKS.as_str()).bind(&ids).bind(first).bind(last);
     let mut rows = links.bind(i64::try_from(batch.cost).unwrap_or(i64::from(i32::MAX))).fetch(&mut *connection);
     let (mut texts, mut cost, mut end) = (Vec::new(), 0, (i64::MAX, 0));
     while let Some(QueuedRow { link, entry }) = rows.try_next().await? {

@@ -123,7 +123,7 @@ async fn misses_of_many_callers_go_in_few_statements() {
 async fn a_visit_that_another_node_counts_at_the_same_time_is_not_granted_twice() {
     let url = database();
     let (store, other) = (open(&url), open(&url));
-    store.create(vec![NewLink { max_visits: Some(1), reuse: false, ..plain(1, "https://a.example/") }]).await.unwrap();
+    store.create(vec![NewLink { reuse: false, ..plain(1, "https://a.example/").limited_to(1, 0) }]).await.unwrap();
     let mut transaction = other.servers.primary().unwrap().pool.begin().await.unwrap();
     sqlx::query("UPDATE links SET visits = visits + 1").execute(&mut *transaction).await.unwrap();
     let committing = async {

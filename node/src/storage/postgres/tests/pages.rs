@@ -27,7 +27,7 @@ async fn a_page_reads_only_the_links_it_shows() {
     assert_eq!(number(&store, kept).await, 0, "no plan may be kept for other owners");
 
     let pool = &store.servers.primary().unwrap().pool;
-    for (list, index) in [(OF_OWNER, "using links_by_owner"), (OF_ALL, "using links_by_time")] {
+    for (list, index) in [(OF_OWNER.as_str(), "using links_by_owner"), (OF_ALL.as_str(), "using links_by_time")] {
         let explain = format!("EXPLAIN (ANALYZE, COSTS off, TIMING off, SUMMARY off) {list}");
         let query = sqlx::query_as(sqlx::AssertSqlSafe(explain)).persistent(false).bind(1).bind(None::<String>);
         let query = query.bind(i64::MAX).bind(i64::MAX).bind(20_i64);
