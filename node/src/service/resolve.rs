@@ -139,14 +139,14 @@ impl ResolveLinks {
         }))
     }
 
-    /// The link with this code or alias, if it is in this node's memory and redirects all visitors alike at `now`.
-    pub fn live_in_memory(&self, name: &str, now: UnixMs) -> Option<Arc<Link>> {
+    /// The link with this code or alias, if it is in this node's memory.
+    pub fn in_memory(&self, name: &str) -> Option<Arc<Link>> {
         let memory = self.tiers.local();
-        let mut link = memory.link(self.key_of_code(name).or_else(|| memory.alias(name))?)?;
-        if let Some(key) = link.naming.points_to {
-            link = memory.link(key)?;
+        let link = memory.link(self.key_of_code(name).or_else(|| memory.alias(name))?)?;
+        match link.naming.points_to {
+            Some(key) => memory.link(key),
+            None => Some(link),
         }
-        (link.content.as_ref()?.options.is_empty() && matches!(link.state_at(now), LinkState::Live(_))).then_some(link)
     }
 
     /// Finds the link with this code or alias. The result includes all changes made on this node. Changes on other

@@ -1,5 +1,6 @@
 //! `GET /{code}` follows a link. `GET /{code}+` shows where it leads.
 
+mod decision;
 mod options;
 
 use std::net::{IpAddr, SocketAddr};
@@ -16,10 +17,11 @@ use serde::{Deserialize, Serialize};
 use url::form_urlencoded;
 use utoipa::ToSchema;
 
+use self::decision::{Decision, Screened, Wish, decide};
 use self::options::{check_password, destination};
 use crate::clicks::{AgentKind, Target, Visit};
 use crate::domain::alias::{Alias, trim_punctuation};
-use crate::domain::link::{Link, LinkState};
+use crate::domain::link::Link;
 use crate::domain::rate::{Client, Policy};
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
@@ -30,7 +32,7 @@ use crate::http::html::message;
 use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
-use crate::http::visitors::{agent, is_prefetch, origin, profile, restore_origin, wants_json};
+use crate::http::visitors::{agent, origin, profile, restore_origin, wants_json};
 use crate::service::resolve::{Follow, Located, retry_if_changed};
 use crate::service::tiers::Tier;
 
@@ -168,15 +170,15 @@ pub(in crate::http) async fn unlock(State(api): State<Arc<Api>>, request: Reques
     Ok(response)
 }
 
-/// Follows a link without a visit limit or options, if it is in memory. `None` in all other cases, which [`follow`]
-/// handles.
+/// Answers a GET if its link is in memory and the decision is [`Decision::Redirect`]. `None` in all other cases, which
+/// [`follow`] handles.
 pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
-    let now = UnixMs::from_clock(api.clock.unix_ms());
-    let link = api.resolve.live_in_memory(uri.path().strip_prefix('/')?, now)?;
-    if is_prefetch(headers) || api.targets.blocks(&link) {
+    let link = api.resolve.in_memory(uri.path().strip_prefix('/')?)?;
+    let (screened, now) = (Screened::new(headers, None).ok()?, UnixMs::from_clock(api.clock.unix_ms()));
+    let Decision::Redirect(url) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;
-    }
-    let redirect = Redirect::new(api, &link.content.as_ref()?.url, true).ok()?;
+    };
+    let redirect = Redirect::new(api, url, true).ok()?;
     if api.clients.limits.depend_on_address() {
         // Each node counts visitors in its own memory, so this never has to wait.
         let sender = Sender(Client::at(api.clients.address(peer, headers)));
@@ -228,11 +230,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let bare = trim_punctuation(path);
     let previewed = ["+", "%2B", "%2b"].iter().find_map(|plus| bare.strip_suffix(plus));
     let name = previewed.unwrap_or(path);
-    // Before the lookup, because a refused prefetch doesn't count as a guess. Previews are allowed, but after a
-    // slash, the plus may belong to a path that is passed on.
-    if is_prefetch(&request.headers) && previewed.is_none_or(|name| name.contains('/')) {
-        return Err(explained(ProblemKind::PrefetchRefused));
-    }
+    let screened = Screened::new(&request.headers, previewed).map_err(explained)?;
     let located = api.resolve.locate(name).await.inspect_err(|_| count(api, None))?;
     let rest = located.as_ref().and_then(|located| located.rest_at).map_or("", |at| &path[at..]);
     // In a path that is passed on, such as `/wiki/C++`, a plus has no meaning.
@@ -241,20 +239,31 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let name = percent_decode_str(name).decode_utf8_lossy();
     let visit = Attempt { api, request, name: trim_punctuation(&name), is_preview, now };
     let Some(Located { link, tier, .. }) = located else { return Err(visit.miss(&Follow::Missing)) };
-    let (LinkState::Live(url) | LinkState::Limited(url)) = link.state_at(now) else {
-        return match api.resolve.follow(link, tier, false).await? {
+    let wish =
+        if is_preview || !rest.is_empty() || request.method == Method::POST { Wish::More } else { Wish::Redirect };
+    match decide(screened, wish, &link, now, |link| api.targets.blocks(link)) {
+        Decision::Redirect(url) => {
+            found_in(api, tier).increment(1);
+            let redirect = Redirect::new(api, url, true)?;
+            visit.record(Target::Link(link));
+            Ok(Some(redirect.into_response(HeaderMap::new())))
+        }
+        Decision::Depends(url) => {
+            check_password(api, request, link.options(), password).await?;
+            let url = destination(api, request, url, link.options(), rest, now);
+            let url = url.ok_or_else(|| visit.miss(&Follow::Missing))?;
+            if is_preview { visit.preview(link, tier, &url).await } else { visit.redirect(link, tier, &url).await }
+        }
+        Decision::Blocked => {
+            api.link_metrics.blocked.increment(1);
+            Err(explained(ProblemKind::TargetBlocked))
+        }
+        Decision::Closed => match api.resolve.follow(link, tier, false).await? {
             // The link's start time has just passed, so try again.
             None | Some(Follow::To { .. }) => Ok(None),
             Some(missed) => Err(visit.miss(&missed)),
-        };
-    };
-    if api.targets.blocks(&link) {
-        api.link_metrics.blocked.increment(1);
-        return Err(explained(ProblemKind::TargetBlocked));
+        },
     }
-    check_password(api, request, link.options(), password).await?;
-    let url = destination(api, request, url, link.options(), rest, now).ok_or_else(|| visit.miss(&Follow::Missing))?;
-    if is_preview { visit.preview(link, tier, &url).await } else { visit.redirect(link, tier, &url).await }
 }
 
 /// A request to follow or preview a link.
@@ -379,11 +388,7 @@ impl Redirect {
 fn count(api: &Api, follow: Option<&Follow>) {
     let metrics = &api.link_metrics;
     match follow {
-        Some(Follow::To { tier: Tier::L1, .. }) => &metrics.found_in_l1,
-        Some(Follow::To { tier: Tier::L2, .. }) => &metrics.found_in_l2,
-        Some(Follow::To { tier: Tier::Replica, .. }) => &metrics.found_on_replica,
-        Some(Follow::To { tier: Tier::Primary, .. }) => &metrics.found_on_primary,
-        Some(Follow::To { tier: Tier::Store, .. }) => &metrics.found_in_store,
+        Some(Follow::To { tier, .. }) => found_in(api, *tier),
         Some(Follow::Missing) => &metrics.missing,
         Some(Follow::Disabled(_) | Follow::Scheduled(_) | Follow::Expired(_) | Follow::Deleted | Follow::UsedUp) => {
             &metrics.gone
@@ -391,6 +396,17 @@ fn count(api: &Api, follow: Option<&Follow>) {
         None => &metrics.failed,
     }
     .increment(1);
+}
+
+fn found_in(api: &Api, tier: Tier) -> &metrics::Counter {
+    let metrics = &api.link_metrics;
+    match tier {
+        Tier::L1 => &metrics.found_in_l1,
+        Tier::L2 => &metrics.found_in_l2,
+        Tier::Replica => &metrics.found_on_replica,
+        Tier::Primary => &metrics.found_on_primary,
+        Tier::Store => &metrics.found_in_store,
+    }
 }
 
 fn refuse(missed: &Follow, path: &str) -> Problem {
