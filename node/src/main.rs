@@ -14,9 +14,9 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 /// These are links to `docs/`, so that a package contains the files. They aren't in the library, which would be compiled
 /// again after each edit.
 const MANUAL: Manual = Manual {
-    runbook: include_str!("../manual/runbook.md"),
-    allocator: include_str!("../manual/allocator.md"),
-    database: include_str!("../manual/database.md"),
+    runbook: include_str!("../manual/runbook"),
+    allocator: include_str!("../manual/allocator"),
+    database: include_str!("../manual/database"),
 };
 
 fn main() -> ExitCode {

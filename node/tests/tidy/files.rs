@@ -121,7 +121,7 @@ pub(crate) fn top_level_names(root: &Path) -> BTreeSet<String> {
     names.filter(|name| !LEFT_BEHIND.contains(&name.as_str())).collect()
 }
 
-/// All files with this extension below `dir`, sorted. Leaves out links, hidden directories and [`LEFT_BEHIND`].
+/// All files with this extension below `dir`, sorted. Leaves out hidden directories and [`LEFT_BEHIND`].
 pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut waiting = vec![dir.to_owned()];
@@ -131,7 +131,7 @@ pub(crate) fn under(dir: &Path, extension: &str) -> Vec<PathBuf> {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if path.is_dir() && !name.starts_with('.') && !LEFT_BEHIND.contains(&&*name) {
                 waiting.push(path);
-            } else if path.is_file() && !path.is_symlink() && path.extension().is_some_and(|found| found == extension) {
+            } else if path.is_file() && path.extension().is_some_and(|found| found == extension) {
                 found.push(path);
             }
         }

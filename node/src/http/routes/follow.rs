@@ -92,7 +92,7 @@ pub(in crate::http) struct LinkPreview {
 /// Punctuation after the code is ignored.
 ///
 /// With a `+` after the code, the response shows where the link leads (HTML, or JSON with `Accept: application/json`).
-/// HEAD gets the same response as GET, but isn't counted as a click.
+/// HEAD gets the same response as GET. It counts as a bot's click, and uses up no visit.
 #[utoipa::path(
     get,
     path = "/{code}",

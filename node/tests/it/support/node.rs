@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use super::Client;
 
 static MANUAL: LazyLock<Manual> = LazyLock::new(|| {
-    let page = |name: &str| &*std::fs::read_to_string(format!("manual/{name}.md")).expect("the page is there").leak();
+    let page = |name: &str| &*std::fs::read_to_string(format!("manual/{name}")).expect("the page is there").leak();
     Manual { runbook: page("runbook"), allocator: page("allocator"), database: page("database") }
 });
 

@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn documents_contain_no_styles_that_browsers_would_refuse() {
         for name in DOCUMENTS {
-            let markdown = std::fs::read_to_string(format!("manual/{name}.md")).unwrap();
+            let markdown = std::fs::read_to_string(format!("manual/{name}")).unwrap();
             assert!(!to_html(&markdown, "").contains(" style="), "{name}");
         }
     }
