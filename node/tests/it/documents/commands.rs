@@ -61,18 +61,17 @@ fn table(rows: impl Iterator<Item = String>) -> String {
 
 fn row(argument: &Arg) -> String {
     let help = argument.get_long_help().or(argument.get_help()).expect("each argument has a help text");
-    let mut sentences = vec![help.to_string()];
+    let mut meaning = help.to_string();
     if argument.get_action().takes_values() {
-        sentences.extend(argument.get_possible_values().iter().map(|value| match value.get_help() {
-            Some(help) => format!("`{}`: {help}", value.get_name()),
-            None => format!("`{}`", value.get_name()),
-        }));
-        let defaults = argument.get_default_values().iter();
-        sentences.extend(defaults.map(|value| format!("Default: `{}`", value.display())));
+        for (number, value) in argument.get_possible_values().iter().enumerate() {
+            write!(meaning, "{} `{}`", if number == 0 { ":" } else { "," }, value.get_name()).unwrap();
+            meaning.extend(value.get_help().map(|help| format!(" ({help})")));
+        }
+        meaning.extend(argument.get_default_values().iter().map(|value| format!(" [default: {}]", value.display())));
     }
     if argument.is_required_set() && !argument.is_positional() {
-        sentences.push("Required".to_owned());
+        meaning += " [required]";
     }
-    let meaning = sentences.iter().map(|sentence| sentence.trim_end_matches('.')).collect::<Vec<_>>().join(". ");
-    format!("| `{argument}` | {} |\n", meaning.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|"))
+    let cells = [format!("`{argument}`"), meaning].map(|cell| cell.replace('|', "\\|").replace('\n', " "));
+    format!("| {} |\n", cells.join(" | "))
 }
