@@ -143,7 +143,7 @@ impl Link {
 
     /// The link's content. For a deleted link, this is [`LinkContent::blank`].
     pub fn content_or_blank(&self) -> &LinkContent {
-        self.content.as_ref().unwrap_or_else(|| LinkContent::blank())
+        self.content.as_ref().unwrap_or(LinkContent::blank())
     }
 
     /// The link for a sender who may not read it: with this content instead of its own, and without its former names.

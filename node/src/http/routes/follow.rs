@@ -175,10 +175,10 @@ pub(in crate::http) async fn unlock(State(api): State<Arc<Api>>, request: Reques
 pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let link = api.resolve.in_memory(uri.path().strip_prefix('/')?)?;
     let (screened, now) = (Screened::new(headers, None).ok()?, UnixMs::from_clock(api.clock.unix_ms()));
-    let Decision::Redirect(url) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
+    let Decision::Redirect(to) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;
     };
-    let redirect = Redirect::new(api, url, true).ok()?;
+    let redirect = Redirect::new(api, to, true).ok()?;
     if api.clients.limits.depend_on_address() {
         // Each node counts visitors in its own memory, so this never has to wait.
         let sender = Sender(Client::at(api.clients.address(peer, headers)));
