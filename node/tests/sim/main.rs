@@ -19,8 +19,8 @@ mod raw;
 mod seeds;
 mod world;
 
-/// How many seeds run, unless `STINT_SIM_SEEDS` is set. They are enough to find each fault in `faults/`.
-const SEEDS: u64 = 12;
+/// How many seeds run, unless `STINT_SIM_SEEDS` is set.
+const SEEDS: u64 = 50;
 /// How many seeds run twice.
 const REPLAYED: u64 = 2;
 
