@@ -35,7 +35,7 @@ pub enum LinksCommand {
     Show(ShowLinkArgs),
     /// List the links of the API key's owner, newest first
     List(ListLinksArgs),
-    /// Delete a link permanently; its code is never used again
+    /// Delete a link; its name never goes to another owner
     Delete(DeleteLinkArgs),
     /// Create links from a file
     #[command(after_help = IMPORT_EXAMPLES)]

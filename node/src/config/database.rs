@@ -113,6 +113,7 @@ fn servers<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<DatabaseUrl
 }
 
 /// The URL with masked passwords. They can be in the authority and in the query (`?password=`, `?sslpassword=`).
+/// There, an `&` or `#` that isn't percent-encoded cuts a password in two, so a part without a name is masked too.
 pub(super) fn masked(url: &Url) -> Url {
     let mut url = url.clone();
     if url.password().is_some() {
@@ -122,10 +123,14 @@ pub(super) fn masked(url: &Url) -> Url {
     if let Some(query) = url.query() {
         let mask = |pair: &str| match pair.split_once('=') {
             Some((name, value)) if is_secret(name, value) => format!("{name}={MASK}"),
+            None if !pair.is_empty() => MASK.to_owned(),
             _ => pair.to_owned(),
         };
         let query = query.split('&').map(mask).collect::<Vec<_>>().join("&");
         url.set_query(Some(&query));
+    }
+    if url.fragment().is_some() {
+        url.set_fragment(Some(MASK));
     }
     url
 }

@@ -193,6 +193,15 @@ fn a_url_with_several_hosts_becomes_one_url_for_each_host() {
 }
 
 #[test]
+fn a_password_that_a_separator_cuts_in_two_is_not_shown() {
+    for password in ["fir5t&5econd", "fir5t#5econd"] {
+        let url = format!("redis+sentinel://a/main?sentinel_password={password}");
+        let shown = environment(&[("REDIS_URL", &url)]).load().show();
+        assert!(shown.contains("sentinel_password=***") && !shown.contains("5econd"), "{shown}");
+    }
+}
+
+#[test]
 fn passwords_stay_percent_encoded_and_are_never_shown() {
     let loaded = environment(&[
         ("DATABASE_URL", "postgres://u:p%40s%2Fs%3A%2Cw@h1,h2/db"),

@@ -138,7 +138,10 @@ impl Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes: Vec<_> = self.nodes.iter().map(|(host, port)| format!("{host}:{port}")).collect();
+        let shown = |(host, port): &(String, u16)| {
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        };
+        let nodes: Vec<_> = self.nodes.iter().map(shown).collect();
         f.write_str(&nodes.join(","))?;
         self.sentinel.as_ref().map_or(Ok(()), |sentinel| write!(f, "/{}", sentinel.service))
     }
@@ -157,7 +160,7 @@ mod tests {
     fn urls_of_one_server_and_of_sentinels_are_read() {
         for (url, shown, db, user, password) in [
             ("redis://localhost", "localhost:6379", 0, None, None),
-            ("rediss://u:p%40x@[::1]:6380/2", "::1:6380", 2, Some("u"), Some("p@x")),
+            ("rediss://u:p%40x@[::1]:6380/2", "[::1]:6380", 2, Some("u"), Some("p@x")),
             ("redis://:secret@h/1", "h:6379", 1, None, Some("secret")),
             ("redis+sentinel://a,b:1/main", "a:26379,b:1/main", 0, None, None),
             ("rediss+sentinel://u:p@a:5,b/main/3?sentinel_password=q", "a:5,b:26379/main", 3, Some("u"), Some("p")),

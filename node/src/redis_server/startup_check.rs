@@ -77,7 +77,9 @@ fn refusal(error: &RedisError) -> Option<String> {
     let about_tls =
         ["invalid peer certificate", "received fatal alert", "received corrupt message", "peer is incompatible"];
     let why = match error.code() {
-        Some("NOAUTH") => "it requires a password (redis://user:password@host)".to_owned(),
+        Some("NOAUTH") => {
+            "it requires a password (redis://user:password@host, or ?sentinel_password= for Sentinels)".to_owned()
+        }
         Some("WRONGPASS") => "the user or the password is wrong".to_owned(),
         Some("NOPERM") => format!("the user lacks a permission: {text}"),
         _ if error.kind() == ErrorKind::AuthenticationFailed => format!("the user or the password is wrong ({text})"),
