@@ -27,7 +27,17 @@ import (
 	"time"
 )
 
-const digits = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's Base32: no i, l, o and u
+const (
+	digits = "0123456789abcdefghjkmnpqrstvwxyz" // Crockford's Base32: no i, l, o and u
+	// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+	finalRefusals = 16
+	// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+	maxCount = 100_000
+	// Snowflake IDs contain the time of their reservation, so they are dropped after this time.
+	snowflakeAge  = time.Second
+	foreignAnswer = "the answer isn't Stint's: check the address and the proxy"
+	invalidKey    = "the API key contains a line break or another character that isn't printable ASCII"
+)
 
 // ErrClosed means that Close was called.
 var ErrClosed = errors.New("stint: the client is closed")
@@ -47,7 +57,7 @@ func (e *RefusedError) Error() string {
 // Try again later.
 type UnavailableError struct {
 	Err  error // why the context ended
-	Last error // why the last request to a server failed
+	Last error // why the last request to each server failed
 }
 
 func (e *UnavailableError) Error() string {
@@ -66,9 +76,20 @@ type Config struct {
 	Timeout   time.Duration // how long one request to a server may take; by default 3 seconds
 }
 
+// String leaves out the key, so that a Config can be logged.
+func (c Config) String() string {
+	return fmt.Sprintf("{Servers:%v Key:*** Namespace:%s Reserve:%v Timeout:%v}",
+		c.Servers, c.Namespace, c.Reserve, c.Timeout)
+}
+
+// GoString is String for the verb %#v.
+func (c Config) GoString() string { return "stint.Config" + c.String() }
+
 // IDs issues the IDs of one namespace. All goroutines can share it.
 type IDs struct {
-	config  Config
+	config  Config        // without the key
+	key     func() string // fmt can't print what a function holds
+	expires bool          // whether these are Snowflake IDs
 	http    http.Client
 	servers []*server          // used only by the goroutine that requests IDs
 	random  *rand.Rand         // the same
@@ -85,15 +106,25 @@ type IDs struct {
 	isRefilling  bool
 	refusal      *RefusedError
 	refusedUntil time.Time
-	failure      error
+	failure      error // of all servers, since the last refill
 }
 
 type server struct {
-	url string
-	due time.Time // when to ask it again
+	url      string
+	due      time.Time // when to ask it again
+	failure  error     // the last one, since the last refill
+	refusals int       // in a row, since the last refill
 }
 
-type idRange struct{ Start, End, Step uint64 }
+type idRange struct {
+	Start, End, Step uint64
+	received         time.Time
+}
+
+// rateLimited doesn't end a row of refusals: Stint may answer 429 to a key that it has often refused.
+type rateLimited struct{ error }
+
+var errNoAnswer = errors.New("no server has answered yet")
 
 // New creates a client. It panics if there are no servers.
 func New(config Config) *IDs {
@@ -106,8 +137,18 @@ func New(config Config) *IDs {
 	if config.Timeout == 0 {
 		config.Timeout = 3 * time.Second
 	}
-	ids := &IDs{config: config, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
-	ids.failure = errors.New("no server has answered yet")
+	expires := config.Namespace == "snowflake"
+	if expires && config.Reserve > snowflakeAge/2 {
+		config.Reserve = snowflakeAge / 2
+	}
+	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
+	config.Key = ""
+	ids := &IDs{config: config, expires: expires, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
+	ids.key, ids.failure = func() string { return key }, errNoAnswer
+	if strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
+		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
+		ids.refusedUntil = time.Now().Add(100 * 365 * 24 * time.Hour)
+	}
 	// Before Go 1.20, the global source returns the same numbers in each process.
 	ids.random = rand.New(rand.NewSource(time.Now().UnixNano()))
 	ids.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -124,7 +165,7 @@ func New(config Config) *IDs {
 func (ids *IDs) Next(ctx context.Context) (int64, error) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
-	for len(ids.ranges) == 0 {
+	for !ids.hasIDs() {
 		switch {
 		case ids.closing.Err() != nil:
 			return 0, ErrClosed
@@ -142,6 +183,7 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 		}
 		ids.mutex.Lock()
 	}
+	isAging := ids.expires && time.Since(ids.ranges[len(ids.ranges)-1].received) > snowflakeAge/2
 	current := &ids.ranges[0]
 	id := current.Start
 	current.Start += current.Step
@@ -150,10 +192,19 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	ids.left--
 	ids.used++
-	if ids.left <= ids.size/2 {
+	if ids.left <= ids.size/2 || isAging {
 		ids.refill()
 	}
 	return int64(id), nil
+}
+
+// hasIDs drops the IDs that have expired, and returns whether any are left.
+func (ids *IDs) hasIDs() bool {
+	for ids.expires && len(ids.ranges) > 0 && time.Since(ids.ranges[0].received) >= snowflakeAge {
+		ids.left -= int((ids.ranges[0].End - ids.ranges[0].Start) / ids.ranges[0].Step)
+		ids.ranges = ids.ranges[1:]
+	}
+	return len(ids.ranges) > 0
 }
 
 // Text returns a new ID as text. These texts sort like the IDs, also in columns that ignore case.
@@ -191,14 +242,21 @@ func (ids *IDs) refill() {
 	}
 	// At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
 	enough := float64(ids.used) / math.Max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
-	count := math.Min(math.Min(math.Max(enough, 100), 100_000), float64(10*ids.size))
+	count := math.Min(math.Min(math.Max(enough, 100), maxCount), float64(10*ids.size))
 	ids.isRefilling, ids.used, ids.usedSince = true, 0, now
-	go ids.request(int(count))
+	needed := (finalRefusals + len(ids.servers) - 1) / len(ids.servers)
+	if ids.refusal != nil {
+		needed = 1 // Confirming a refusal takes fewer.
+	}
+	go ids.request(int(count), needed)
 }
 
-// request asks the servers until one issues IDs or refuses.
-func (ids *IDs) request(count int) {
+// request asks the servers until one issues IDs, or each has refused as often as needed.
+func (ids *IDs) request(count, needed int) {
 	pause := 20 * time.Millisecond
+	for _, each := range ids.servers {
+		each.failure, each.refusals = nil, 0
+	}
 	for {
 		next := ids.servers[0]
 		for _, other := range ids.servers {
@@ -219,14 +277,17 @@ func (ids *IDs) request(count int) {
 		}
 		if err == nil {
 			next.due = time.Time{} // The client stays with a server that works.
-		}
-		if err == nil || isRefused {
-			ids.finish(count, ranges, refused)
+			ids.finish(count, ranges, nil)
 			return
 		}
-		ids.mutex.Lock()
-		ids.failure = err
-		ids.mutex.Unlock()
+		next.due = time.Now()
+		if ids.noteFailure(next, err, isRefused) >= needed {
+			ids.finish(count, nil, refused)
+			return
+		}
+		if isRefused && next.refusals <= needed {
+			continue
+		}
 		if retryAfter < pause {
 			retryAfter = pause/2 + time.Duration(ids.random.Int63n(int64(pause/2)))
 		}
@@ -235,6 +296,30 @@ func (ids *IDs) request(count int) {
 			pause *= 2
 		}
 	}
+}
+
+// noteFailure returns how often in a row every server has refused.
+func (ids *IDs) noteFailure(failed *server, err error, isRefused bool) int {
+	if isRefused {
+		failed.refusals++
+		err = fmt.Errorf("%s: %v", failed.url, err) // It isn't final, so errors.As must not find it.
+	} else if _, isLimited := err.(rateLimited); !isLimited {
+		failed.refusals = 0
+	}
+	failed.failure = err
+	fewest, all := failed.refusals, err
+	for _, other := range ids.servers {
+		if other.refusals < fewest {
+			fewest = other.refusals
+		}
+		if other != failed && other.failure != nil {
+			all = fmt.Errorf("%w; %v", all, other.failure)
+		}
+	}
+	ids.mutex.Lock()
+	defer ids.mutex.Unlock()
+	ids.failure = all
+	return fewest
 }
 
 func (ids *IDs) finish(count int, ranges []idRange, refused *RefusedError) {
@@ -246,15 +331,15 @@ func (ids *IDs) finish(count int, ranges []idRange, refused *RefusedError) {
 	for _, received := range ranges {
 		ids.left += int((received.End - received.Start) / received.Step)
 	}
+	ids.refusal, ids.failure = refused, errNoAnswer
 	if refused != nil {
-		ids.refusal, ids.refusedUntil = refused, time.Now().Add(time.Second)
+		ids.refusedUntil = time.Now().Add(time.Second)
 	}
 	ids.size, ids.isRefilling = count, false
 	ids.wake()
 }
 
-// post requests IDs from one server. A *RefusedError is final. After any other error, ask again, but not before the
-// returned time has passed.
+// post requests IDs from one server. After an error, don't ask it again before the returned time has passed.
 func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ids.closing, ids.config.Timeout)
 	defer cancel()
@@ -266,40 +351,76 @@ func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	request.Header.Set("Authorization", "Bearer "+ids.config.Key)
+	request.Close = true // Each request has its own connection, so that a load balancer can choose another node.
+	request.Header.Set("Authorization", "Bearer "+ids.key())
 	request.Header.Set("Content-Type", "application/json")
 	response, err := ids.http.Do(request)
+	var text []byte
+	if err == nil {
+		defer response.Body.Close()
+		text, err = io.ReadAll(response.Body)
+	}
 	if err != nil {
+		if masked := ids.withoutKey(err.Error()); masked != err.Error() {
+			err = errors.New(masked) // It quotes an answer that isn't HTTP.
+		}
 		return nil, 0, err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, 0, err
-	}
-	var answer struct {
-		Ranges       []idRange
-		Type, Detail string
-	}
-	if err := json.Unmarshal(text, &answer); err != nil {
-		answer.Detail = string(text) // the answer of a proxy
 	}
 	status := response.StatusCode
-	if status == http.StatusOK && len(answer.Ranges) > 0 {
-		for i := range answer.Ranges {
-			if answer.Ranges[i].Step == 0 {
-				answer.Ranges[i].Step = 1
-			}
-		}
-		return answer.Ranges, 0, nil
+	if ranges := rangesOf(text); status == http.StatusOK && len(ranges) > 0 {
+		return ranges, 0, nil
 	}
-	refused := &RefusedError{status, answer.Type[strings.LastIndex(answer.Type, "/")+1:], answer.Detail}
-	switch {
-	case status == http.StatusOK, status >= 500, status == 408, status == 425, status == 429:
+	refused := ids.problem(status, text)
+	if status < 300 || status >= 500 || status == 408 || status == 425 || status == 429 {
 		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 		// Maintenance pages often say an hour, but end earlier.
 		retryAfter := time.Duration(math.Min(float64(seconds), 60)) * time.Second
-		return nil, retryAfter, fmt.Errorf("%s: %v", url, refused)
+		err = fmt.Errorf("%s: %v", url, refused)
+		if status == http.StatusTooManyRequests {
+			err = rateLimited{err}
+		}
+		return nil, retryAfter, err
 	}
 	return nil, 0, refused
+}
+
+// problem describes an answer without IDs. Other servers' pages aren't quoted, because they may show the key.
+func (ids *IDs) problem(status int, text []byte) *RefusedError {
+	var answer struct{ Type, Detail string }
+	if json.Unmarshal(text, &answer) != nil || status < 300 || answer.Type == "" {
+		return &RefusedError{status, "", foreignAnswer}
+	}
+	return &RefusedError{status, answer.Type[strings.LastIndex(answer.Type, "/")+1:], ids.withoutKey(answer.Detail)}
+}
+
+func (ids *IDs) withoutKey(text string) string {
+	if ids.key() == "" {
+		return text
+	}
+	return strings.ReplaceAll(text, ids.key(), "***")
+}
+
+// rangesOf returns the ranges of an answer, or none unless all are valid.
+func rangesOf(text []byte) (ranges []idRange) {
+	var answer struct {
+		Ranges []struct{ Start, End, Step *uint64 }
+	}
+	if json.Unmarshal(text, &answer) != nil {
+		return nil
+	}
+	for _, part := range answer.Ranges {
+		step := uint64(1)
+		if part.Step != nil {
+			step = *part.Step
+		}
+		if part.Start == nil || part.End == nil {
+			return nil
+		}
+		start, end := *part.Start, *part.End
+		if start >= end || step == 0 || (end-start)%step != 0 {
+			return nil
+		}
+		ranges = append(ranges, idRange{start, end, step, time.Now()})
+	}
+	return ranges
 }

@@ -9,6 +9,14 @@
  */
 
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
+// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+const REFUSALS = 16;
+// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+const MAX_COUNT = 100_000;
+// Snowflake IDs contain the time of their reservation, so they are dropped after this many milliseconds.
+const SNOWFLAKE_AGE = 1_000;
+const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
+const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
 /** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
 export class Refused extends Error {
@@ -33,10 +41,12 @@ export class Unavailable extends Error {
 
 /** Issues the IDs of one namespace. */
 export class Ids {
+  #key;
   #headers;
   #namespace;
   #options;
-  #ranges = []; // { next, end, step }
+  #maxAge;
+  #ranges = []; // { next, end, step, expires }
   #left = 0;
   #size = 10; // of the last request
   #used = 0;
@@ -45,7 +55,7 @@ export class Ids {
   #isClosed = false;
   #refusal;
   #refusedUntil = 0;
-  #failure = 'no server has answered yet';
+  #failures = new Map(); // the last one of each server, since the last refill
   #due; // when to ask each server again
   #waiting = new Set();
 
@@ -63,9 +73,16 @@ export class Ids {
     const urls = [servers].flat().map((server) => new URL(server.replace(/\/+$/, '') + '/api/v1/ids'));
     if (urls.length === 0) throw new TypeError('there must be at least one server');
     this.#due = new Map(urls.map((url) => [url, -Math.random()])); // in random order
-    this.#headers = { Authorization: `Bearer ${key}`, 'Content-Type': 'application/json' };
+    this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
+    if (/[^ -~]/.test(this.#key)) {
+      this.#refusal = [401, 'unauthorized', INVALID_KEY];
+      this.#refusedUntil = Infinity;
+    }
+    // Each request has its own connection, so that a load balancer can choose another node.
+    this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
     this.#namespace = namespace;
-    this.#options = { reserve, timeout, patience, bigint };
+    this.#maxAge = namespace === 'snowflake' ? SNOWFLAKE_AGE : Infinity;
+    this.#options = { reserve: Math.min(reserve, this.#maxAge / 2), timeout, patience, bigint };
   }
 
   /**
@@ -99,23 +116,37 @@ export class Ids {
   }
 
   async #next() {
-    const deadline = performance.now() + this.#options.patience;
-    while (this.#ranges.length === 0) {
-      const now = performance.now();
+    let now = performance.now();
+    const deadline = now + this.#options.patience;
+    while (!this.#hasIdsAt(now)) {
       if (this.#isClosed) throw new Error('the client is closed');
       if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
-      if (now >= deadline) throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${this.#failure}`);
+      if (now >= deadline) {
+        const failures = [...this.#failures.values()].join('; ') || 'no server has answered yet';
+        throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
+      }
       this.#refill();
       await this.#change(deadline - now);
+      now = performance.now();
     }
+    const isAging = this.#ranges[this.#ranges.length - 1].expires - now < this.#maxAge / 2;
     const range = this.#ranges[0];
     const id = range.next;
     range.next += range.step;
     if (range.next >= range.end) this.#ranges.shift();
     this.#left -= 1;
     this.#used += 1;
-    if (this.#left <= this.#size / 2) this.#refill();
+    if (this.#left <= this.#size / 2 || isAging) this.#refill();
     return id;
+  }
+
+  /** Drops the IDs that have expired, and returns whether any are left. */
+  #hasIdsAt(now) {
+    while (this.#ranges.length > 0 && this.#ranges[0].expires <= now) {
+      const { next, end, step } = this.#ranges.shift();
+      this.#left -= Number((end - next) / step);
+    }
+    return this.#ranges.length > 0;
   }
 
   /** Requests more IDs in the background, unless a request is in progress or was just refused. */
@@ -124,57 +155,74 @@ export class Ids {
     if (this.#isRefilling || now < this.#refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     const enough = (this.#used / Math.max(now - this.#usedSince, 1)) * this.#options.reserve;
-    const count = Math.floor(Math.min(Math.max(enough, 100), 100_000, this.#size * 10));
+    const count = Math.floor(Math.min(Math.max(enough, 100), MAX_COUNT, this.#size * 10));
     this.#isRefilling = true;
     this.#used = 0;
     this.#usedSince = now;
     this.#request(count);
   }
 
-  /** Asks the servers until one issues IDs or refuses. */
+  /** Asks the servers until one issues IDs or all refuse. */
   async #request(count) {
-    for (let pause = 20; ; pause = Math.min(pause * 2, 1_000)) {
+    const refusals = new Map([...this.#due.keys()].map((server) => [server, 0])); // in a row
+    const needed = this.#refusal ? 1 : Math.ceil(REFUSALS / refusals.size); // Confirming a refusal takes fewer.
+    let pause = 20;
+    while (true) {
       const [server, due] = [...this.#due].reduce((first, other) => (other[1] < first[1] ? other : first));
       while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
       if (this.#isClosed) return;
       let retryAfter = 0;
+      let status;
+      let refusal;
       try {
-        let answer = await this.#post(server, count);
-        while (answer.status === 409 && count > 1) {
-          count = Math.floor(count / 2); // Fewer IDs may be left.
-          answer = await this.#post(server, count);
-        }
-        const { status } = answer;
-        if (status === 200) {
-          const ranges = answer.body.ranges.map(({ start, end, step = 1 }) => ({
-            next: BigInt(start),
-            end: BigInt(end),
-            step: BigInt(step),
-          }));
+        const answer = await this.#post(server, count);
+        status = answer.status;
+        const ranges = status === 200 ? rangesOf(answer.body, performance.now() + this.#maxAge) : [];
+        if (ranges.length > 0) {
           this.#due.set(server, -1); // The client stays with a server that works.
           return this.#finish(ranges, undefined, count);
         }
-        const problem = [status, (answer.body.type ?? '').split('/').pop(), answer.body.detail];
-        if (status < 500 && ![408, 425, 429].includes(status)) return this.#finish([], problem, count);
-        this.#failure = `${server} answered ${problem.join(' ')}`;
+        if (status === 409 && count > 1) {
+          count = Math.floor(count / 2); // Fewer IDs may be left.
+          continue;
+        }
+        const problem = this.#problem(status, answer.body);
+        if (status >= 300 && status < 500 && ![408, 425, 429].includes(status)) refusal = problem;
+        this.#failures.set(server, `${server} answered ${status} ${problem[1]}: ${problem[2]}`);
         retryAfter = answer.retryAfter;
       } catch (error) {
         // Whatever it is, another server may work.
-        this.#failure = `${server}: ${error.cause ?? error}`;
+        this.#failures.set(server, `${server} failed: ${this.#withoutKey(`${error.cause ?? error}`)}`);
       }
-      this.#due.set(server, performance.now() + Math.max(retryAfter, pause * (0.5 + Math.random() / 2)));
+      // Stint may answer 429 to a key that it has often refused.
+      if (status !== 429) refusals.set(server, refusal ? refusals.get(server) + 1 : 0);
+      this.#due.set(server, performance.now());
+      if (Math.min(...refusals.values()) >= needed) return this.#finish([], refusal, count);
+      if (!refusal || refusals.get(server) > needed) {
+        this.#due.set(server, performance.now() + Math.max(retryAfter, pause * (0.5 + Math.random() / 2)));
+        pause = Math.min(pause * 2, 1_000);
+      }
     }
+  }
+
+  /** Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key. */
+  #problem(status, body) {
+    if (status < 300 || typeof body?.type !== 'string') return [status, '', FOREIGN];
+    return [status, body.type.split('/').pop(), this.#withoutKey(`${body.detail ?? ''}`)];
+  }
+
+  #withoutKey(text) {
+    return this.#key ? text.replaceAll(this.#key, '***') : text;
   }
 
   #finish(ranges, refusal, count) {
     if (!this.#isClosed) this.#ranges.push(...ranges);
     for (const { next, end, step } of ranges) this.#left += Number((end - next) / step);
-    if (refusal) {
-      this.#refusal = refusal;
-      this.#refusedUntil = performance.now() + 1_000;
-    }
+    this.#refusal = refusal;
+    this.#refusedUntil = refusal ? performance.now() + 1_000 : 0;
     this.#size = count;
     this.#isRefilling = false;
+    this.#failures.clear();
     this.#wake();
   }
 
@@ -185,6 +233,10 @@ export class Ids {
       body: JSON.stringify({ namespace: this.#namespace, count, as: 'ranges' }),
       redirect: 'manual',
       signal: AbortSignal.timeout(this.#options.timeout),
+    }).catch((error) => {
+      // Node.js 18.12 refuses this header, and 18.15 accepts it.
+      if (error.cause?.message === 'invalid connection header') delete this.#headers.Connection;
+      throw error;
     });
     const text = await answer.text();
     let body;
@@ -192,7 +244,7 @@ export class Ids {
       // As JSON numbers, large IDs would lose digits.
       body = JSON.parse(text.replace(/"(start|end|step)"\s*:\s*(\d+)/g, '"$1":"$2"'));
     } catch {
-      body = { detail: text.slice(0, 200) }; // the answer of a proxy
+      body = {}; // the answer of a proxy
     }
     // Maintenance pages often say an hour, but end earlier.
     const retryAfter = Math.min(Number(answer.headers.get('Retry-After')) || 0, 60) * 1_000;
@@ -216,4 +268,17 @@ export class Ids {
   #wake() {
     for (const done of this.#waiting) done();
   }
+}
+
+/** Returns the ranges of an answer, or none unless all are valid. */
+function rangesOf(body, expires) {
+  const ranges = [];
+  for (const part of Array.isArray(body?.ranges) ? body.ranges : []) {
+    const numbers = [part?.start, part?.end, part?.step ?? '1'];
+    if (!numbers.every((number) => /^\d+$/.test(number))) return [];
+    const [next, end, step] = numbers.map(BigInt);
+    if (next >= end || step === 0n || (end - next) % step !== 0n) return [];
+    ranges.push({ next, end, step, expires });
+  }
+  return ranges;
 }

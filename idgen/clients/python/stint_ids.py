@@ -10,6 +10,7 @@ import collections
 import contextlib
 import http.client
 import json
+import math
 import os
 import random
 import socket
@@ -18,6 +19,13 @@ import time
 import urllib.parse
 
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
+# One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+_REFUSALS = 16
+# The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+_MAX_COUNT = 100_000
+_SNOWFLAKE_AGE = 1  # Snowflake IDs contain the time of their reservation, so they are dropped after this many seconds.
+_FOREIGN = "the answer isn't Stint's: check the address and the proxy"
+_INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
 
 class Refused(Exception):
@@ -29,6 +37,9 @@ class Refused(Exception):
     def __init__(self, status, type, detail):
         super().__init__(f"{status} {type}: {detail}")
         self.status, self.type, self.detail = status, type, detail
+
+    def __reduce__(self):  # `multiprocessing` pickles exceptions.
+        return self.__class__, (self.status, self.type, self.detail), self.__dict__
 
 
 class Unavailable(Exception):
@@ -48,8 +59,10 @@ class Ids:
         self._servers = [urllib.parse.urlsplit(url) for url in ([servers] if isinstance(servers, str) else servers)]
         if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
             raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
-        self._headers = {"Authorization": "Bearer " + key, "Content-Type": "application/json"}
-        self._namespace, self._reserve, self._timeout, self._patience = namespace, reserve, timeout, patience
+        self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
+        self._namespace, self._timeout, self._patience = namespace, timeout, patience
+        self._max_age = _SNOWFLAKE_AGE if namespace == "snowflake" else math.inf
+        self._reserve = min(reserve, self._max_age / 2)
         self._is_closed = False
         self._by_process = {}
 
@@ -87,19 +100,23 @@ class _Reserved:
     def __init__(self, ids):
         self.ids = ids
         self.changed = threading.Condition()
-        self.ranges = collections.deque()  # [next ID, end, step]
+        self.ranges = collections.deque()  # [next ID, end, step, when it expires]
         self.left = 0
         self.size = 10  # of the last request
         self.used, self.used_since = 0, time.monotonic()
         self.is_refilling = False
         self.refusal, self.refused_until = None, 0
-        self.failure = "no server has answered yet"
+        if not (ids._key.isascii() and ids._key.isprintable()):
+            self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
+        self.failures = {}  # the last one of each server, since the last refill
         self.due = {server: -random.random() for server in ids._servers}  # when to ask each again; in random order
 
     def next(self):
         with self.changed:
+            is_aging = self.drop_expired()
             if not self.ranges:
                 self.wait()
+                is_aging = False
             current = self.ranges[0]
             number = current[0]
             current[0] += current[2]
@@ -107,9 +124,19 @@ class _Reserved:
                 self.ranges.popleft()
             self.left -= 1
             self.used += 1
-            if self.left <= self.size // 2:
+            if self.left <= self.size // 2 or is_aging:
                 self.refill()
             return number
+
+    def drop_expired(self):
+        """Returns whether even the newest IDs have reached half of their age."""
+        if self.ids._max_age == math.inf:
+            return False
+        now = time.monotonic()
+        while self.ranges and self.ranges[0][3] <= now:
+            start, end, step, _ = self.ranges.popleft()
+            self.left -= (end - start) // step
+        return bool(self.ranges) and self.ranges[-1][3] - now < self.ids._max_age / 2
 
     def wait(self):
         deadline = time.monotonic() + self.ids._patience
@@ -120,7 +147,9 @@ class _Reserved:
                 raise Refused(*self.refusal)
             self.refill()
             if not self.changed.wait(deadline - time.monotonic()):
-                raise Unavailable(f"no IDs within {self.ids._patience} s: {self.failure}")
+                failures = "; ".join(self.failures.values()) or "no server has answered yet"
+                raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
+            self.drop_expired()
 
     def clear(self):
         with self.changed:
@@ -135,50 +164,70 @@ class _Reserved:
             return
         # At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
         enough = self.used / max(now - self.used_since, 0.001) * self.ids._reserve
-        count = int(min(max(enough, 100), 100_000, self.size * 10))
+        count = int(min(max(enough, 100), _MAX_COUNT, self.size * 10))
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
         with contextlib.suppress(RuntimeError):
             threading.Thread(target=self.request, args=(count,), name="stint-ids", daemon=True).start()
             self.is_refilling, self.used, self.used_since = True, 0, now
 
     def request(self, count):
-        """Asks the servers until one issues IDs or refuses."""
+        """Asks the servers until one issues IDs or all refuse."""
         ranges, refusal, pause = [], None, 0.02
+        refusals = dict.fromkeys(self.due, 0)  # in a row
+        needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
         while True:
             server = min(self.due, key=self.due.get)
             with self.changed:
                 if self.changed.wait_for(lambda: self.ids._is_closed, max(self.due[server] - time.monotonic(), 0)):
                     break
-            retry_after = 0
+            status, retry_after, is_refusal = 0, 0, False
             try:
                 status, retry_after, answer = self.post(server, count)
-                if status == 200:
-                    ranges = [[part["start"], part["end"], part.get("step", 1)] for part in answer["ranges"]]
+                ranges = _ranges(answer, time.monotonic() + self.ids._max_age) if status == 200 else []
+                if ranges:
                     self.due[server] = -1  # The client stays with a server that works.
                     break
-                problem = status, answer.get("type", "").rpartition("/")[2], answer.get("detail", "")
                 if status == 409 and count > 1:
                     count //= 2  # Fewer IDs may be left.
                     continue
-                if status < 500 and status not in (408, 425, 429):
-                    refusal = problem
-                    break
-                self.failure = "{} answered {} {}: {}".format(server.geturl(), *problem)
+                problem = self.problem(status, answer)
+                is_refusal = 300 <= status < 500 and status not in (408, 425, 429)
+                failure = "answered {} {}: {}".format(*problem)
             except Exception as error:  # Whatever it is, another server may work.
-                self.failure = f"{server.geturl()}: {error!r}"
-            self.due[server] = time.monotonic() + max(retry_after, pause * random.uniform(0.5, 1))
-            pause = min(pause * 2, 1)
+                failure = self.without_key(f"failed: {error!r}")
+            with self.changed:
+                self.failures[server] = f"{server.geturl()} {failure}"
+            if status != 429:  # Stint may answer 429 to a key that it has often refused.
+                refusals[server] = refusals[server] + 1 if is_refusal else 0
+            self.due[server] = time.monotonic()
+            if min(refusals.values()) >= needed:
+                refusal = problem
+                break
+            if not is_refusal or refusals[server] > needed:
+                self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
+                pause = min(pause * 2, 1)
         with self.changed:
             if not self.ids._is_closed:
                 self.ranges.extend(ranges)
-                self.left += sum((end - start) // step for start, end, step in ranges)
-            if refusal:
-                self.refusal, self.refused_until = refusal, time.monotonic() + 1
+                self.left += sum((end - start) // step for start, end, step, _ in ranges)
+            self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
             self.size, self.is_refilling = count, False
+            self.failures.clear()
             self.changed.notify_all()
 
+    def problem(self, status, answer):
+        """Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key."""
+        kind, detail = answer.get("type"), answer.get("detail")
+        if status < 300 or not isinstance(kind, str):
+            return status, "", _FOREIGN
+        return status, kind.rpartition("/")[2], self.without_key(detail) if isinstance(detail, str) else ""
+
+    def without_key(self, text):
+        return text.replace(self.ids._key, "***") if self.ids._key else text
+
     def post(self, server, count):
-        """Returns the status, `Retry-After` and the JSON of the answer."""
+        """Returns the status, `Retry-After` and the JSON object of the answer, which is empty if there is none."""
+        # Each request has its own connection, so that a load balancer can choose another node.
         connect = http.client.HTTPSConnection if server.scheme == "https" else http.client.HTTPConnection
         connection = connect(server.netloc, timeout=self.ids._timeout)
         connection.connect()
@@ -188,7 +237,8 @@ class _Reserved:
         deadline.start()
         try:
             body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": "ranges"})
-            connection.request("POST", server.path.rstrip("/") + "/api/v1/ids", body, self.ids._headers)
+            headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
+            connection.request("POST", server.path.rstrip("/") + "/api/v1/ids", body, headers)
             answer = connection.getresponse()
             text = answer.read()
         finally:
@@ -198,9 +248,21 @@ class _Reserved:
         # Maintenance pages often say an hour, but end earlier.
         retry_after = min(int(retry_after), 60) if retry_after.isdecimal() else 0
         try:
-            return answer.status, retry_after, json.loads(text)
-        except ValueError:  # The answer of a proxy.
-            return answer.status, retry_after, {"detail": text[:200].decode(errors="replace")}
+            return answer.status, retry_after, {**json.loads(text)}
+        except (ValueError, TypeError):  # The answer of a proxy.
+            return answer.status, retry_after, {}
+
+
+def _ranges(answer, expires):
+    """Returns the ranges of an answer, or none unless all are valid."""
+    try:
+        ranges = [(part["start"], part["end"], part.get("step", 1)) for part in answer["ranges"]]
+    except (KeyError, TypeError):
+        return []
+    for start, end, step in ranges:
+        if {type(start), type(end), type(step)} != {int} or not 0 <= start < end or step < 1 or (end - start) % step:
+            return []
+    return [[*part, expires] for part in ranges]
 
 
 def _shut_down(connection):

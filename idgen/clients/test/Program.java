@@ -1,5 +1,11 @@
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.lang.management.ManagementFactory;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Scanner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
@@ -11,6 +17,7 @@ import stint.Ids;
 public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static Ids ids;
+  private static RuntimeException lastError;
 
   public static void main(String[] arguments) {
     for (var lines = new Scanner(System.in); lines.hasNextLine(); ) {
@@ -23,24 +30,55 @@ public class Program {
     try {
       return switch (line[0]) {
         case "open" -> {
-          ids = new Ids(List.of(line[1].split(",")), line[2], line[3], time(line[4]), time(line[5]), time(line[6]));
+          String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
+          ids = new Ids(List.of(line[1].split(",")), key, line[3], time(line[4]), time(line[5]), time(line[6]));
           yield "ok";
         }
         case "next" -> next(Integer.parseInt(line[1]));
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "text" -> ids.text(line[1]);
+        case "why" -> why();
+        case "pins" -> String.valueOf(pins());
+        case "locale" -> {
+          Locale.setDefault(Locale.forLanguageTag(line[1].replace('_', '-')));
+          yield "ok";
+        }
         default -> {
           ids.close();
           yield "ok";
         }
       };
     } catch (Ids.RefusedException error) {
+      lastError = error;
       return "refused " + error.status + " " + error.type;
     } catch (Ids.UnavailableException error) {
+      lastError = error;
       return "unavailable";
     } catch (IllegalStateException error) {
       return "closed";
     }
+  }
+
+  private static String why() {
+    var trace = new StringWriter();
+    lastError.printStackTrace(new PrintWriter(trace));
+    return (trace + " " + ids).replaceAll("\\s+", " ");
+  }
+
+  /** Java 17 has no virtual threads, so this looks for what pins them in Java 21: waiting in or for a monitor. */
+  private static boolean pins() {
+    var caller = new Thread(() -> answer(new String[] {"text", "ord"}));
+    caller.start();
+    while (caller.isAlive()) {
+      var threads = ManagementFactory.getThreadMXBean().dumpAllThreads(true, false);
+      for (var thread : threads) {
+        if (!thread.getThreadName().equals(caller.getName())) continue;
+        if (thread.getThreadState() != Thread.State.TIMED_WAITING) continue;
+        boolean isInWait = thread.getStackTrace()[0].getClassName().equals("java.lang.Object");
+        return isInWait || thread.getLockedMonitors().length > 0;
+      }
+    }
+    return true;
   }
 
   private static Duration time(String seconds) {

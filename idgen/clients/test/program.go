@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -16,13 +17,18 @@ import (
 )
 
 var (
-	ids      *stint.IDs
-	patience time.Duration
+	ids       *stint.IDs
+	patience  time.Duration
+	config    stint.Config
+	lastError error
 )
 
 func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		answer, err := run(strings.Fields(lines.Text()))
+		if err != nil {
+			lastError = err
+		}
 		var refused *stint.RefusedError
 		var unavailable *stint.UnavailableError
 		switch {
@@ -43,13 +49,15 @@ func run(line []string) (string, error) {
 	switch line[0] {
 	case "open":
 		patience = seconds(line[6])
-		ids = stint.New(stint.Config{
+		key, _ := url.PathUnescape(line[2])
+		config = stint.Config{
 			Servers:   strings.Split(line[1], ","),
-			Key:       line[2],
+			Key:       key,
 			Namespace: line[3],
 			Reserve:   seconds(line[4]) + 1, // 0 would mean the default.
 			Timeout:   seconds(line[5]),
-		})
+		}
+		ids = stint.New(config)
 	case "next":
 		count, _ := strconv.Atoi(line[1])
 		return next(ctx, count)
@@ -58,6 +66,9 @@ func run(line []string) (string, error) {
 		return runs(ctx, count)
 	case "text":
 		return ids.Text(ctx, line[1])
+	case "why":
+		text := fmt.Sprintf("%v %#v %+v %#v %+v %#v", lastError, lastError, ids, ids, config, config)
+		return strings.Join(strings.Fields(text), " "), nil
 	case "close":
 		ids.Close()
 	}

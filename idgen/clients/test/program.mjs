@@ -1,12 +1,15 @@
 // The test program of the JavaScript client. See program.py.
 import { createInterface } from 'node:readline/promises';
+import { inspect } from 'node:util';
 import { Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
 
 let ids;
+let lastError;
 const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
-    ids = new Ids(servers.split(','), key, namespace, { reserve, timeout, patience, bigint: true });
+    const options = { reserve, timeout, patience, bigint: true };
+    ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
     return 'ok';
   },
   async next(count) {
@@ -28,6 +31,7 @@ const commands = {
     return `${text}-${last}`;
   },
   text: (prefix) => ids.text(prefix),
+  why: () => inspect([lastError, ids], { showHidden: true, depth: 5 }).replace(/\s+/g, ' '),
   close() {
     ids.close();
     return 'ok';
@@ -39,6 +43,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   try {
     console.log(await commands[command](...rest));
   } catch (error) {
+    lastError = error;
     if (error instanceof Refused) console.log(`refused ${error.status} ${error.type}`);
     else console.log(error instanceof Unavailable ? 'unavailable' : 'closed');
   }

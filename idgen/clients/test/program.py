@@ -7,13 +7,20 @@ It reads commands from stdin and answers each with a line:
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
     text PREFIX                                            a new ID as text
     close                                                  ok
+    why                                                    the last error and the client, as a log would show them
+    pickle                                                 `same` if the last error survives pickling (only Python)
+    pins                                                   whether a waiting call uses a monitor (only Java)
+    locale NAME                                            ok (only Java)
     fork COUNT                                             new IDs, drawn by this process and a child (only Python)
 
-If there is no ID, the answer is `refused STATUS TYPE`, `unavailable` or `closed`.
+KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable` or `closed`.
 """
 import concurrent.futures
 import os
+import pickle
 import sys
+import traceback
+import urllib.parse
 
 import stint_ids
 
@@ -48,6 +55,15 @@ def fork(count):
     return drawn
 
 
+def pickled(error):
+    try:
+        copy = pickle.loads(pickle.dumps(error))
+    except TypeError as failure:
+        return repr(failure)
+    return "same" if (repr(copy), vars(copy)) == (repr(error), vars(error)) else repr(copy)
+
+
+last_error = None
 threads = concurrent.futures.ThreadPoolExecutor(4)
 for line in sys.stdin:
     command, *arguments = line.split()
@@ -55,6 +71,7 @@ for line in sys.stdin:
     try:
         if command == "open":
             servers, key, namespace, *times = arguments
+            key = urllib.parse.unquote(key)
             reserve, timeout, patience = map(float, times)
             ids = stint_ids.Ids(
                 servers.split(","), key, namespace, reserve=reserve, timeout=timeout, patience=patience
@@ -68,12 +85,17 @@ for line in sys.stdin:
             answer = [ids.text(arguments[0])]
         elif command == "fork":
             answer = fork(int(arguments[0]))
+        elif command == "why":
+            trace = traceback.format_exception(type(last_error), last_error, None)
+            answer = f"{''.join(trace)} {last_error!r} {vars(last_error)} {ids!r}".split()
+        elif command == "pickle":
+            answer = [pickled(last_error)]
         elif command == "close":
             ids.close()
     except stint_ids.Refused as error:
-        answer = ["refused", error.status, error.type]
-    except stint_ids.Unavailable:
-        answer = ["unavailable"]
+        answer, last_error = ["refused", error.status, error.type], error
+    except stint_ids.Unavailable as error:
+        answer, last_error = ["unavailable"], error
     except RuntimeError:
         answer = ["closed"]
     print(*answer, flush=True)

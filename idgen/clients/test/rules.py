@@ -1,58 +1,17 @@
 #!/usr/bin/env python3
 """What all clients must do, tested against a server that misbehaves: rules.py DIR, after `build DIR`."""
 import contextlib
-import http.server
-import json
+import os
 import pathlib
 import subprocess
 import sys
 import threading
 import time
 import unittest
+import urllib.parse
 
-
-class Server(http.server.ThreadingHTTPServer):
-    """Issues the IDs from `first` on, unless a test replaces `answer`."""
-
-    daemon_threads = True
-
-    def __init__(self, first=1):
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.next, self.answer = first, self.issue
-        self.times, self.counts = [], []  # of all requests
-        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
-
-    @property
-    def url(self):
-        return f"http://127.0.0.1:{self.server_port}"
-
-    def issue(self, count):
-        self.next += count
-        return 200, {"namespace": "orders", "ranges": [{"start": self.next - count, "end": self.next}]}
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        assert request == {"namespace": "orders", "count": request["count"], "as": "ranges"}, request
-        assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", "Bearer key"), self.path
-        self.server.times.append(time.monotonic())
-        self.server.counts.append(request["count"])
-        status, body, *headers = self.server.answer(request["count"])
-        self.send_response(status)
-        for name, value in headers:
-            self.send_header(name, value)
-        self.end_headers()
-        with contextlib.suppress(ConnectionError):  # The client has hung up.
-            for part in [json.dumps(body)] if isinstance(body, dict) else body:
-                self.wfile.write(part.encode())
-
-    def log_message(self, *_):
-        pass
-
-
-def problem(status, kind):
-    return lambda _: (status, {"type": f"/docs/problems/{kind}", "status": status, "detail": "the reason"})
+sys.dont_write_bytecode = True
+from servers import KEY, Server, balancer, problem
 
 
 class Rules:
@@ -60,8 +19,12 @@ class Rules:
 
     @classmethod
     def setUpClass(cls):
-        program = pathlib.Path(sys.argv[1], cls.__name__.lower())
-        cls.program = subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        cls.program = cls.start()
+
+    @classmethod
+    def start(cls, **variables):
+        program, pipe = pathlib.Path(sys.argv[1], cls.__name__.lower()), subprocess.PIPE
+        return subprocess.Popen([program], stdin=pipe, stdout=pipe, encoding="utf-8", env={**os.environ, **variables})
 
     @classmethod
     def tearDownClass(cls):
@@ -73,19 +36,36 @@ class Rules:
     def tearDown(self):
         self.ask("close")
 
+    @contextlib.contextmanager
+    def another_program(self, **variables):
+        """Sends the commands to a new program with these environment variables."""
+        with self.start(**variables) as self.program:
+            try:
+                yield
+            finally:
+                del self.program
+
+    def in_locale(self, locale):
+        return self.another_program(LC_ALL=f"{locale}.UTF-8")
+
     def ask(self, command):
         self.program.stdin.write(command + "\n")
         self.program.stdin.flush()
         return self.program.stdout.readline().strip()
 
-    def open(self, *servers, reserve=60, timeout=5, patience=10):
+    def open(self, *servers, key=KEY, namespace="orders", reserve=60, timeout=5, patience=10):
         urls = ",".join(server.url for server in servers or [self.server])
-        self.assertEqual(self.ask(f"open {urls} key orders {reserve} {timeout} {patience}"), "ok")
+        key = urllib.parse.quote(key)
+        self.assertEqual(self.ask(f"open {urls} {key} {namespace} {reserve} {timeout} {patience}"), "ok")
 
     def draw(self, count):
         answer = self.ask(f"next {count}")
         self.assertRegex(answer, r"^\d+( \d+)*$")
         return [int(number) for number in answer.split()]
+
+    def unavailable_because(self, reason):
+        """Draws until the error says `reason`, because a busy server may not have answered at first."""
+        self.wait_for(lambda: self.assertEqual(self.ask("next 4"), "unavailable") or reason in self.ask("why"))
 
     def wait_for(self, condition):
         deadline = time.monotonic() + 10
@@ -122,7 +102,7 @@ class Rules:
         answer_now.set()
         self.draw(4)
 
-    def test_a_refusal_is_reported_immediately(self):
+    def test_a_refusal_is_reported_without_waiting_for_patience(self):
         proxy = lambda _: (404, "<html>no such page")
         refusals = [(problem(status, "reason"), f"refused {status} reason") for status in (401, 403, 404, 409, 422)]
         for answer, expected in [*refusals, (proxy, "refused 404")]:
@@ -131,8 +111,116 @@ class Rules:
             self.open(server)
             self.assertEqual(self.ask("next 4"), expected)
             # After a 409, it asks for fewer IDs.
-            self.assertEqual(server.counts, [100, 50, 25, 12, 6, 3, 1] if "409" in expected else [100])
+            counts = [100, 50, 25, 12, 6, 3] + [1] * 16 if "409" in expected else [100] * 16
+            self.assertEqual(server.counts[: len(counts)], counts)
+            self.assertLess(len(server.counts), 2 * len(counts))
             self.ask("close")
+
+    def test_a_refusal_is_final_only_when_every_server_has_given_it(self):
+        for status in (401, 403, 404, 409, 422):
+            asked = []
+
+            def answer(count, number):  # Whichever server is asked last has IDs.
+                if number not in asked:
+                    asked.append(number)
+                return self.server.issue(count) if asked.index(number) == 2 else problem(status, "reason")(count)
+
+            self.open(*(Server(answer=lambda count, number=number: answer(count, number)) for number in range(3)))
+            self.draw(4)
+            self.ask("close")
+
+    def test_a_refusal_of_all_servers_is_confirmed_with_few_requests_and_ends_with_its_cause(self):
+        first, second = (Server(answer=problem(401, "unauthorized")) for _ in range(2))
+        self.open(first, second)
+        self.assertEqual(self.ask("next 4"), "refused 401 unauthorized")
+        self.wait_for(lambda: self.ask("next 4") == "refused 401 unauthorized" and len(first.times) > 8)
+        self.assertLess(len(first.times), 16)
+        second.answer = second.issue
+        self.wait_for(lambda: self.ask("next 4")[0].isdigit())
+
+    def test_a_refusal_is_not_final_while_another_server_fails(self):
+        refuses = Server(answer=problem(401, "unauthorized"))
+        self.server.answer = problem(503, "overloaded")
+        started = time.monotonic()
+        self.open(refuses, self.server, patience=0.05)
+        self.unavailable_because("401 unauthorized")
+        self.unavailable_because("503 overloaded")
+        self.assertLess(len(refuses.times), 20 + 5 * (time.monotonic() - started))
+        self.server.answer = self.server.issue
+        self.wait_for(lambda: self.ask("next 4")[0].isdigit())
+
+    def test_a_rate_limit_for_wrong_keys_does_not_hide_the_refusal(self):
+        refuse, limit = problem(401, "unauthorized"), problem(429, "rate-limited")
+        self.server.answer = lambda count: (refuse if len(self.server.times) % 10 else limit)(count)
+        self.open(patience=5)
+        self.assertEqual(self.ask("next 4"), "refused 401 unauthorized")
+
+    def test_behind_one_address_it_leaves_nodes_that_fail_or_refuse(self):
+        pages = [lambda _: (200, "<html>Welcome"), lambda _: (200, {"status": "ok"}), lambda _: (503, "")]
+        problems = [problem(503, "unavailable"), problem(401, "unauthorized"), problem(409, "quota-reached")]
+        for answer in problems + pages:
+            bad = Server(answer=answer)
+            self.open(balancer(bad, bad, self.server), patience=5)
+            self.draw(4)
+            self.assertGreaterEqual(len(bad.times), 2)
+            self.ask("close")
+
+    def test_a_200_that_is_not_from_stint_gives_no_ids_but_a_pause_and_a_clear_error(self):
+        parts = [{}, {"end": 5}, {"start": 5, "end": 5}, {"start": 9, "end": 5}, {"start": -5, "end": 5}]
+        parts += [{"start": 1, "end": 5, "step": 0}, {"start": 1, "end": 6, "step": 2}, {"start": 1.5, "end": 5.5}]
+        bodies = ["", "<html>Welcome", "null", "[]", {}, {"ranges": []}, {"start": 1, "end": 500}]
+        for body in bodies + [{"ranges": [part]} for part in parts]:
+            server, started = Server(answer=lambda _, body=body: (200, body)), time.monotonic()
+            self.open(server, patience=0.03)
+            self.unavailable_because("isn't Stint's")
+            self.assertLess(len(server.times), 10 + 5 * (time.monotonic() - started), body)
+            self.ask("close")
+
+    def test_snowflake_ids_are_dropped_after_a_second_and_other_ids_are_kept(self):
+        self.open()
+        self.assertEqual(self.ask("runs 1"), "1-1")
+        with self.another_program():
+            self.open(Server(namespace="snowflake"), namespace="snowflake")
+            self.draw(4)
+            time.sleep(1.1)  # The age itself is tested, and a longer sleep changes nothing.
+            self.assertGreater(min(self.draw(4)), 100)
+        self.assertEqual(self.ask("runs 1"), "2-2")
+
+    def test_a_request_has_at_most_100000_ids(self):
+        self.open(reserve=10**6)
+        self.ask("runs 70000")
+        self.wait_for(lambda: len(self.server.counts) >= 5)
+        self.assertEqual(self.server.counts[3:5], [100_000, 100_000])
+
+    def test_a_key_from_a_file_works(self):
+        for key in (KEY + "\n", KEY + "\r\n", f" {KEY} \n\n"):
+            self.open(key=key, patience=5)
+            self.draw(4)
+            self.ask("close")
+
+    def test_an_invalid_key_gets_a_clear_error_without_the_key(self):
+        for key in (f"{KEY}\nsecond line", f"{KEY}\0", f"{KEY}\u2026", f"\ufeff{KEY}"):
+            self.open(key=key, patience=1)
+            self.assertEqual(self.ask("next 4"), "refused 401 unauthorized")
+            self.assertIn("printable ASCII", self.ask("why"))
+            self.assertNotIn(KEY, self.ask("why"))
+        self.assertEqual(self.server.times, [])
+
+    def test_the_key_is_in_no_error_even_if_a_server_repeats_it(self):
+        for status in (200, 401, 503):
+            for answer in (lambda _: (status, f"Authorization: {KEY}"), problem(status, "reason", f"not {KEY}")):
+                self.open(Server(answer=answer), patience=0.05)
+                self.wait_for(lambda: self.ask("next 4") and f"{status} " in self.ask("why"))
+                self.assertNotIn(KEY, self.ask("why"))
+                self.ask("close")
+
+    def test_it_works_in_any_locale(self):
+        for locale in ("fa_IR", "tr_TR"):  # other digits; another upper case of i
+            with self.in_locale(locale):
+                self.open(Server(first=4711))
+                self.assertEqual(self.ask("text id"), "id_00000000004k7")
+                self.open(Server(answer=problem(422, "invalid-field")))
+                self.assertEqual(self.ask("next 4"), "refused 422 invalid-field")
 
     def test_the_last_ids_of_a_quota_are_issued(self):
         refuse = problem(409, "quota-reached")
@@ -205,13 +293,31 @@ class Python(Rules, unittest.TestCase):
         drawn += self.draw(20)
         self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
 
+    def test_errors_survive_pickling(self):
+        for status, expected in [(409, "refused 409 reason"), (503, "unavailable")]:
+            self.open(Server(answer=problem(status, "reason")), patience=0.05)
+            self.wait_for(lambda: self.ask("next 4") == expected)
+            self.assertEqual(self.ask("pickle"), "same")
+            self.ask("close")
+
 
 class JavaScript(Rules, unittest.TestCase):
     pass
 
 
 class Java(Rules, unittest.TestCase):
-    pass
+    @contextlib.contextmanager
+    def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
+        self.ask(f"locale {locale}")
+        try:
+            yield
+        finally:
+            self.ask("locale en_US")
+
+    def test_a_waiting_call_would_not_pin_a_virtual_thread(self):
+        self.server.answer = problem(503, "unavailable")
+        self.open()
+        self.assertEqual(self.ask("pins"), "false")
 
 
 class Go(Rules, unittest.TestCase):

@@ -1,17 +1,27 @@
 package stint;
 
+import java.io.ByteArrayOutputStream;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodySubscribers;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Flow;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.regex.Pattern;
 
 /**
@@ -34,11 +44,10 @@ public final class Ids implements AutoCloseable {
     /** The cause, such as "quota-reached" or "unauthorized". */
     public final String type;
 
-    private RefusedException(int status, String body) {
-      super("Stint answered " + status + ": " + body);
-      this.status = status;
-      var found = Pattern.compile("\"type\"\\s*:\\s*\"(?:[^\"]*/)?([^\"/]*)\"").matcher(body);
-      this.type = found.find() ? found.group(1) : "";
+    private RefusedException(Problem problem) {
+      super(problem.toString());
+      this.status = problem.status;
+      this.type = problem.type;
     }
   }
 
@@ -49,35 +58,133 @@ public final class Ids implements AutoCloseable {
     }
   }
 
+  private record Problem(int status, String type, String detail) {
+    @Override
+    public String toString() {
+      return status + " " + type + ": " + detail;
+    }
+  }
+
+  private record Answer(int status, int retryAfter, String body) {}
+
   private static final class Range {
     private long next;
-    private final long end;
+    private final long end; // unsigned, because it may be 2^63 or more
     private final long step;
+    private final double expires;
 
-    private Range(String json) {
+    private Range(String json, double expires) {
       next = number(json, "start");
       end = number(json, "end");
       step = json.contains("\"step\"") ? number(json, "step") : 1;
+      this.expires = expires;
+    }
+
+    /** Returns the ranges of an answer, or none unless all are valid. */
+    private static List<Range> allOf(String body, double expires) {
+      var list = Pattern.compile("\"ranges\"\\s*:\\s*\\[([^\\]]*)]").matcher(body);
+      if (!body.stripLeading().startsWith("{") || !list.find()) return List.of();
+      var ranges = new ArrayList<Range>();
+      try {
+        for (var objects = Pattern.compile("\\{[^{}]*}").matcher(list.group(1)); objects.find(); ) {
+          var range = new Range(objects.group(), expires);
+          if (Long.compareUnsigned(range.next, range.end) >= 0 || range.step <= 0) return List.of();
+          if (Long.remainderUnsigned(range.end - range.next, range.step) != 0) return List.of();
+          ranges.add(range);
+        }
+      } catch (NumberFormatException invalid) {
+        return List.of();
+      }
+      return ranges;
     }
 
     private static long number(String json, String field) {
-      var found = Pattern.compile("\"" + field + "\"\\s*:\\s*(\\d+)").matcher(json);
-      if (!found.find()) throw new IllegalArgumentException("there is no `" + field + "` in " + json);
-      return Long.parseUnsignedLong(found.group(1));
+      var found = Pattern.compile("\"" + field + "\"\\s*:\\s*(\\d+)\\s*[,}]").matcher(json);
+      return Long.parseUnsignedLong(found.find() ? found.group(1) : "");
+    }
+
+    private long size() {
+      return Long.divideUnsigned(end - next, step);
+    }
+  }
+
+  /**
+   * Reads an answer. Unless it has IDs, this closes the connection, so that a load balancer can choose another node.
+   * HttpClient has only one way to do that: to cancel the body before it has reported its end.
+   */
+  private static final class Reader implements Flow.Subscriber<List<ByteBuffer>> {
+    private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    private final HttpResponse.ResponseInfo head;
+    private final CompletableFuture<Answer> answer;
+    private Flow.Subscription subscription;
+    private boolean hasIds;
+
+    private Reader(HttpResponse.ResponseInfo head, CompletableFuture<Answer> answer) {
+      this.head = head;
+      this.answer = answer;
+    }
+
+    @Override
+    public void onSubscribe(Flow.Subscription subscription) {
+      this.subscription = subscription;
+      if (head.headers().firstValue("Content-Length").orElse("").equals("0")) hangUp();
+      else subscription.request(Long.MAX_VALUE);
+    }
+
+    @Override
+    public void onNext(List<ByteBuffer> buffers) {
+      for (ByteBuffer buffer : buffers) while (buffer.hasRemaining()) bytes.write(buffer.get());
+      if (hasIds) return;
+      String text = bytes.toString(StandardCharsets.UTF_8).strip();
+      hasIds = head.statusCode() == 200 && text.contains("\"ranges\"");
+      boolean isUnfinished = text.isEmpty() || text.startsWith("{") && !text.endsWith("}");
+      if (!hasIds && !isUnfinished) hangUp();
+    }
+
+    private void hangUp() {
+      onComplete(); // first, because cancelling makes the request fail
+      subscription.cancel();
+    }
+
+    @Override
+    public void onError(Throwable error) {
+      answer.completeExceptionally(error);
+    }
+
+    @Override
+    public void onComplete() {
+      // Maintenance pages often say an hour, but end earlier.
+      String header = head.headers().firstValue("Retry-After").orElse("");
+      int retryAfter = header.matches("\\d{1,9}") ? Math.min(Integer.parseInt(header), 60) : 0;
+      answer.complete(new Answer(head.statusCode(), retryAfter, bytes.toString(StandardCharsets.UTF_8)));
     }
   }
 
   private static final String DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"; // Crockford's Base32: no i, l, o and u
+  // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+  private static final int REFUSALS = 16;
+  // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+  private static final int MAX_COUNT = 100_000;
+  // Snowflake IDs contain the time of their reservation, so they are dropped after this many seconds.
+  private static final double SNOWFLAKE_AGE = 1;
+  private static final double NEVER = Double.POSITIVE_INFINITY;
+  private static final String FOREIGN = "the answer isn't Stint's: check the address and the proxy";
+  private static final String INVALID_KEY =
+      "the API key contains a line break or another character that isn't printable ASCII";
   private static final long START = System.nanoTime();
 
   // With the default version, the client would first try to change to HTTP/2.
   private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
   private final String key;
   private final String namespace;
+  private final double maxAge;
   private final double reserve;
   private final double timeout;
   private final double patience;
 
+  // Before Java 24, a virtual thread that waits in `synchronized` blocks the thread that carries it.
+  private final ReentrantLock lock = new ReentrantLock();
+  private final Condition changed = lock.newCondition();
   private final ArrayDeque<Range> ranges = new ArrayDeque<>();
   private long left;
   private long size = 10; // of the last request
@@ -85,9 +192,9 @@ public final class Ids implements AutoCloseable {
   private double usedSince = now();
   private boolean isRefilling;
   private boolean isClosed;
-  private HttpResponse<String> refusal;
+  private Problem refusal;
   private double refusedUntil;
-  private volatile String failure = "no server has answered yet";
+  private final Map<URI, String> failures = new ConcurrentHashMap<>(); // the last one of each, since the last refill
   private final Map<URI, Double> due = new HashMap<>(); // when to ask each server again; at first in random order
 
   /** Creates a client with a reserve of 60 s, a timeout of 3 s and a patience of 10 s. */
@@ -106,9 +213,15 @@ public final class Ids implements AutoCloseable {
       List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
     if (servers.isEmpty()) throw new IllegalArgumentException("there must be at least one server");
     for (String server : servers) due.put(URI.create(server.replaceAll("/+$", "") + "/api/v1/ids"), -Math.random());
-    this.key = key;
+    // Keys from files end with a line break.
+    this.key = String.valueOf(key).replaceAll("^[ \t\r\n]+|[ \t\r\n]+\\z", "");
+    if (!this.key.matches("[ -~]*")) {
+      refusal = new Problem(401, "unauthorized", INVALID_KEY);
+      refusedUntil = NEVER;
+    }
     this.namespace = namespace;
-    this.reserve = reserve.toMillis() / 1e3;
+    this.maxAge = "snowflake".equals(namespace) ? SNOWFLAKE_AGE : NEVER;
+    this.reserve = Math.min(reserve.toMillis() / 1e3, maxAge / 2);
     this.timeout = timeout.toMillis() / 1e3;
     this.patience = patience.toMillis() / 1e3;
   }
@@ -119,16 +232,22 @@ public final class Ids implements AutoCloseable {
    * @throws RefusedException if Stint refuses to issue IDs
    * @throws UnavailableException if there are no IDs in time, or if the thread is interrupted while it waits for them
    */
-  public synchronized long next() {
-    if (ranges.isEmpty()) waitForIds();
-    Range range = ranges.element();
-    long id = range.next;
-    range.next += range.step;
-    if (range.next == range.end) ranges.remove();
-    left--;
-    used++;
-    if (left <= size / 2) refill();
-    return id;
+  public long next() {
+    lock.lock();
+    try {
+      if (!hasIds()) waitForIds();
+      boolean isAging = maxAge != NEVER && ranges.getLast().expires - now() < maxAge / 2;
+      Range range = ranges.element();
+      long id = range.next;
+      range.next += range.step;
+      if (range.next == range.end) ranges.remove();
+      left--;
+      used++;
+      if (left <= size / 2 || isAging) refill();
+      return id;
+    } finally {
+      lock.unlock();
+    }
   }
 
   /** Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case. */
@@ -141,31 +260,47 @@ public final class Ids implements AutoCloseable {
 
   /** Drops the reserved IDs and ends all waiting calls. */
   @Override
-  public synchronized void close() {
-    isClosed = true;
-    ranges.clear();
-    notifyAll();
+  public void close() {
+    lock.lock();
+    try {
+      isClosed = true;
+      ranges.clear();
+      changed.signalAll();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Drops the IDs that have expired, and returns whether any are left. */
+  private boolean hasIds() {
+    while (maxAge != NEVER && !ranges.isEmpty() && ranges.element().expires <= now()) left -= ranges.remove().size();
+    return !ranges.isEmpty();
   }
 
   private void waitForIds() {
     double deadline = now() + patience;
-    while (ranges.isEmpty()) {
+    while (!hasIds()) {
       if (isClosed) throw new IllegalStateException("the client is closed");
-      if (now() < refusedUntil) throw new RefusedException(refusal.statusCode(), refusal.body());
-      if (now() >= deadline) throw new UnavailableException("no IDs within " + patience + " s: " + failure);
+      if (now() < refusedUntil) throw new RefusedException(refusal);
+      if (now() >= deadline) throw unavailable("no IDs within " + patience + " s");
       refill();
       try {
         waitUntil(deadline);
       } catch (InterruptedException interrupted) {
         Thread.currentThread().interrupt();
-        throw new UnavailableException("interrupted while waiting for IDs: " + failure);
+        throw unavailable("interrupted while waiting for IDs");
       }
     }
   }
 
+  private UnavailableException unavailable(String what) {
+    String why = String.join("; ", failures.values());
+    return new UnavailableException(what + ": " + (why.isEmpty() ? "no server has answered yet" : why));
+  }
+
   /** Waits until something changes, but not longer than until `time`. */
   private void waitUntil(double time) throws InterruptedException {
-    wait(Math.max((long) Math.ceil((time - now()) * 1e3), 1));
+    changed.await(Math.max((long) Math.ceil((time - now()) * 1e3), 1), TimeUnit.MILLISECONDS);
   }
 
   /** Requests more IDs in the background, unless a request is in progress or was just refused. */
@@ -174,8 +309,9 @@ public final class Ids implements AutoCloseable {
     if (isRefilling || now < refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     double enough = used / Math.max(now - usedSince, 0.001) * reserve;
-    long count = (long) Math.min(Math.min(Math.max(enough, 100), 100_000), size * 10);
-    var thread = new Thread(() -> request(count), "stint-ids");
+    long count = (long) Math.min(Math.min(Math.max(enough, 100), MAX_COUNT), size * 10);
+    int needed = refusal != null ? 1 : (REFUSALS + due.size() - 1) / due.size(); // Confirming a refusal takes fewer.
+    var thread = new Thread(() -> request(count, needed), "stint-ids");
     thread.setDaemon(true);
     thread.start();
     isRefilling = true;
@@ -183,21 +319,23 @@ public final class Ids implements AutoCloseable {
     usedSince = now;
   }
 
-  /** Asks the servers until one issues IDs or refuses. */
-  private void request(long count) {
+  /** Asks the servers until one issues IDs, or each has refused as often as needed. */
+  private void request(long count, int needed) {
     double pause = 0.02;
+    var refusals = new HashMap<URI, Integer>(); // in a row
+    for (URI server : due.keySet()) refusals.put(server, 0);
     while (true) {
-      var server = Collections.min(due.entrySet(), Map.Entry.comparingByValue());
+      URI server = Collections.min(due.entrySet(), Map.Entry.comparingByValue()).getKey();
       double retryAfter = 0;
+      int status = 0;
+      Problem refused = null;
       try {
-        if (isClosedAt(server.getValue())) return;
-        HttpResponse<String> answer = post(server.getKey(), count);
-        int status = answer.statusCode();
-        if (status == 200) {
-          // The innermost objects are the ranges.
-          var objects = Pattern.compile("\\{[^{}]*}").matcher(answer.body()).results();
-          var received = objects.map(object -> new Range(object.group())).toList();
-          server.setValue(-1.0); // The client stays with a server that works.
+        if (isClosedAt(due.get(server))) return;
+        Answer answer = post(server, count);
+        status = answer.status;
+        List<Range> received = status == 200 ? Range.allOf(answer.body, now() + maxAge) : List.of();
+        if (!received.isEmpty()) {
+          due.put(server, -1.0); // The client stays with a server that works.
           finish(received, null, count);
           return;
         }
@@ -205,53 +343,86 @@ public final class Ids implements AutoCloseable {
           count /= 2; // Fewer IDs may be left.
           continue;
         }
-        if (status < 500 && !List.of(408, 425, 429).contains(status)) {
-          finish(List.of(), answer, count);
-          return;
-        }
-        failure = server.getKey() + " answered " + status + ": " + answer.body();
-        // Maintenance pages often say an hour, but end earlier.
-        String header = answer.headers().firstValue("Retry-After").orElse("");
-        retryAfter = header.matches("\\d{1,9}") ? Math.min(Integer.parseInt(header), 60) : 0;
+        Problem problem = problem(answer);
+        if (status >= 300 && status < 500 && !List.of(408, 425, 429).contains(status)) refused = problem;
+        failures.put(server, server + " answered " + problem);
+        retryAfter = answer.retryAfter;
       } catch (Exception error) { // Whatever it is, another server may work.
-        failure = server.getKey() + ": " + error;
+        failures.put(server, server + " failed: " + withoutKey(error.toString()));
       }
-      server.setValue(now() + Math.max(retryAfter, pause * ThreadLocalRandom.current().nextDouble(0.5, 1)));
-      pause = Math.min(pause * 2, 1);
+      // Stint may answer 429 to a key that it has often refused.
+      if (status != 429) refusals.put(server, refused != null ? refusals.get(server) + 1 : 0);
+      due.put(server, now());
+      if (Collections.min(refusals.values()) >= needed) {
+        finish(List.of(), refused, count);
+        return;
+      }
+      if (refused == null || refusals.get(server) > needed) {
+        due.put(server, now() + Math.max(retryAfter, pause * ThreadLocalRandom.current().nextDouble(0.5, 1)));
+        pause = Math.min(pause * 2, 1);
+      }
     }
   }
 
-  private synchronized boolean isClosedAt(double time) throws InterruptedException {
-    while (!isClosed && now() < time) waitUntil(time);
-    return isClosed;
+  /** Describes an answer without IDs. Other servers' pages aren't quoted, because they may show the key. */
+  private Problem problem(Answer answer) {
+    var type = Pattern.compile("\"type\"\\s*:\\s*\"(?:[^\"]*/)?([^\"/]*)\"").matcher(answer.body);
+    if (answer.status < 300 || !type.find()) return new Problem(answer.status, "", FOREIGN);
+    var detail = Pattern.compile("\"detail\"\\s*:\\s*\"((?:[^\"\\\\]++|\\\\.)*+)\"").matcher(answer.body);
+    String text = detail.find() ? detail.group(1).replaceAll("\\\\([\"\\\\/])", "$1") : "";
+    return new Problem(answer.status, type.group(1), withoutKey(text));
   }
 
-  private synchronized void finish(List<Range> received, HttpResponse<String> refused, long count) {
-    if (!isClosed) ranges.addAll(received);
-    for (Range range : received) left += (range.end - range.next) / range.step;
-    if (refused != null) {
+  private String withoutKey(String text) {
+    return key.isEmpty() ? text : text.replace(key, "***");
+  }
+
+  private boolean isClosedAt(double time) throws InterruptedException {
+    lock.lock();
+    try {
+      while (!isClosed && now() < time) waitUntil(time);
+      return isClosed;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void finish(List<Range> received, Problem refused, long count) {
+    lock.lock();
+    try {
+      if (!isClosed) ranges.addAll(received);
+      for (Range range : received) left += range.size();
       refusal = refused;
-      refusedUntil = now() + 1;
+      refusedUntil = refused != null ? now() + 1 : 0;
+      size = count;
+      isRefilling = false;
+      failures.clear();
+      changed.signalAll();
+    } finally {
+      lock.unlock();
     }
-    size = count;
-    isRefilling = false;
-    notifyAll();
   }
 
-  private HttpResponse<String> post(URI server, long count) throws Exception {
-    String body = "{\"namespace\": \"%s\", \"count\": %d, \"as\": \"ranges\"}".formatted(namespace, count);
+  private Answer post(URI server, long count) throws Exception {
+    // `formatted` would write the count with the digits of the locale.
+    String body = "{\"namespace\": \"" + namespace + "\", \"count\": " + count + ", \"as\": \"ranges\"}";
     var request =
         HttpRequest.newBuilder(server)
             .header("Authorization", "Bearer " + key)
             .header("Content-Type", "application/json")
             .POST(HttpRequest.BodyPublishers.ofString(body))
             .build();
-    // The timeout of an HttpRequest ends with the headers of the answer, so a slow body could take forever.
-    var answer = http.sendAsync(request, HttpResponse.BodyHandlers.ofString());
+    var answer = new CompletableFuture<Answer>();
+    var exchange = http.sendAsync(request, head -> BodySubscribers.fromSubscriber(new Reader(head, answer)));
+    exchange.whenComplete(
+        (response, error) -> {
+          if (error != null) answer.completeExceptionally(error);
+        });
     try {
+      // The timeout of an HttpRequest ends with the headers of the answer, so a slow body could take forever.
       return answer.get((long) (timeout * 1e3), TimeUnit.MILLISECONDS);
     } finally {
-      answer.cancel(true);
+      if (!answer.isDone()) exchange.cancel(true);
     }
   }
 

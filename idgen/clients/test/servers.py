@@ -1,0 +1,89 @@
+"""Servers for rules.py, which issue IDs like Stint or misbehave as a test says."""
+from __future__ import annotations
+
+import contextlib
+import http.server
+import itertools
+import json
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+KEY = "stint_5ecre7"
+# Gets the count. Returns the status, the body as a dict or in parts of text, and any headers.
+Answer = Callable[[int], tuple[Any, ...]]
+
+
+class Server(http.server.ThreadingHTTPServer):
+    """Issues the IDs from `first` on, unless a test replaces `answer`."""
+
+    daemon_threads = True
+
+    def __init__(self, first: int = 1, answer: Answer | None = None, namespace: str = "orders") -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.next, self.namespace = first, namespace
+        self.answer: Answer = answer or self.issue
+        self.times: list[float] = []  # of all requests
+        self.counts: list[int] = []
+        self.nodes: Iterator[Server] = itertools.repeat(self)  # who answers each connection
+        threading.Thread(target=self.serve_forever, args=(60,), daemon=True).start()
+
+    @property
+    def url(self) -> str:
+        return f"http://127.0.0.1:{self.server_port}"
+
+    def issue(self, count: int) -> tuple[Any, ...]:
+        self.next += count
+        return 200, {"namespace": self.namespace, "ranges": [{"start": self.next - count, "end": self.next}]}
+
+
+def balancer(*nodes: Server) -> Server:
+    """One address, which gives each connection to the next of these nodes."""
+    address = Server()
+    address.nodes = itertools.cycle(nodes)
+    return address
+
+
+def problem(status: int, kind: str, detail: str = "the reason") -> Answer:
+    return lambda _: (status, {"type": f"/docs/problems/{kind}", "status": status, "detail": detail})
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    """Keeps the connection open, unless the client asks to close it or the body comes from a generator."""
+
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: Server
+
+    def handle(self) -> None:
+        self.node = next(self.server.nodes)
+        with contextlib.suppress(ConnectionError):  # The client has hung up.
+            super().handle()
+
+    def do_POST(self) -> None:
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        assert request == {"namespace": self.node.namespace, "count": request["count"], "as": "ranges"}, request
+        assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", f"Bearer {KEY}"), self.path
+        self.node.times.append(time.monotonic())
+        self.node.counts.append(request["count"])
+        status, body, *headers = self.node.answer(request["count"])
+        if isinstance(body, dict):
+            body = json.dumps(body)
+        if isinstance(body, str):
+            body = [body]
+        if isinstance(body, list):
+            headers.append(("Content-Length", str(len("".join(body).encode()))))
+        else:
+            self.close_connection = True
+        if self.close_connection:
+            headers.append(("Connection", "close"))
+        self.send_response(status)
+        for name, value in headers:
+            self.send_header(name, value)
+        self.end_headers()
+        for part in body:
+            self.wfile.write(part.encode())
+
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
