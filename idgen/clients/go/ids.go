@@ -32,9 +32,7 @@ const (
 	// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 	finalRefusals = 16
 	// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
-	maxCount = 100_000
-	// Snowflake IDs contain the time of their reservation, so they are dropped after this time.
-	snowflakeAge  = time.Second
+	maxCount      = 100_000
 	foreignAnswer = "the answer isn't Stint's: check the address and the proxy"
 	invalidKey    = "the API key contains a line break or another character that isn't printable ASCII"
 )
@@ -89,7 +87,7 @@ func (c Config) GoString() string { return "stint.Config" + c.String() }
 type IDs struct {
 	config  Config        // without the key
 	key     func() string // fmt can't print what a function holds
-	expires bool          // whether these are Snowflake IDs
+	maxAge  time.Duration // after which reserved IDs are dropped; 0 means never
 	http    http.Client
 	servers []*server          // used only by the goroutine that requests IDs
 	random  *rand.Rand         // the same
@@ -137,13 +135,15 @@ func New(config Config) *IDs {
 	if config.Timeout == 0 {
 		config.Timeout = 3 * time.Second
 	}
-	expires := config.Namespace == "snowflake"
-	if expires && config.Reserve > snowflakeAge/2 {
-		config.Reserve = snowflakeAge / 2
+	var maxAge time.Duration
+	if config.Namespace == "snowflake" { // These IDs contain the time of their reservation.
+		if maxAge = 2 * config.Reserve; maxAge < time.Second {
+			maxAge = time.Second
+		}
 	}
 	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
 	config.Key = ""
-	ids := &IDs{config: config, expires: expires, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
+	ids := &IDs{config: config, maxAge: maxAge, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
 	ids.key, ids.failure = func() string { return key }, errNoAnswer
 	if strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
 		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
@@ -183,7 +183,7 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 		}
 		ids.mutex.Lock()
 	}
-	isAging := ids.expires && time.Since(ids.ranges[len(ids.ranges)-1].received) > snowflakeAge/2
+	isAging := ids.maxAge > 0 && time.Since(ids.ranges[len(ids.ranges)-1].received) > ids.maxAge/2
 	current := &ids.ranges[0]
 	id := current.Start
 	current.Start += current.Step
@@ -200,7 +200,7 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 
 // hasIDs drops the IDs that have expired, and returns whether any are left.
 func (ids *IDs) hasIDs() bool {
-	for ids.expires && len(ids.ranges) > 0 && time.Since(ids.ranges[0].received) >= snowflakeAge {
+	for ids.maxAge > 0 && len(ids.ranges) > 0 && time.Since(ids.ranges[0].received) >= ids.maxAge {
 		ids.left -= int((ids.ranges[0].End - ids.ranges[0].Start) / ids.ranges[0].Step)
 		ids.ranges = ids.ranges[1:]
 	}

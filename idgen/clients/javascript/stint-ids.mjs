@@ -13,8 +13,6 @@ const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, 
 const REFUSALS = 16;
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
-// Snowflake IDs contain the time of their reservation, so they are dropped after this many milliseconds.
-const SNOWFLAKE_AGE = 1_000;
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -81,8 +79,9 @@ export class Ids {
     // Each request has its own connection, so that a load balancer can choose another node.
     this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
     this.#namespace = namespace;
-    this.#maxAge = namespace === 'snowflake' ? SNOWFLAKE_AGE : Infinity;
-    this.#options = { reserve: Math.min(reserve, this.#maxAge / 2), timeout, patience, bigint };
+    // Snowflake IDs contain the time of their reservation, so old ones are dropped.
+    this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
+    this.#options = { reserve, timeout, patience, bigint };
   }
 
   /**

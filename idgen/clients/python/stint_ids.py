@@ -23,7 +23,6 @@ _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o a
 _REFUSALS = 16
 # The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 _MAX_COUNT = 100_000
-_SNOWFLAKE_AGE = 1  # Snowflake IDs contain the time of their reservation, so they are dropped after this many seconds.
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
@@ -61,8 +60,9 @@ class Ids:
             raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
         self._namespace, self._timeout, self._patience = namespace, timeout, patience
-        self._max_age = _SNOWFLAKE_AGE if namespace == "snowflake" else math.inf
-        self._reserve = min(reserve, self._max_age / 2)
+        # Snowflake IDs contain the time of their reservation, so old ones are dropped.
+        self._max_age = max(2 * reserve, 1) if namespace == "snowflake" else math.inf
+        self._reserve = reserve
         self._is_closed = False
         self._by_process = {}
 

@@ -39,11 +39,12 @@ class Rules:
     @contextlib.contextmanager
     def another_program(self, **variables):
         """Sends the commands to a new program with these environment variables."""
+        before = self.program
         with self.start(**variables) as self.program:
             try:
                 yield
             finally:
-                del self.program
+                self.program = before
 
     def in_locale(self, locale):
         return self.another_program(LC_ALL=f"{locale}.UTF-8")
@@ -176,14 +177,18 @@ class Rules:
             self.assertLess(len(server.times), 10 + 5 * (time.monotonic() - started), body)
             self.ask("close")
 
-    def test_snowflake_ids_are_dropped_after_a_second_and_other_ids_are_kept(self):
-        self.open()
+    def test_snowflake_ids_are_dropped_after_twice_the_reserve_and_other_ids_are_kept(self):
+        self.open(reserve=0.5)
         self.assertEqual(self.ask("runs 1"), "1-1")
         with self.another_program():
             self.open(Server(namespace="snowflake"), namespace="snowflake")
-            self.draw(4)
-            time.sleep(1.1)  # The age itself is tested, and a longer sleep changes nothing.
-            self.assertGreater(min(self.draw(4)), 100)
+            self.assertEqual(self.ask("runs 1"), "1-1")
+            with self.another_program():
+                self.open(Server(namespace="snowflake"), namespace="snowflake", reserve=0.5)
+                self.draw(4)
+                time.sleep(1.1)  # The age itself is tested, and a longer sleep changes nothing.
+                self.assertGreater(min(self.draw(4)), 100)
+            self.assertEqual(self.ask("runs 1"), "2-2")
         self.assertEqual(self.ask("runs 1"), "2-2")
 
     def test_a_request_has_at_most_100000_ids(self):

@@ -165,8 +165,6 @@ public final class Ids implements AutoCloseable {
   private static final int REFUSALS = 16;
   // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
   private static final int MAX_COUNT = 100_000;
-  // Snowflake IDs contain the time of their reservation, so they are dropped after this many seconds.
-  private static final double SNOWFLAKE_AGE = 1;
   private static final double NEVER = Double.POSITIVE_INFINITY;
   private static final String FOREIGN = "the answer isn't Stint's: check the address and the proxy";
   private static final String INVALID_KEY =
@@ -220,8 +218,9 @@ public final class Ids implements AutoCloseable {
       refusedUntil = NEVER;
     }
     this.namespace = namespace;
-    this.maxAge = "snowflake".equals(namespace) ? SNOWFLAKE_AGE : NEVER;
-    this.reserve = Math.min(reserve.toMillis() / 1e3, maxAge / 2);
+    this.reserve = reserve.toMillis() / 1e3;
+    // Snowflake IDs contain the time of their reservation, so old ones are dropped.
+    this.maxAge = "snowflake".equals(namespace) ? Math.max(2 * this.reserve, 1) : NEVER;
     this.timeout = timeout.toMillis() / 1e3;
     this.patience = patience.toMillis() / 1e3;
   }
