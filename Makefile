@@ -25,7 +25,7 @@ quick:
 
 ## Installs what the tests need, and runs all tests. Some of them: make test ONLY=links::  With more data: LONG=1
 test: tools
-	$(if $(LONG),STINT_TEST_LONG=1 )cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
+	$(if $(LONG),TEST_ALL_URLS=1 )cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
 	$(if $(ONLY),,$(MAKE) test-loadtest)
 
 ## Runs the tests of the load tester, which `make test` includes.
