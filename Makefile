@@ -1,7 +1,7 @@
 # The targets that people and CI use. The line with `##` above a target is its description, which `make` prints.
 
-.PHONY: help quick test test-loadtest lint checks verify fix tools up down smoke docs chart package bench bench-cluster \
-	instructions chaos chaos-short fuzz sim sim-faults loadtest billion
+.PHONY: help quick test test-loadtest lint lint-files checks verify fix tools up down smoke docs chart package bench bench-cluster \
+	sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
 
 # All packages except the load tester, whose TLS features must not get into the server. With any other selection of
 # packages, cargo compiles many dependencies again.
@@ -33,10 +33,13 @@ test-loadtest:
 	cargo test -p stint-loadtest
 
 ## Checks the format, the lints of Rust and scripts, the packages, and the dashboards and alerts.
-lint: tools
-	cargo fmt --all --check
+lint: lint-files
 	cargo clippy $(SERVER) --all-targets -- -D warnings
 	cargo clippy -p stint-loadtest --all-targets -- -D warnings
+
+## The same without clippy, so it compiles nothing.
+lint-files: tools
+	cargo fmt --all --check
 	.ci/lint
 	.ci/package --quick
 	dashboards/check
@@ -48,10 +51,11 @@ checks:
 	.ci/api
 	$(MAKE) chaos-short
 
-## Checks what must hold before a change is merged: `lint`, `test LONG=1` and `checks`.
+## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim` and `checks`.
 verify:
 	$(MAKE) lint
 	$(MAKE) test LONG=1
+	$(MAKE) sim
 	$(MAKE) checks
 
 ## Formats the code, and applies the fixes that clippy suggests.
@@ -109,6 +113,11 @@ bench:
 ## Measures more of the allocators: failovers, and the load of a thousand nodes. Needs etcd (Debian: etcd-server).
 bench-cluster:
 	cargo bench -p stint --bench cluster -- $(or $(SECONDS),10) $(or $(CLIENTS),64) $(or $(ROUNDS),5) $(PARTS)
+
+## Measures the memory and disk space that a link, its clicks and a connection take. Takes a minute after the build.
+sizes: tools
+	cargo build --release --bin stint
+	python3 -B .ci/bench.d/sizes.py $(or $(CARGO_TARGET_DIR),target)/release/stint
 
 ## Checks that redirects, IDs and codes don't need more instructions than before.
 instructions:

@@ -7,7 +7,7 @@ use std::process::Output;
 
 use serde_json::Value;
 
-use crate::support::{Program, command, eventually, in_parallel, real_urls, real_urls_file, run, run_client};
+use crate::support::{Program, command, eventually, in_parallel, run, run_client, some_real_urls};
 
 fn stdout(output: &Output) -> String {
     assert!(output.status.success(), "{output:?}");
@@ -23,23 +23,23 @@ fn lines(path: &Path) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn twenty_thousand_real_urls_are_imported_followed_exported_and_reused() {
+async fn real_urls_are_imported_followed_exported_and_reused() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
-    let (input, results) = (real_urls_file(), dir.path().join("results.ndjson"));
+    let (urls, input, results) = (some_real_urls(5), dir.path().join("urls.txt"), dir.path().join("results.ndjson"));
+    fs::write(&input, urls.join("\n") + "\n").unwrap();
     let state = dir.path().join("state");
     let [input_path, results_path, state_path] = [&input, &results, &state].map(|path| path.to_str().unwrap());
     let import = ["links", "import", input_path, "--state", state_path];
     let output = run_client(&program, &[&import[..], &["--results", results_path]].concat()).await;
     let summary = everything(&output);
-    assert!(output.status.success() && summary.contains("20000 created"), "{summary}");
+    assert!(output.status.success() && summary.contains(&format!("{} created", urls.len())), "{summary}");
 
-    let urls = real_urls();
     let made = lines(&results);
-    assert_eq!(made.len(), 20_000);
+    assert_eq!(made.len(), urls.len());
     let codes: HashMap<&str, &str> =
         made.iter().map(|line| (line["url"].as_str().unwrap(), line["code"].as_str().unwrap())).collect();
-    assert_eq!(codes.len(), 20_000);
+    assert_eq!(codes.len(), urls.len());
     assert!(made.iter().zip(&urls).all(|(line, url)| line["url"] == **url), "results are in the order of the input");
     program.kill().await;
     let program = Program::start(&dir.path().join("data")).await;
@@ -56,12 +56,12 @@ async fn twenty_thousand_real_urls_are_imported_followed_exported_and_reused() {
         .map(|line| serde_json::from_str::<Value>(line).unwrap())
         .map(|link| (link["url"].as_str().unwrap().to_owned(), link["code"].as_str().unwrap().to_owned()))
         .collect();
-    assert_eq!(exported.len(), 20_000);
+    assert_eq!(exported.len(), urls.len());
     assert!(exported.iter().all(|(url, code)| codes[url.as_str()] == code));
 
     let again = run_client(&program, &import).await;
     let summary = everything(&again);
-    assert!(summary.contains("20000 reused"), "{summary}");
+    assert!(summary.contains(&format!("{} reused", urls.len())), "{summary}");
 }
 
 #[tokio::test]

@@ -37,7 +37,6 @@ pub(crate) use resp::RespClient;
 pub(crate) use tcp_proxy::TcpProxy;
 
 use std::future::Future;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long a test waits before it fails. Successful tests don't reach this limit.
@@ -45,7 +44,8 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
 /// The repository's list of 20,000 real URLs.
 pub(crate) fn real_urls() -> Vec<String> {
-    let text = std::fs::read_to_string(real_urls_file()).expect("the list is part of the repository");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../loadtest/data/urls.txt");
+    let text = std::fs::read_to_string(file).expect("the list is part of the repository");
     text.lines().map(str::to_owned).collect()
 }
 
@@ -54,11 +54,6 @@ pub(crate) fn some_real_urls(offset: usize) -> Vec<String> {
     #[expect(clippy::disallowed_methods, reason = "a switch of the tests")]
     let is_long = std::env::var("TEST_ALL_URLS").is_ok_and(|value| !value.is_empty());
     if is_long { real_urls() } else { real_urls().into_iter().skip(offset).step_by(10).collect() }
-}
-
-/// The path of the whole list.
-pub(crate) fn real_urls_file() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../loadtest/data/urls.txt")
 }
 
 /// Waits until `condition` holds.

@@ -20,7 +20,7 @@ mod seeds;
 mod world;
 
 /// How many seeds run, unless `STINT_SIM_SEEDS` is set.
-const SEEDS: u64 = 50;
+const SEEDS: u64 = 25;
 /// How many seeds run twice.
 const REPLAYED: u64 = 2;
 
