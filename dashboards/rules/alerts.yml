@@ -324,14 +324,16 @@ groups:
             Stint.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintsnowflakediscarded'
 
-      # There are 1,024. The worker ID of a crashed node becomes free after a minute.
+      # Released worker IDs count until their lease would have ended: for a node, that is a minute.
       - alert: StintWorkerIdsLow
-        expr: max(last_over_time(stint_id_worker_leases[45s])) > 900
-        for: 5m
+        expr: >-
+          max by (pool) (last_over_time(stint_id_pool_blocked_workers[45s]) / last_over_time(stint_id_pool_workers[45s]))
+          > 0.85
+        for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} of 1,024 Snowflake worker IDs are leased"
-          description: Nothing fails yet. Once all are leased, new nodes can't issue Snowflake IDs.
+          summary: "{{ $value | humanizePercentage }} of the worker IDs in the pool {{ $labels.pool }} are blocked"
+          description: Once all are blocked, new nodes and services that use this pool can't create Snowflake IDs.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintworkeridslow'
 
       # The page "IDs" warns at the same share.

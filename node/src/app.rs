@@ -13,6 +13,7 @@ mod frontend;
 mod limits;
 mod link_settings;
 mod migrate;
+mod own_worker;
 mod serve;
 
 use std::sync::Arc;

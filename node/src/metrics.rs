@@ -39,7 +39,7 @@ pub use keys::KeyMetrics;
 pub use limits::LimitMetrics;
 pub use links::LinkMetrics;
 use process::ProcessMetrics;
-pub use raft::member_metrics;
+pub use raft::{member_metrics, pool_metrics};
 pub use resp::RespMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};
 

@@ -7,6 +7,7 @@
 mod catalogue;
 mod failures;
 mod mapping;
+mod pools;
 
 use std::error::Error;
 use std::sync::Arc;

@@ -19,6 +19,7 @@ pub mod long_reads;
 pub mod namespaces;
 pub mod own_host;
 pub mod passwords;
+pub mod pools;
 pub mod reports;
 pub mod resolve;
 mod single_flight;

@@ -138,19 +138,21 @@ tests:
           - {labels: '{alertname="StintSnowflakeDiscarded",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 25m, exp_samples: []}
 
-  # Many are leased for three minutes during a rolling restart, and later permanently.
+  # Many are blocked for a minute during a rolling restart, and later permanently. Only one of them is leased.
   - name: StintWorkerIdsLow
     interval: 15s
     input_series:
       - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
-      - {series: 'stint_id_worker_leases{job="stint-allocator",instance="a1:9464"}', values: '900x20 950x12 900x20 950x60'}
+      - {series: 'stint_id_worker_leases{job="stint-allocator",instance="a1:9464"}', values: '1x120'}
+      - {series: 'stint_id_pool_workers{job="stint-allocator",instance="a1:9464",pool="billing"}', values: '32x120'}
+      - {series: 'stint_id_pool_blocked_workers{job="stint-allocator",instance="a1:9464",pool="billing"}', values: '27x20 32x4 27x28 28x60'}
     promql_expr_test:
-      - {expr: *firing, eval_time: 8m, exp_samples: []}
+      - {expr: *firing, eval_time: 6m, exp_samples: []}
       - {expr: *firing, eval_time: 13m, exp_samples: []}
       - expr: *firing
         eval_time: 20m
         exp_samples:
-          - {labels: '{alertname="StintWorkerIdsLow",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintWorkerIdsLow",pool="billing",severity="ticket"}', value: 1}
 
   # The quota is doubled after 20 minutes.
   - name: StintNamespaceNearlyUsed

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::json;
-use stint_idgen::allocator::Command;
+use stint_idgen::allocator::{Command, PoolAction};
 use tokio::io::AsyncWriteExt as _;
 
 use crate::ports::clock::Clock;
@@ -47,7 +47,9 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::CreateOrderedNamespace { name, .. }
         | Command::UpdateNamespace { name, .. }
         | Command::RaiseFloor { namespace: name, .. } => !name.is_links(),
-        Command::Repair => true,
+        Command::Repair
+        | Command::MoveEpoch { .. }
+        | Command::Pool { action: PoolAction::Create(_) | PoolAction::Resize(_), .. } => true,
         _ => false,
     }
 }

@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
 use tokio::time::Instant;
 
 use self::proposer::Proposer;
@@ -39,6 +39,7 @@ use super::rpc::{CHANGE_TIMEOUT, path};
 use super::state_machine::{Raft, StateMachine};
 use super::types::{Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
+use crate::ports::clock::Clock;
 use crate::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
@@ -79,6 +80,7 @@ pub struct Group {
     state: StateMachine,
     peers: Peers,
     proposer: Arc<Proposer>,
+    clock: Arc<dyn Clock>,
     pub(crate) admin_log: AdminLog,
     /// When a leader was last heard by this member.
     leader_heard: Mutex<Option<Instant>>,
@@ -158,6 +160,7 @@ impl Group {
             state,
             peers,
             proposer,
+            clock: Arc::clone(&options.clock),
             admin_log: AdminLog { file: options.admin_log, clock: options.clock },
             leader_heard: Mutex::new(None),
             last_status: tokio::sync::Mutex::default(),
@@ -276,6 +279,10 @@ impl Allocator for Group {
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
         Ok(self.full_status())
+    }
+
+    async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
+        Ok(self.pools())
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

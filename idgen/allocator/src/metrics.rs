@@ -49,7 +49,16 @@ pub struct MemberMetrics {
     pub namespace_used: GaugePer<NamespaceName>,
 }
 
-/// A gauge for each member or namespace, which is registered when it is first used.
+/// Metrics of the pools of worker IDs, as one member knows them.
+#[derive(Clone, Debug)]
+pub struct PoolMetrics {
+    /// For each pool, the number of its worker IDs.
+    pub workers: GaugePer<NamespaceName>,
+    /// For each pool, the worker IDs whose last window hasn't ended, released or not.
+    pub blocked: GaugePer<NamespaceName>,
+}
+
+/// A gauge for each member, namespace or pool, which is registered when it is first used.
 #[derive(Clone)]
 pub struct GaugePer<K> {
     register: Arc<dyn Fn(&K) -> Gauge + Send + Sync>,

@@ -13,13 +13,15 @@ use bytes::Bytes;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
 use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
-use super::rpc::{CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, LEADER, OriginRequest, RefusalKind, TIMELINE, path};
+use super::rpc::{
+    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, LEADER, OriginRequest, RefusalKind, StatusOfPools, TIMELINE, path,
+};
 use super::transport::{Connections, Dial};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, CoordinationError, MemberChange, MemberError,
@@ -226,6 +228,11 @@ impl Allocator for RemoteAllocator {
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
         let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
         serde_json::from_slice(&answer).map_err(unreadable)
+    }
+
+    async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
+        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        serde_json::from_slice(&answer).map(|StatusOfPools { worker_pools }| worker_pools).map_err(unreadable)
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

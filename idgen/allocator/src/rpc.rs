@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, WorkerPools};
 
 use super::types::{Member, NodeId};
 
@@ -51,6 +51,14 @@ pub(crate) struct Hello {
     pub(crate) founders: Option<BTreeMap<NodeId, Member>>,
     /// The peers with which the node was told to found a cluster, if it was.
     pub(crate) bootstrapping: Option<BTreeMap<NodeId, String>>,
+}
+
+/// What the answer to [`path::STATUS`] has besides the fields of `ClusterStatus`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StatusOfPools {
+    /// Members of older versions have none.
+    #[serde(default)]
+    pub(crate) worker_pools: WorkerPools,
 }
 
 /// Asks an empty node to join a cluster.

@@ -13,7 +13,7 @@ mod state;
 mod wire;
 
 pub use audit::{AuditEvent, AuditRecord, Auditor};
-pub use command::{Command, HolderId, Stamped};
+pub use command::{Command, HolderId, PoolAction, Stamped};
 pub use name::{NamespaceName, NamespaceNameError};
 pub use namespace::NamespaceSpec;
 pub use origin::{GrantFate, GrantRecord, IdOrigin};
@@ -21,7 +21,8 @@ pub use reply::{Grant, GrantId, LeaseId, NamespaceTotals, Refusal, Reply, Worker
 pub use stamp::{MAX_DRIFT, Stamper};
 pub use state::{
     HOLDER_TTL, HolderStatus, MAX_ENDED_GRANTS, MAX_ENDED_PER_NAMESPACE, MAX_HOLDERS, MAX_IDS_AT_ONCE, MAX_LIVE_GRANTS,
-    MAX_MEMBERS, MAX_NAMESPACES, MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE,
-    NamespaceStatus, Pace, RecentGrants, State, WorkerStatus, WorkerTotals, forgotten_links, repaired_links,
+    MAX_MEMBERS, MAX_NAMESPACES, MAX_POOLS, MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE,
+    NamespaceStatus, Pace, PoolStatus, RecentGrants, State, WorkerPools, WorkerStatus, WorkerTotals, forgotten_links,
+    repaired_links,
 };
 pub use wire::DecodeError;

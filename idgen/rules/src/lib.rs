@@ -13,7 +13,7 @@
 //! - [`lease`]: a worker lease as its holder sees it
 //! - [`pool`]: a node's reserved IDs, issued without a lock
 //! - [`range`]: half-open ranges of IDs
-//! - [`snowflake`]: the layout of Snowflake IDs
+//! - [`snowflake`]: the layout of Snowflake IDs, their epoch, and ranges of worker IDs
 //! - `permutation`: FF1 encryption, which hides the order of link keys in their codes
 
 pub mod allocator;

@@ -8,11 +8,17 @@
 //!
 //! The crate has 42 bits for the timestamp. Stint stores the ID as a negative `i64` key, so the highest bit must be
 //! zero. The 41 bits last until 2087-09-07. After that, [`decode`] returns `None` and no IDs can be issued. This layout
-//! can never change, because stored keys depend on it.
+//! can never change, because stored keys depend on it. Only the IDs for services can have another [`Epoch`].
+
+mod epoch;
+mod range;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+pub use epoch::{Epoch, Epochs, NotAnEpoch};
+pub use range::{NotAWorkerRange, WorkerRange};
 
 /// Timestamp 0 in Unix milliseconds. It is 2017-12-31 16:00 UTC, which is midnight of 2018 in the time zone of the
 /// crate's author.

@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::http::server::{self, bind};
 use crate::lifecycle::Tasks;
-use crate::metrics::{Registry, member_metrics};
+use crate::metrics::{Registry, member_metrics, pool_metrics};
 use crate::ports::error_chain::Chain;
 use crate::ports::spawn::Spawn;
 use crate::service::health::{Allocators, Health};
@@ -77,6 +77,8 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     run(&background, task, Arc::clone(&failure), config.cluster.data_dir.clone());
     let measured = Arc::clone(&member);
     background.start_endless("raft metrics", async move { measured.joined().await.report(&raft_metrics).await });
+    let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
+    background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
     let mut frontend = Frontend::new(config);
     let component = Arc::new(Allocators::new(Arc::clone(&member) as _));
     let health = Health::new(vec![component], Arc::clone(&runtime.clock));

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::Runtime;
 use super::brand::brand;
 use super::link_settings::LinkSettings;
+use super::own_worker::OwnWorker;
 use crate::batch::Batcher;
 use crate::cache::memory::MemoryLinkCache;
 use crate::clicks::{self, ClickOptions, Collector};
@@ -56,6 +57,7 @@ use crate::service::lists::{ListLinks, ReadLists};
 use crate::service::long_reads::LongReads;
 use crate::service::namespaces::ManageNamespaces;
 use crate::service::passwords::Passwords;
+use crate::service::pools::ManagePools;
 use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
 use crate::service::stats::LinkStats;
@@ -177,9 +179,13 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
         // A node with links is ready as soon as it can redirect.
         health = if codec.is_some() { health.with(Optional(warm_up)) } else { health.with(warm_up) };
     }
+    if let Some(worker) = parts.snowflakes.clone().map(OwnWorker) {
+        health = if codec.is_some() { health.with(Optional(worker)) } else { health.with(worker) };
+    }
     IdApi {
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
+        pools: ManagePools::new(Arc::clone(&allocator), audit.clone()),
         namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),
         callers: IdentifyCallers::new(parts.keys, keys),

@@ -20,7 +20,7 @@ use crate::data_dir::{DataDir, SecretKey};
 use crate::domain::access::ApiKeyHash;
 use crate::ids::raft::{RaftIds, links_spec};
 use crate::lifecycle::Tasks;
-use crate::metrics::{IdMetrics, Registry, member_metrics};
+use crate::metrics::{IdMetrics, Registry, member_metrics, pool_metrics};
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::Entropy;
 use crate::ports::link_store::FenceStore;
@@ -242,6 +242,8 @@ fn start_housekeeping(
     background.start("idempotency cleanup", cleanup);
     let measured = Arc::clone(group);
     background.start_endless("raft metrics", async move { measured.report(&raft_metrics).await });
+    let (measured, pools) = (Arc::clone(group), pool_metrics(registry));
+    background.start_endless("pool metrics", async move { measured.report_pools(&pools).await });
     let group = Arc::clone(group);
     background.start_endless("allocator watch", async move {
         let reason = group.failed().await;

@@ -19,7 +19,7 @@ use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
 use super::routes::{
-    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, reports, stats, workers,
+    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, pools, reports, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
@@ -35,6 +35,8 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(namespaces::get_namespace, namespaces::update_namespace))
         .routes(routes!(workers::lease_worker))
         .routes(routes!(workers::renew_worker, workers::release_worker))
+        .routes(routes!(pools::create_pool, pools::list_pools))
+        .routes(routes!(pools::update_pool))
         .routes(routes!(cluster::show_cluster))
         .routes(routes!(cluster::add_member))
         .routes(routes!(cluster::remove_member))

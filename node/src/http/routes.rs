@@ -10,6 +10,7 @@ pub(super) mod ids;
 pub(super) mod keys;
 pub(super) mod links;
 pub(super) mod namespaces;
+pub(super) mod pools;
 pub(super) mod reports;
 pub(super) mod stats;
 pub(super) mod workers;

@@ -36,6 +36,7 @@ use crate::service::links::ManageLinks;
 use crate::service::lists::ReadLists;
 use crate::service::namespaces::ManageNamespaces;
 use crate::service::passwords::Passwords;
+use crate::service::pools::ManagePools;
 use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
 use crate::service::stats::LinkStats;
@@ -52,6 +53,8 @@ pub struct IdApi {
     pub namespaces: ManageNamespaces,
     /// Leases worker IDs.
     pub workers: LeaseWorkers,
+    /// Creates and changes pools of worker IDs.
+    pub pools: ManagePools,
     /// Decodes IDs.
     pub decode: DecodeIds,
     /// Finds out who sends a request.

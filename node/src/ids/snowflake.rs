@@ -12,6 +12,7 @@ mod maker;
 pub(super) mod tests;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -27,7 +28,7 @@ use crate::metrics::SnowflakeMetrics;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource, SNOWFLAKE, SnowflakeError, SnowflakeSource};
+use crate::ports::id_source::{IdError, KeySource, SnowflakeError, SnowflakeSource};
 use crate::ports::spawn::Spawn;
 use maker::{Maker, NotMade};
 
@@ -77,6 +78,7 @@ struct Shared {
     wake: Notify,
     /// Lets draws fail immediately while no lease is available.
     breaker: Breaker,
+    had_lease: AtomicBool,
 }
 
 /// The current lease, if there is one.
@@ -84,6 +86,15 @@ struct Shared {
 enum LeaseState {
     Held(Maker),
     Missing(Obstacle),
+}
+
+/// What IDs are generated for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    /// Link keys, which always have the default epoch, so that their codes keep their length and order.
+    Links,
+    /// IDs for services, which have the cluster's epoch.
+    Services,
 }
 
 /// Why no ID can be generated.
@@ -110,9 +121,6 @@ impl From<Obstacle> for IdError {
 
 impl SnowflakeIds {
     /// Leases a worker ID from `allocator`, and keeps it until the node stops.
-    ///
-    /// # Panics
-    /// Never: the reserved name is valid.
     pub fn start(
         allocator: Arc<dyn Allocator>,
         options: SnowflakeOptions,
@@ -124,11 +132,21 @@ impl SnowflakeIds {
     ) -> Self {
         let lease = Mutex::new(LeaseState::Missing(Obstacle::Unavailable(SnowflakeError::NotLeased)));
         let (changes, wake, breaker) = (watch::Sender::default(), Notify::new(), Breaker::default());
-        let shared =
-            Arc::new(Shared { allocator, options, generators, metrics, clock, entropy, lease, changes, wake, breaker });
+        let shared = Arc::new(Shared {
+            allocator,
+            options,
+            generators,
+            metrics,
+            clock,
+            entropy,
+            lease,
+            changes,
+            wake,
+            breaker,
+            had_lease: AtomicBool::new(false),
+        });
         spawn.spawn("worker lease", Box::pin(lease::run(Arc::clone(&shared), spawn.stopping())));
-        let namespace = SNOWFLAKE.parse().expect("the reserved name is a valid one");
-        Self { shared, namespace }
+        Self { shared, namespace: NamespaceName::snowflake() }
     }
 
     /// Generates `count` IDs in ascending order.
@@ -136,16 +154,16 @@ impl SnowflakeIds {
     /// # Errors
     /// [`IdError::Snowflake`] if no lease arrived in time, or the clock is wrong. The IDs that were already generated
     /// are not used.
-    async fn make(&self, count: u64) -> Result<Vec<u64>, IdError> {
+    async fn make(&self, purpose: Purpose, count: u64) -> Result<Vec<u64>, IdError> {
         let count = usize::try_from(count).map_err(|_| IdError::Exhausted)?;
         let mut drawn = Vec::with_capacity(count.min(MAX_PER_MS as usize));
-        if let Err(obstacle) = self.shared.take(count, &mut drawn) {
+        if let Err(obstacle) = self.shared.take(purpose, count, &mut drawn) {
             let breaker = &self.shared.breaker;
             if obstacle.is_about_lease() && !breaker.admits(self.shared.options.patience) {
                 self.shared.metrics.ids.stalls.increment(1);
                 return Err(obstacle.into());
             }
-            if let Err(obstacle) = self.shared.take_in_time(count, &mut drawn).await {
+            if let Err(obstacle) = self.shared.take_in_time(purpose, count, &mut drawn).await {
                 if obstacle.is_about_lease() {
                     breaker.trip();
                 }
@@ -155,6 +173,11 @@ impl SnowflakeIds {
             drawn.sort_unstable();
         }
         Ok(drawn)
+    }
+
+    /// Whether this node has had a lease since it started.
+    pub fn had_lease(&self) -> bool {
+        self.shared.had_lease.load(Ordering::Relaxed)
     }
 
     /// The worker ID and its time window, if IDs can be generated now.
@@ -176,22 +199,24 @@ impl Shared {
     fn set_lease(&self, lease: LeaseState) {
         if matches!(lease, LeaseState::Held(_)) {
             self.breaker.reset();
+            self.had_lease.store(true, Ordering::Relaxed);
         }
         *self.lease.lock() = lease;
         self.changes.send_replace(());
     }
 
     /// Generates IDs until `drawn` has `count` of them, or no more can be generated for now.
-    fn take(&self, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
+    fn take(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
         while drawn.len() < count {
             let mut lease = self.lease.lock();
             let maker = match &mut *lease {
                 LeaseState::Held(maker) => maker,
                 LeaseState::Missing(obstacle) => return Err(obstacle.clone()),
             };
+            let offset = if purpose == Purpose::Links { 0 } else { maker.epoch().offset() };
             for _ in 0..CHUNK.min(count - drawn.len()) {
                 match maker.make(&*self.clock, &*self.generators) {
-                    Ok(id) => drawn.push(id),
+                    Ok(id) => drawn.push(id + offset),
                     Err(why) => return Err(self.record_obstacle(why)),
                 }
             }
@@ -211,14 +236,14 @@ impl Shared {
     }
 
     /// Generates IDs, and waits as long as waiting can help. The time limit starts again with each ID.
-    async fn take_in_time(&self, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
+    async fn take_in_time(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
         // Subscribes before it reads the lease, so that it doesn't miss a lease that arrives later.
         let mut lease = self.changes.subscribe();
         let mut deadline = Instant::now() + self.options.patience;
         let mut stalled = false;
         loop {
             let before = drawn.len();
-            let Err(obstacle) = self.take(count, drawn) else { return Ok(()) };
+            let Err(obstacle) = self.take(purpose, count, drawn) else { return Ok(()) };
             let now = Instant::now();
             if drawn.len() > before {
                 deadline = now + self.options.patience;
@@ -273,7 +298,7 @@ impl Obstacle {
 #[async_trait]
 impl SnowflakeSource for SnowflakeIds {
     async fn draw(&self, count: u64) -> Result<Vec<u64>, IdError> {
-        let drawn = self.make(count).await?;
+        let drawn = self.make(Purpose::Services, count).await?;
         self.shared.metrics.ids.issued(&self.namespace).increment(count);
         Ok(drawn)
     }
@@ -282,7 +307,7 @@ impl SnowflakeSource for SnowflakeIds {
 #[async_trait]
 impl KeySource for SnowflakeIds {
     async fn next_key(&self) -> Result<Key, IdError> {
-        let drawn = self.make(1).await?;
+        let drawn = self.make(Purpose::Links, 1).await?;
         self.shared.metrics.ids.issued_to_links.increment(1);
         drawn.first().and_then(|&id| Key::from_snowflake(id)).ok_or(IdError::Exhausted)
     }

@@ -1,6 +1,6 @@
 //! The allocators' group, as one member sees it.
 
-use stint_allocator::metrics::{GaugePer, MemberMetrics};
+use stint_allocator::metrics::{GaugePer, MemberMetrics, PoolMetrics};
 
 use super::Registry;
 
@@ -55,10 +55,23 @@ pub fn member_metrics(registry: &Registry) -> MemberMetrics {
             "stint_id_audit_violations_total",
             "Contradictions that the audit found. Any value except 0 is a defect: IDs may have been granted twice.",
         ),
-        worker_leases: gauge("stint_id_worker_leases", "Current leases of Snowflake worker IDs."),
+        worker_leases: gauge("stint_id_worker_leases", "Current leases of worker IDs in the pool `snowflake`."),
         lag: per(registry, "member", "stint_raft_replication_lag_entries"),
         silence: per(registry, "member", "stint_raft_member_silence_seconds"),
         namespace_used: per(registry, "namespace", "stint_id_namespace_used_ratio"),
+    }
+}
+
+/// Registers the metrics of the pools of worker IDs.
+pub fn pool_metrics(registry: &Registry) -> PoolMetrics {
+    registry.describe_gauge("stint_id_pool_workers", "Worker IDs that the pool has.");
+    registry.describe_gauge(
+        "stint_id_pool_blocked_workers",
+        "Worker IDs of the pool that are leased, or were released before the end of their lease.",
+    );
+    PoolMetrics {
+        workers: per(registry, "pool", "stint_id_pool_workers"),
+        blocked: per(registry, "pool", "stint_id_pool_blocked_workers"),
     }
 }
 

@@ -221,8 +221,8 @@ pub enum SnowflakeError {
     /// The lease has ended or was lost.
     #[error("the worker lease has ended, and the allocator hasn't granted a new one")]
     LeaseOver,
-    /// Other nodes have leased every worker ID.
-    #[error("every worker ID is leased; the first one may become free at {free_at_ms} (Unix time in ms)")]
+    /// Every worker ID of the pool `snowflake` is leased, or blocked by a released lease.
+    #[error("every worker ID is leased or blocked; the first one may become free at {free_at_ms} (Unix time in ms)")]
     NoWorkerFree {
         /// When one may become free, by the allocator's clock, in Unix milliseconds.
         free_at_ms: u64,

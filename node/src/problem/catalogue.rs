@@ -74,6 +74,8 @@ problems! {
     KeyNotFound: "key-not-found", NOT_FOUND, "There is no such API key";
     /// The worker lease has ended, or never existed. Stop using its worker ID, and request a new lease.
     LeaseNotFound: "lease-not-found", NOT_FOUND, "There is no such lease";
+    /// No pool of worker IDs has this name. Create it with `POST /api/v1/pools`.
+    PoolNotFound: "pool-not-found", NOT_FOUND, "There is no such pool";
     /// The path exists, but not with this method. The `Allow` header lists the allowed ones.
     MethodNotAllowed: "method-not-allowed", METHOD_NOT_ALLOWED, "The method is not allowed here";
     /// The body did not arrive in time.
@@ -85,6 +87,10 @@ problems! {
     NamespaceDiffers: "namespace-differs", CONFLICT, "The namespace has other settings";
     /// The maximum number of namespaces is reached. Each one permanently takes some of the allocators' memory.
     TooManyNamespaces: "too-many-namespaces", CONFLICT, "There are too many namespaces";
+    /// The pool already exists with other worker IDs, or already has an earlier epoch.
+    PoolDiffers: "pool-differs", CONFLICT, "The pool has other settings";
+    /// The maximum number of pools is reached. Each one permanently takes some of the allocators' memory.
+    TooManyPools: "too-many-pools", CONFLICT, "There are too many pools";
     /// The namespace has no IDs left. Numbering doesn't start again.
     IdsExhausted: "ids-exhausted", CONFLICT, "No IDs are left";
     /// Nodes have received as many IDs as the namespace's quota allows. An admin can raise the quota.

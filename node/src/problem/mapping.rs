@@ -20,7 +20,6 @@ use crate::service::links::LinkError;
 use crate::service::long_reads::ReadError;
 use crate::service::namespaces::{INT53_LIMIT, NamespaceError};
 use crate::service::targets::TargetRefusal;
-use crate::service::workers::LeaseError;
 use crate::shares::Busy;
 
 impl From<TargetUrlError> for Problem {
@@ -113,22 +112,13 @@ impl From<IdError> for Problem {
                 "ordered",
                 format!("{refusal}, which can't be changed; use another name"),
             ),
-            IdError::Refused(Refusal::BadLeaseDuration { shortest_ms, longest_ms }) => {
-                let detail = format!("use a duration of {} to {} seconds", shortest_ms / 1000, longest_ms / 1000);
-                Self::field(ProblemKind::InvalidField, "duration_s", detail)
-            }
-            IdError::Refused(Refusal::NoWorkerFree { .. }) => {
-                Self::new(ProblemKind::Unavailable, "all worker IDs are leased; try again when a lease has ended")
-            }
-            IdError::Refused(Refusal::LeaseNotLive(_)) => {
-                Self::new(ProblemKind::LeaseNotFound, "the lease has ended; get a new one with POST /api/v1/workers")
-            }
             IdError::Allocator(error) => error.into(),
             IdError::Fence(error @ StoreError::Refused { .. }) => error.into(),
             IdError::Stalled { .. } | IdError::Fence(_) | IdError::Snowflake(_) => {
                 Self::new(ProblemKind::Unavailable, "no new IDs are available at the moment; nothing was changed")
                     .caused_by(error)
             }
+            IdError::Refused(ref refusal) if let Some(problem) = super::pools::refused(refusal) => problem,
             IdError::Refused(_) | IdError::LaneTaken => {
                 Self::new(ProblemKind::Internal, "the source of IDs refused to issue any").caused_by(error)
             }
@@ -314,16 +304,6 @@ impl From<ReadError> for Problem {
             ReadError::Denied(error) => error.into(),
             ReadError::Busy(error) => error.into(),
             ReadError::Store(error) => error.into(),
-        }
-    }
-}
-
-impl From<LeaseError> for Problem {
-    fn from(error: LeaseError) -> Self {
-        match error {
-            LeaseError::Foreign(error) => error.into(),
-            LeaseError::BadName => Self::new(ProblemKind::LeaseNotFound, error.to_string()),
-            LeaseError::Source(error) => error.into(),
         }
     }
 }

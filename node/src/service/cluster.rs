@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, PoolStatus};
 
 use super::health::{Check, Health};
 use crate::domain::permit::{Administer, Permit};
@@ -99,6 +99,8 @@ pub struct Overview {
     pub has_allocators: bool,
     /// The allocators, if one of them has answered.
     pub allocators: Option<ClusterStatus>,
+    /// Their pools of worker IDs.
+    pub pools: Vec<PoolStatus>,
 }
 
 /// An allocator.
@@ -145,7 +147,12 @@ impl InspectCluster {
     /// The current state. Only the allocators are asked, for 1.5 s at most.
     pub async fn inspect(&self, _: &Permit<Administer>) -> Overview {
         let has_allocators = self.known.has_allocators();
-        let allocators = if has_allocators { self.allocator.status().await.ok() } else { None };
+        let (allocators, pools) = if has_allocators {
+            let (status, pools) = tokio::join!(self.allocator.status(), self.allocator.worker_pools());
+            (status.ok(), pools.map(|all| all.pools).unwrap_or_default())
+        } else {
+            (None, Vec::new())
+        };
         Overview {
             node: self.known.node().to_owned(),
             at: UnixMs::from_clock(self.clock.unix_ms()),
@@ -156,6 +163,7 @@ impl InspectCluster {
             reserved: self.known.reserved(),
             has_allocators,
             allocators,
+            pools,
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use stint_idgen::allocator::{GrantFate, GrantRecord, IdOrigin, NamespaceName, NamespaceSpec, Refusal};
-use stint_idgen::snowflake::{self, Snowflake};
+use stint_idgen::snowflake::{self, Epochs, Snowflake};
 use stint_idgen::{IdRange, Key, KeyCodec, Lane, base62};
 
 use crate::domain::access::Scope;
@@ -97,12 +98,14 @@ pub enum IdState {
 pub struct DecodeIds {
     allocator: Arc<dyn Allocator>,
     codec: Option<Arc<KeyCodec>>,
+    /// The last answer of the allocators, with which Snowflake IDs are decoded while they are down.
+    epochs: Mutex<Epochs>,
 }
 
 impl DecodeIds {
     /// Creates a decoder that asks `allocator`, and uses `codec` for the codes of links. Nodes without links have none.
-    pub const fn new(allocator: Arc<dyn Allocator>, codec: Option<Arc<KeyCodec>>) -> Self {
-        Self { allocator, codec }
+    pub fn new(allocator: Arc<dyn Allocator>, codec: Option<Arc<KeyCodec>>) -> Self {
+        Self { allocator, codec, epochs: Mutex::default() }
     }
 
     /// Decodes `text`. It is read as a decimal number if it has only digits and `is_base62` is false, otherwise as
@@ -134,7 +137,11 @@ impl DecodeIds {
         }
         let id = if is_decimal { decimal()? } else { base62::decode(text.as_bytes()).ok_or(DecodeError::Malformed)? };
         let trace = if namespace.as_str() == SNOWFLAKE {
-            let parts = snowflake::decode(id).ok_or_else(|| foreign(namespace, id, "Snowflake IDs are below 2^63"))?;
+            if let Ok(pools) = self.allocator.worker_pools().await {
+                *self.epochs.lock() = pools.epochs;
+            }
+            let epoch = self.epochs.lock().of(id);
+            let parts = epoch.decode(id).ok_or_else(|| foreign(namespace, id, "Snowflake IDs are below 2^63"))?;
             Trace::Snowflake(parts)
         } else {
             let spec = self.spec(namespace).await?;
@@ -153,8 +160,9 @@ impl DecodeIds {
         codec: &KeyCodec,
     ) -> Result<DecodedId, DecodeError> {
         let id = key.get().unsigned_abs();
-        if key.get() < 0 {
-            return Err(foreign(namespace, id, "it is a Snowflake ID; ask for it in the namespace `snowflake`"));
+        let code = Some(codec.code(key).as_str().to_owned());
+        if let Some(parts) = snowflake::decode(id).filter(|_| key.get() < 0) {
+            return Ok(DecodedId { id, code, trace: Trace::Snowflake(parts) });
         }
         let counter = match Lane::locate(key) {
             Some((Lane::Raft, counter)) => counter,
@@ -166,7 +174,7 @@ impl DecodeIds {
         // For the allocator, the IDs of `links` are the counters of the lane.
         let found = self.trace(namespace, (counter, counter), run_of_keys).await?;
         let trace = found.ok_or_else(|| foreign(namespace, id, "it is outside the namespace's range"))?;
-        Ok(DecodedId { id, code: Some(codec.code(key).as_str().to_owned()), trace })
+        Ok(DecodedId { id, code, trace })
     }
 
     async fn spec(&self, namespace: &NamespaceName) -> Result<NamespaceSpec, DecodeError> {

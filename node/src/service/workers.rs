@@ -6,13 +6,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use stint_idgen::allocator::{Command, HolderId, LeaseId, Reply, WorkerLease};
-use stint_idgen::snowflake::WorkerId;
+use stint_idgen::allocator::{Command, HolderId, LeaseId, NamespaceName, PoolAction, Refusal, Reply, WorkerLease};
+use stint_idgen::snowflake::{Epoch, WorkerId};
 
 use crate::domain::identity::{ForeignNamespace, Identity};
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::id_source::{IdError, SNOWFLAKE};
+use crate::ports::id_source::IdError;
 
 /// Leases, renews and releases worker IDs.
 #[derive(Debug)]
@@ -21,18 +21,31 @@ pub struct LeaseWorkers {
     entropy: Arc<dyn Entropy>,
 }
 
-/// The name of a lease for clients, such as `17-42-9f86…`: its worker ID, its number and its holder.
-#[derive(Clone, Copy, Debug)]
+/// A lease that was granted or renewed.
+#[derive(Clone, Debug)]
+pub struct Leased {
+    /// The pool of its worker ID.
+    pub pool: NamespaceName,
+    /// The lease.
+    pub lease: WorkerLease,
+    /// The epoch of the cluster's own Snowflake IDs.
+    pub epoch: Epoch,
+}
+
+/// The name of a lease for clients, such as `17-42-9f86…-billing`: its worker ID, its number, its holder, and its pool
+/// unless that is `snowflake`.
+#[derive(Clone, Debug)]
 pub struct LeaseName {
     worker: WorkerId,
     lease: LeaseId,
     holder: HolderId,
+    pool: NamespaceName,
 }
 
 /// Why a lease wasn't given, renewed or released.
 #[derive(Debug, thiserror::Error)]
 pub enum LeaseError {
-    /// The sender may not have Snowflake IDs.
+    /// The sender may not use the pool. The names of pools count as those of namespaces.
     #[error(transparent)]
     Foreign(#[from] ForeignNamespace),
     /// The text isn't the name of a lease.
@@ -49,23 +62,26 @@ impl LeaseWorkers {
         Self { allocator, entropy }
     }
 
-    /// Leases a worker ID, under the name of the sender's API key.
+    /// Leases a worker ID of `pool`, under the name of the sender's API key.
     ///
     /// # Errors
-    /// [`LeaseError`] if the duration isn't allowed, no worker ID is free, or the allocators don't respond.
-    pub async fn lease(&self, by: &Identity, duration_ms: u64) -> Result<WorkerLease, LeaseError> {
-        check(by)?;
+    /// [`LeaseError`] if the duration isn't allowed, there is no such pool, none of its worker IDs is free, or the
+    /// allocators don't respond.
+    pub async fn lease(&self, by: &Identity, pool: NamespaceName, duration_ms: u64) -> Result<Leased, LeaseError> {
+        by.check(&pool)?;
         let holder = HolderId(u128::from_be_bytes(random_128(&*self.entropy)));
-        Ok(self.submit(Command::LeaseWorker { holder, label: by.name.to_string(), request: 1, duration_ms }).await?)
+        let action = PoolAction::Lease { holder, label: by.name.to_string(), request: 1, duration_ms };
+        Ok(Leased::new(&self.submit(&pool, action).await?, pool))
     }
 
     /// Lets a lease last for at least `duration_ms` from now.
     ///
     /// # Errors
     /// [`LeaseError`] if the duration isn't allowed, the lease has ended, or the allocators don't respond.
-    pub async fn renew(&self, by: &Identity, name: &str, duration_ms: u64) -> Result<WorkerLease, LeaseError> {
-        let LeaseName { worker, lease, holder } = find(by, name)?;
-        Ok(self.submit(Command::RenewWorker { holder, worker, lease, duration_ms }).await?)
+    pub async fn renew(&self, by: &Identity, name: &str, duration_ms: u64) -> Result<Leased, LeaseError> {
+        let LeaseName { worker, lease, holder, pool } = find(by, name)?;
+        let reply = self.submit(&pool, PoolAction::Renew { holder, worker, lease, duration_ms }).await;
+        Ok(Leased::new(&reply.map_err(|error| ended(error, lease))?, pool))
     }
 
     /// Ends a lease.
@@ -73,51 +89,62 @@ impl LeaseWorkers {
     /// # Errors
     /// [`LeaseError`] if the allocators don't know the lease, or don't respond.
     pub async fn release(&self, by: &Identity, name: &str) -> Result<(), LeaseError> {
-        let LeaseName { worker, lease, holder } = find(by, name)?;
-        match self.allocator.submit(Command::ReleaseWorker { holder, worker, lease }).await.map_err(IdError::from)? {
-            Reply::Refused(refusal) => Err(IdError::Refused(refusal).into()),
-            _ => Ok(()),
-        }
+        let LeaseName { worker, lease, holder, pool } = find(by, name)?;
+        let reply = self.submit(&pool, PoolAction::Release { holder, worker, lease }).await;
+        Ok(reply.map(drop).map_err(|error| ended(error, lease))?)
     }
 
-    async fn submit(&self, command: Command) -> Result<WorkerLease, IdError> {
-        match self.allocator.submit(command).await? {
-            Reply::WorkerLeased(lease) | Reply::WorkerRenewed(lease) => Ok(lease),
+    async fn submit(&self, pool: &NamespaceName, action: PoolAction) -> Result<Reply, IdError> {
+        match self.allocator.submit(Command::for_pool(pool.clone(), action)).await? {
             Reply::Refused(refusal) => Err(IdError::Refused(refusal)),
-            reply => unreachable!("unexpected reply to a request for a lease: {reply:?}"),
+            reply => Ok(reply),
         }
     }
 }
 
-impl From<WorkerLease> for LeaseName {
-    fn from(WorkerLease { worker, lease, holder, .. }: WorkerLease) -> Self {
-        Self { worker, lease, holder }
+impl Leased {
+    fn new(reply: &Reply, pool: NamespaceName) -> Self {
+        let (lease, epoch) = reply.worker_lease().expect("the reply to a request for a lease has one");
+        Self { pool, lease, epoch }
+    }
+
+    /// The name with which clients renew and release it.
+    pub fn name(&self) -> LeaseName {
+        let WorkerLease { worker, lease, holder, .. } = self.lease;
+        LeaseName { worker, lease, holder, pool: self.pool.clone() }
+    }
+}
+
+/// A lease has ended if a restore has forgotten its pool.
+fn ended(error: IdError, lease: LeaseId) -> IdError {
+    match error {
+        IdError::Refused(Refusal::UnknownPool(_)) => IdError::Refused(Refusal::LeaseNotLive(lease)),
+        error => error,
     }
 }
 
 fn find(sender: &Identity, name: &str) -> Result<LeaseName, LeaseError> {
-    check(sender)?;
-    LeaseName::parse(name).ok_or(LeaseError::BadName)
-}
-
-fn check(sender: &Identity) -> Result<(), ForeignNamespace> {
-    sender.check(&SNOWFLAKE.parse().expect("the name is valid"))
+    let name = LeaseName::parse(name);
+    sender.check(&name.as_ref().map_or_else(NamespaceName::snowflake, |name| name.pool.clone()))?;
+    name.ok_or(LeaseError::BadName)
 }
 
 impl LeaseName {
     /// Reads a name. `None` if no lease can have it.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut parts = text.splitn(3, '-');
+        let mut parts = text.splitn(4, '-');
         Some(Self {
             worker: WorkerId::new(parts.next()?.parse().ok()?).ok()?,
             lease: LeaseId(parts.next()?.parse().ok()?),
             holder: HolderId(u128::from_str_radix(parts.next()?, 16).ok()?),
+            pool: parts.next().map_or_else(|| Ok(NamespaceName::snowflake()), str::parse).ok()?,
         })
     }
 }
 
 impl fmt::Display for LeaseName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{:032x}", self.worker.get(), self.lease.0, self.holder.0)
+        write!(f, "{}-{}-{:032x}", self.worker.get(), self.lease.0, self.holder.0)?;
+        if self.pool.is_snowflake() { Ok(()) } else { write!(f, "-{}", self.pool) }
     }
 }

@@ -56,6 +56,7 @@ async fn a_snowflake_id_says_its_time_worker_and_number() {
     let decoded = client.get("/api/v1/ids/1020616769536020487?namespace=snowflake").await.json();
     let says = json!({
         "timestamp": "2025-09-17T00:46:40.000Z", "timestamp_ms": 1_758_070_000_000_u64, "worker": 5, "sequence": 7,
+        "epoch_ms": 1_514_736_000_000_u64,
     });
     assert_eq!((&decoded["snowflake"], &decoded["id"]["string"]), (&says, &json!("1020616769536020487")));
     assert!(decoded.get("status").is_none());

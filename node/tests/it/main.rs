@@ -39,6 +39,7 @@ mod operator_pages;
 mod options;
 mod pages;
 mod permissions;
+mod pools;
 mod previews;
 mod qr;
 mod real_urls;

@@ -8,7 +8,7 @@ use tokio::time::interval;
 
 use super::Group;
 use super::leader::silence;
-use crate::metrics::MemberMetrics;
+use crate::metrics::{MemberMetrics, PoolMetrics};
 
 /// How often the gauges are set.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -21,6 +21,18 @@ impl Group {
         loop {
             ticks.tick().await;
             self.report_once(metrics, &mut term);
+        }
+    }
+
+    /// Updates the metrics of the pools; never returns.
+    pub async fn report_pools(&self, metrics: &PoolMetrics) {
+        let mut ticks = interval(REPORT_INTERVAL);
+        loop {
+            ticks.tick().await;
+            for pool in self.pools().pools {
+                metrics.workers.set(pool.name.clone(), pool.workers.size().into());
+                metrics.blocked.set(pool.name, pool.blocked.into());
+            }
         }
     }
 

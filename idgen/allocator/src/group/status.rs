@@ -7,10 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
+use serde::Serialize;
+use stint_idgen::allocator::WorkerPools;
 use tokio::time::{Instant, sleep_until};
 
 use super::super::codec::decode_record;
-use super::super::rpc::path;
+use super::super::rpc::{StatusOfPools, path};
 use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use super::leader::{CONTACT_TIMEOUT, silence};
@@ -22,6 +24,15 @@ const LEADER_TIMEOUT: Duration = Duration::from_millis(300);
 const STATUS_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of processes that the status lists.
 const LISTED_HOLDERS: usize = 100;
+
+/// The answer to a request for the status.
+#[derive(Serialize)]
+struct Answer {
+    #[serde(flatten)]
+    cluster: ClusterStatus,
+    #[serde(flatten)]
+    pools: StatusOfPools,
+}
 
 impl Group {
     /// The current leader. Another member that leads confirms this, because only the leader knows whether a majority
@@ -52,7 +63,8 @@ impl Group {
             sleep_until(*began + STATUS_INTERVAL).await;
         }
         let began = Instant::now();
-        let status = serde_json::to_vec(&self.full_status()).expect("a value in memory always has a JSON form");
+        let answer = Answer { cluster: self.full_status(), pools: StatusOfPools { worker_pools: self.pools() } };
+        let status = serde_json::to_vec(&answer).expect("a value in memory always has a JSON form");
         let status = Bytes::from(status);
         *last = Some((began, status.clone()));
         status
@@ -86,6 +98,12 @@ impl Group {
             namespaces,
             activity: self.activity(&metrics),
         }
+    }
+
+    /// The pools of worker IDs, as this member knows them.
+    pub(super) fn pools(&self) -> WorkerPools {
+        let now_ms = self.clock.unix_ms();
+        self.state.read(|replica| replica.state.worker_pools(now_ms))
     }
 
     /// What happened lately, as this member knows it.

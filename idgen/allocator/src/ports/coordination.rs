@@ -8,6 +8,7 @@ use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
     AuditRecord, Command, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, RecentGrants, Reply,
+    WorkerPools,
 };
 
 /// Audit records in the order in which they are committed. An error ends the stream.
@@ -36,6 +37,15 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`CoordinationError`] if no member responds.
     async fn status(&self) -> Result<ClusterStatus, CoordinationError>;
+
+    /// The pools of worker IDs and the epoch, as known to the member that responds. An allocator that has no pools
+    /// answers like a new cluster.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
+        Ok(WorkerPools::default())
+    }
 
     /// Finds the origin of an ID, as known to the member that responds. `None` if there is no such namespace.
     ///
@@ -139,7 +149,7 @@ pub struct ClusterStatus {
     pub voters: Vec<u64>,
     /// All members, sorted by number.
     pub members: Vec<MemberStatus>,
-    /// The number of worker leases that have neither been released nor expired.
+    /// The number of leases of the pool `snowflake` that have neither been released nor expired.
     pub worker_leases: u64,
     /// The number of contradictions found by the audit of the member that responded. Anything but 0 is a defect.
     pub audit_violations: u64,

@@ -1,21 +1,23 @@
 //! The commands of the allocator, and their encoding.
 
+mod pool;
 mod v1;
 
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, DecodeError};
 use super::{GrantId, LeaseId, NamespaceName, NamespaceSpec};
-use crate::snowflake::WorkerId;
+use crate::snowflake::{Epoch, WorkerId};
 
+pub use pool::PoolAction;
 pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-const ENTRY_VERSION: u8 = 5;
+const ENTRY_VERSION: u8 = 6;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 4;
+const COMMAND_VERSION: u8 = 5;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -68,8 +70,8 @@ pub enum Command {
         /// A timeline that a node has seen.
         timeline: u64,
     },
-    /// Leases a worker ID for Snowflake IDs. Idempotent by holder and request number. A holder has only one lease: a
-    /// new request releases the previous one.
+    /// Leases a worker ID of the pool `snowflake`. Idempotent by holder and request number. A holder has only one
+    /// lease: a new request releases the previous one.
     LeaseWorker {
         /// The holder that sends the request.
         holder: HolderId,
@@ -144,6 +146,19 @@ pub enum Command {
     Restore,
     /// Like [`Command::Restore`], and also skips all IDs to which the restore of an older copy may have led.
     Repair,
+    /// Creates, changes or uses a pool of worker IDs. Build this with [`Command::for_pool`].
+    Pool {
+        /// The pool. `snowflake` always exists.
+        name: NamespaceName,
+        /// What to do.
+        action: PoolAction,
+    },
+    /// Moves the epoch of the Snowflake IDs for services to an earlier time. Holders learn it with their next lease or
+    /// renewal. Repeating it does no harm.
+    MoveEpoch {
+        /// The new epoch.
+        epoch: Epoch,
+    },
 }
 
 /// A command with the leader's timestamp. It is an entry of the replicated log.
@@ -165,10 +180,11 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
-            Self::Restore | Self::Repair => 0,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 1,
-            Self::SkipAhead { .. } => 2,
-            _ => 3,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 0,
+            Self::Restore | Self::Repair => 1,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 2,
+            Self::SkipAhead { .. } => 3,
+            _ => 4,
         }
     }
 

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 const MAX_LENGTH: usize = 64;
 const LINKS: &str = "links";
+const SNOWFLAKE: &str = "snowflake";
 
-/// The name of a namespace: 1 to 64 characters of `a-z0-9._-`, starting with a letter.
+/// The name of a namespace, or of a pool of worker IDs: 1 to 64 characters of `a-z0-9._-`, starting with a letter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct NamespaceName(String);
@@ -42,6 +43,16 @@ impl NamespaceName {
     /// Whether this is the namespace of links.
     pub fn is_links(&self) -> bool {
         self.0 == LINKS
+    }
+
+    /// The namespace of Snowflake IDs, and the pool of their worker IDs.
+    pub fn snowflake() -> Self {
+        Self(SNOWFLAKE.to_owned())
+    }
+
+    /// Whether this is [`Self::snowflake`].
+    pub fn is_snowflake(&self) -> bool {
+        self.0 == SNOWFLAKE
     }
 
     /// The name.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::wire::{self, DecodeError};
 use super::{HolderId, NamespaceName, NamespaceSpec};
 use crate::IdRange;
-use crate::snowflake::WorkerId;
+use crate::snowflake::{Epoch, WorkerId, WorkerRange};
 
 /// The version of replies between nodes. In version 1, replies with namespace settings have fewer fields, so they are
 /// refused as corrupt.
@@ -108,6 +108,21 @@ pub enum Reply {
         /// The time in milliseconds.
         ms: u64,
     },
+    /// Replaces [`Reply::WorkerLeased`] and [`Reply::WorkerRenewed`] once the epoch was moved. Nodes that know no
+    /// epochs can't read it, so they issue no IDs with the wrong one.
+    WorkerWithEpoch {
+        /// The granted or renewed lease.
+        lease: WorkerLease,
+        /// The epoch at the time of the grant or renewal.
+        epoch: Epoch,
+    },
+    /// The pool has the requested worker IDs.
+    Pool {
+        /// Whether this command created it.
+        created: bool,
+    },
+    /// The epoch is the requested one.
+    EpochMoved,
 }
 
 /// Why a command was refused. A refusal uses no IDs. The allocator can remember it as the reply to a request number.
@@ -207,9 +222,35 @@ pub enum Refusal {
     /// The command asks for more IDs than can ever be taken at once.
     #[error("at most {0} IDs can be taken at once")]
     TooManyAtOnce(u64),
+    /// There is no pool with this name.
+    #[error("there is no pool `{0}`")]
+    UnknownPool(NamespaceName),
+    /// The pool already exists with other worker IDs.
+    #[error("the pool `{name}` already exists with the worker IDs {workers}")]
+    PoolDiffers {
+        /// Its name.
+        name: NamespaceName,
+        /// Its worker IDs.
+        workers: WorkerRange,
+    },
+    /// The maximum number of pools is reached.
+    #[error("the limit of {0} pools is reached")]
+    TooManyPools(u32),
+    /// The requested epoch is later than the current one, so IDs would fall.
+    #[error("the epoch is {} and can only move earlier, because IDs would fall and repeat", .0.unix_ms())]
+    EpochIsEarlier(Epoch),
 }
 
 impl Reply {
+    /// The lease that was granted or renewed, and the epoch of the Snowflake IDs for services at that time.
+    pub fn worker_lease(&self) -> Option<(WorkerLease, Epoch)> {
+        match *self {
+            Self::WorkerLeased(lease) | Self::WorkerRenewed(lease) => Some((lease, Epoch::default())),
+            Self::WorkerWithEpoch { lease, epoch } => Some((lease, epoch)),
+            _ => None,
+        }
+    }
+
     /// Encodes the reply: a version byte, followed by postcard.
     pub fn encode(&self) -> Vec<u8> {
         wire::encode(REPLY_VERSION, self)

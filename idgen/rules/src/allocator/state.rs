@@ -14,6 +14,7 @@ mod members;
 mod namespaces;
 mod origins;
 mod pace;
+mod pools;
 mod records;
 mod skips;
 mod snapshot;
@@ -28,6 +29,7 @@ use super::{Command, GrantId, NamespaceName, NamespaceSpec, NamespaceTotals, Rep
 use holders::Holders;
 use members::Members;
 use namespaces::Namespace;
+use pools::Pools;
 use records::Records;
 use skips::Restores;
 use workers::Workers;
@@ -35,6 +37,7 @@ use workers::Workers;
 pub use activity::{HolderStatus, RecentGrants};
 pub use members::MAX_MEMBERS;
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
+pub use pools::{MAX_POOLS, PoolStatus, WorkerPools};
 pub use skips::{forgotten_links, repaired_links};
 pub use workers::{
     MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE, WorkerStatus, WorkerTotals,
@@ -69,14 +72,18 @@ pub struct State {
     namespaces: BTreeMap<NamespaceName, Namespace>,
     holders: Holders,
     records: Records,
+    /// The leases of the pool `snowflake`.
     workers: Workers,
     members: Members,
     /// The namespaces that grant no blocks. Snapshots have them after the other fields, if there are any.
     #[serde(skip)]
     ordered: BTreeSet<NamespaceName>,
-    /// What restores have skipped. Snapshots have it at their end, if there was a restore.
+    /// What restores have skipped. Snapshots have it next, if there was a restore.
     #[serde(skip)]
     restores: Restores,
+    /// The pools' worker IDs, and the epoch. Snapshots have them at their end, if any was set.
+    #[serde(skip)]
+    pools: Pools,
 }
 
 /// The current state of a namespace.
@@ -114,14 +121,12 @@ impl State {
                 self.timeline = self.timeline.max(*timeline);
                 Ok(Reply::Timeline(self.timeline))
             }
-            Command::LeaseWorker { holder, label, request, duration_ms } => {
-                self.lease_worker(*holder, label, *request, *duration_ms)
-            }
-            Command::RenewWorker { holder, worker, lease, duration_ms } => {
-                self.renew_worker(*holder, (*worker, *lease), *duration_ms)
-            }
+            Command::LeaseWorker { .. }
+            | Command::RenewWorker { .. }
+            | Command::ReleaseWorker { .. }
+            | Command::Pool { .. } => self.apply_to_pool(&entry.command),
+            Command::MoveEpoch { epoch } => self.move_epoch(*epoch),
             Command::UpdateNamespace { name, quota, max_block } => self.update_namespace(name, *quota, *max_block),
-            Command::ReleaseWorker { holder, worker, lease } => self.release_worker(*holder, *worker, *lease),
             Command::AdmitMember { node_id, incarnation } => self.admit_member(*node_id, *incarnation),
             Command::SkipAhead { restored } => Ok(self.skip_ahead(last_ms, *restored)),
             Command::Restore => Ok(self.restore(last_ms)),

@@ -7,18 +7,30 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::WorkerLease;
-use stint_idgen::snowflake::{EPOCH_MS, SEQUENCE_BITS, TIMESTAMP_BITS, WORKER_BITS};
+use stint_idgen::allocator::NamespaceName;
+use stint_idgen::snowflake::{SEQUENCE_BITS, TIMESTAMP_BITS, WORKER_BITS};
 use utoipa::ToSchema;
 
 use crate::domain::permit::UseIds;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
-use crate::http::extract::{Authenticated, JsonBody};
+use crate::http::extract::{Authenticated, JsonBody, parse_optional};
 use crate::http::state::IdApi;
-use crate::service::workers::LeaseName;
+use crate::service::workers::Leased;
 
-/// A request for a lease, or for its renewal.
+/// A request for a lease.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct NewWorkerLeaseRequest {
+    /// The pool from which to lease a worker ID. IDs are unique only within a pool.
+    #[schema(default = "snowflake", pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "snowflake")]
+    pool: Option<String>,
+    /// How long the lease should last from now, in seconds.
+    #[schema(default = 600, minimum = 10, maximum = 3600)]
+    duration_s: Option<u64>,
+}
+
+/// A request for the renewal of a lease.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct WorkerLeaseRequest {
@@ -32,6 +44,8 @@ pub(in crate::http) struct WorkerLeaseRequest {
 pub(in crate::http) struct WorkerLeaseResponse {
     /// The worker ID, 0 to 1023.
     worker: u16,
+    /// Its pool.
+    pool: String,
     /// The name of the lease, with which you renew and release it.
     lease: String,
     /// The first timestamp that an ID may have, in Unix milliseconds.
@@ -44,37 +58,37 @@ pub(in crate::http) struct WorkerLeaseResponse {
     bits: [u32; 3],
 }
 
-impl WorkerLeaseRequest {
-    fn duration_ms(&self) -> u64 {
-        self.duration_s.unwrap_or(600).saturating_mul(1000)
-    }
+fn duration_ms(seconds: Option<u64>) -> u64 {
+    seconds.unwrap_or(600).saturating_mul(1000)
 }
 
-impl From<WorkerLease> for WorkerLeaseResponse {
-    fn from(lease: WorkerLease) -> Self {
+impl From<Leased> for WorkerLeaseResponse {
+    fn from(leased: Leased) -> Self {
         Self {
-            worker: lease.worker.get(),
-            lease: LeaseName::from(lease).to_string(),
-            not_before_ms: lease.not_before_ms,
-            lease_until_ms: lease.lease_until_ms,
-            epoch_ms: EPOCH_MS,
+            worker: leased.lease.worker.get(),
+            lease: leased.name().to_string(),
+            not_before_ms: leased.lease.not_before_ms,
+            lease_until_ms: leased.lease.lease_until_ms,
+            epoch_ms: leased.epoch.unix_ms(),
             bits: [TIMESTAMP_BITS, WORKER_BITS, SEQUENCE_BITS],
+            pool: leased.pool.into(),
         }
     }
 }
 
 /// Lease a worker ID
 ///
-/// Nobody else gets this worker ID for the timestamps from `not_before_ms` up to `lease_until_ms`. Discard every ID
-/// with another timestamp. The API key must allow the namespace `snowflake`.
+/// Nobody else gets this worker ID from this pool for the timestamps from `not_before_ms` up to `lease_until_ms`.
+/// Discard every ID with another timestamp. The API key must allow a namespace with the pool's name.
 #[utoipa::path(
     post,
     path = "/api/v1/workers",
     tag = "Ids",
-    request_body = WorkerLeaseRequest,
+    request_body = NewWorkerLeaseRequest,
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 201, description = "The lease", body = WorkerLeaseResponse),
+        (status = 404, description = "`pool-not-found`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,
@@ -84,16 +98,17 @@ impl From<WorkerLease> for WorkerLeaseResponse {
 pub(in crate::http) async fn lease_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
-    JsonBody(request): JsonBody<WorkerLeaseRequest>,
+    JsonBody(request): JsonBody<NewWorkerLeaseRequest>,
 ) -> Result<(StatusCode, Json<WorkerLeaseResponse>), Problem> {
     let sender = authenticated.permit::<UseIds>()?;
-    let lease = api.workers.lease(&sender, request.duration_ms()).await?;
+    let pool = parse_optional("pool", request.pool)?.unwrap_or_else(NamespaceName::snowflake);
+    let lease = api.workers.lease(&sender, pool, duration_ms(request.duration_s)).await?;
     Ok((StatusCode::CREATED, Json(lease.into())))
 }
 
 /// Renew a worker lease
 ///
-/// The end of a lease never moves back. A lease that has ended can't be renewed.
+/// The end of a lease never moves back. A lease can't be renewed after its end, or if its worker ID has left the pool.
 #[utoipa::path(
     patch,
     path = "/api/v1/workers/{lease}",
@@ -117,7 +132,7 @@ pub(in crate::http) async fn renew_worker(
     JsonBody(request): JsonBody<WorkerLeaseRequest>,
 ) -> Result<Json<WorkerLeaseResponse>, Problem> {
     let sender = authenticated.permit::<UseIds>()?;
-    Ok(Json(api.workers.renew(&sender, &named(lease), request.duration_ms()).await?.into()))
+    Ok(Json(api.workers.renew(&sender, &named(lease), duration_ms(request.duration_s)).await?.into()))
 }
 
 /// Release a worker ID

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::{Command, HolderId, Refusal, Reply, WorkerLease};
+use stint_idgen::snowflake::Epoch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -62,9 +63,11 @@ pub(super) async fn run(shared: Arc<Shared>, stop: CancellationToken) {
 /// Keeps a lease; never returns. It can be dropped at any await, because the current lease is in `shared`.
 async fn keep_lease(shared: &Shared, holder: &mut Holder) {
     loop {
-        let window = lease(shared, holder).await;
+        let (window, epoch) = lease(shared, holder).await;
         tracing::info!(worker = %window.worker(), lease = window.lease().0, "leased a worker ID");
-        shared.set_lease(LeaseState::Held(Maker::new(window, &*shared.generators)));
+        let mut maker = Maker::new(window, &*shared.generators);
+        maker.move_epoch(epoch);
+        shared.set_lease(LeaseState::Held(maker));
         keep_renewing(shared, holder.id).await;
         let (worker, lease) = (window.worker(), window.lease().0);
         tracing::warn!(%worker, lease, "the worker lease has ended; requesting another one");
@@ -76,7 +79,7 @@ async fn keep_lease(shared: &Shared, holder: &mut Holder) {
 ///
 /// The request number stays the same until an answer arrives. So if an answer is lost, the next attempt returns the
 /// same lease, and no worker ID is blocked unused. A refusal is also an answer, so the next attempt has a new number.
-async fn lease(shared: &Shared, holder: &mut Holder) -> WorkerWindow {
+async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
     let mut pauses = Pauses(FIRST_PAUSE);
     loop {
         holder.request += 1;
@@ -87,17 +90,16 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> WorkerWindow {
             request: holder.request,
             duration_ms: shared.duration_ms(),
         };
-        let refusal = match submit_until_answered(shared, &command, &mut pauses).await {
-            Reply::WorkerLeased(granted) => {
+        let refusal = match lease_in(submit_until_answered(shared, &command, &mut pauses).await) {
+            Ok((granted, epoch)) => {
                 let window = WorkerWindow::new(&granted, sent_at);
                 if window.may_issue(shared.clock.monotonic()) {
-                    return window;
+                    return (window, epoch);
                 }
                 pauses.pause().await;
                 continue;
             }
-            Reply::Refused(refusal) => refusal,
-            reply => unreachable!("unexpected reply to a request for a worker ID: {reply:?}"),
+            Err(refusal) => refusal,
         };
         tracing::error!(%refusal, "the allocators refused to lease a worker ID; trying again");
         shared.set_lease(LeaseState::Missing(match refusal {
@@ -167,16 +169,24 @@ async fn renew(
 ) -> Result<bool, RequestError> {
     let (worker, lease) = (window.worker(), window.lease());
     let duration_ms = shared.duration_ms();
-    match request(shared, &Command::RenewWorker { holder, worker, lease, duration_ms }).await? {
-        Reply::WorkerRenewed(renewed) => {
-            shared.renew(&renewed, sent_at);
+    match lease_in(request(shared, &Command::RenewWorker { holder, worker, lease, duration_ms }).await?) {
+        Ok((renewed, epoch)) => {
+            shared.renew(&renewed, epoch, sent_at);
             Ok(true)
         }
-        Reply::Refused(refusal) => {
-            tracing::error!(%worker, %refusal, "the allocators refused to renew the worker lease");
+        // This is also how a node leaves a worker ID that its cluster no longer has.
+        Err(refusal) => {
+            tracing::warn!(%worker, %refusal, "the allocators refused to renew the worker lease");
             Ok(false)
         }
-        reply => unreachable!("unexpected reply to a renewal: {reply:?}"),
+    }
+}
+
+fn lease_in(reply: Reply) -> Result<(WorkerLease, Epoch), Refusal> {
+    match (reply.worker_lease(), reply) {
+        (Some(lease), _) => Ok(lease),
+        (None, Reply::Refused(refusal)) => Err(refusal),
+        (None, reply) => unreachable!("unexpected reply to a request for a lease: {reply:?}"),
     }
 }
 
@@ -213,9 +223,10 @@ impl Shared {
         }
     }
 
-    fn renew(&self, renewed: &WorkerLease, sent_at: Duration) {
+    fn renew(&self, renewed: &WorkerLease, epoch: Epoch, sent_at: Duration) {
         if let LeaseState::Held(maker) = &mut *self.lease.lock() {
             maker.renew(renewed, sent_at);
+            maker.move_epoch(epoch);
         }
         self.changes.send_replace(());
     }

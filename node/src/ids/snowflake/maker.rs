@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::WorkerLease;
-use stint_idgen::snowflake::{END_MS, EPOCH_MS, MAX_PER_MS, Snowflake, decode};
+use stint_idgen::snowflake::{EPOCH_MS, Epoch, MAX_PER_MS, Snowflake, decode};
 
 use super::generator::{Generator, GeneratorFactory};
 use crate::metrics::Discard;
@@ -19,6 +19,8 @@ use crate::ports::id_source::SnowflakeError;
 #[derive(Debug)]
 pub(super) struct Maker {
     window: WorkerWindow,
+    /// The epoch of IDs for services. The generator and link keys always have the default one.
+    epoch: Epoch,
     generator: Box<dyn Generator>,
     last: Option<IssuedId>,
 }
@@ -52,7 +54,7 @@ impl From<NotMade> for SnowflakeError {
 
 impl Maker {
     pub(super) fn new(window: WorkerWindow, generators: &dyn GeneratorFactory) -> Self {
-        Self { window, generator: generators.make(window.worker()), last: None }
+        Self { window, epoch: Epoch::default(), generator: generators.make(window.worker()), last: None }
     }
 
     pub(super) const fn window(&self) -> &WorkerWindow {
@@ -64,7 +66,17 @@ impl Maker {
         self.window.renew(renewed, sent_at);
     }
 
-    /// Generates one ID.
+    /// Uses the epoch that came with this lease or its renewal. A late reply can't move it back.
+    pub(super) fn move_epoch(&mut self, epoch: Epoch) {
+        self.epoch = self.epoch.min(epoch);
+    }
+
+    /// The epoch of IDs for services.
+    pub(super) const fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    /// Generates one ID, with the default epoch.
     pub(super) fn make(&mut self, clock: &dyn Clock, generators: &dyn GeneratorFactory) -> Result<u64, NotMade> {
         self.check(clock).map_err(NotMade::Unavailable)?;
         let Ok(id) = self.generator.generate() else {
@@ -93,7 +105,8 @@ impl Maker {
         if !by.is_zero() {
             return Err(SnowflakeError::ClockWentBack { by });
         }
-        let (from_ms, until_ms) = (self.window.not_before_ms().max(EPOCH_MS), self.window.lease_until_ms().min(END_MS));
+        let (from_ms, until_ms) =
+            (self.window.not_before_ms().max(EPOCH_MS), self.window.lease_until_ms().min(self.epoch.end_ms()));
         if now_ms < from_ms {
             return Err(SnowflakeError::TooEarly { wait: Duration::from_millis(from_ms - now_ms) });
         }
@@ -117,7 +130,9 @@ impl Maker {
     /// Checks whether the contents of `id` allow it to be issued.
     fn validate(&self, id: u64) -> Result<IssuedId, Discard> {
         // 0 fits the layout, but isn't a valid key.
-        let Some(Snowflake { timestamp_ms, worker, .. }) = decode(id).filter(|_| id > 0) else {
+        let Some(Snowflake { timestamp_ms, worker, .. }) =
+            decode(id).filter(|parts| id > 0 && parts.timestamp_ms < self.epoch.end_ms())
+        else {
             return Err(Discard::Layout);
         };
         if worker != self.window.worker() {

@@ -2,6 +2,7 @@
 
 mod holders;
 pub(in crate::ids) mod rig;
+mod settings;
 
 use std::collections::HashSet;
 use std::sync::atomic::Ordering;

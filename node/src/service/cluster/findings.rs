@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, PoolStatus};
 
 use super::{Member, MemberState, Overview, Replica, ReservedIds};
 
@@ -13,8 +13,6 @@ const MIN_HEADROOM: Duration = Duration::from_secs(150);
 const MAX_BEHIND: u64 = 1_000;
 /// A healthy replica is less far behind.
 const MAX_LAG: Duration = Duration::from_secs(10);
-/// From this number of leased worker IDs on, the 1,024 may soon be used up.
-const MANY_WORKERS: u64 = 900;
 
 /// Something that an operator should look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,11 +55,8 @@ pub enum Finding {
     ReplicasBehind(Vec<String>),
     /// Redis doesn't answer.
     RedisDown,
-    /// Most of the Snowflake worker IDs are leased.
-    FewWorkerIds {
-        /// How many are leased.
-        leased: u64,
-    },
+    /// Most worker IDs of a pool are blocked.
+    FewWorkerIds(PoolStatus),
 }
 
 impl Finding {
@@ -108,10 +103,7 @@ impl Overview {
         if self.redis == Some(false) {
             findings.push(Finding::RedisDown);
         }
-        let leased = self.allocators.as_ref().map_or(0, |status| status.worker_leases);
-        if leased > MANY_WORKERS {
-            findings.push(Finding::FewWorkerIds { leased });
-        }
+        findings.extend(self.pools.iter().filter(|pool| pool.is_nearly_blocked()).cloned().map(Finding::FewWorkerIds));
         findings.sort_by_key(|finding| !finding.is_outage());
         findings
     }

@@ -32,6 +32,12 @@ fn reserved(namespace: &str, lasts: Duration) -> ReservedIds {
     ReservedIds { namespace: namespace.parse().unwrap(), from_allocators: true, lasts }
 }
 
+fn pool(blocked: u16) -> PoolStatus {
+    let mut pool = stint_idgen::allocator::WorkerPools::default().pools.remove(0);
+    pool.blocked = blocked;
+    pool
+}
+
 fn healthy() -> Overview {
     let replica = Replica { server: "db-2:5432".to_owned(), is_reachable: true, is_used: true, lag: None };
     Overview {
@@ -43,6 +49,7 @@ fn healthy() -> Overview {
         reserved: vec![reserved("links", LINKS_LAST), reserved("orders", Duration::from_hours(24))],
         has_allocators: true,
         allocators: Some(allocators(&[])),
+        pools: vec![pool(870)],
     }
 }
 
@@ -80,7 +87,7 @@ fn each_fault_is_found() {
         (|it| it.database.replicas[0].is_used = false, Finding::ReplicasUnused(db())),
         (|it| it.database.replicas[0].lag = Some(Duration::from_secs(12)), Finding::ReplicasBehind(db())),
         (|it| it.redis = Some(false), Finding::RedisDown),
-        (|it| it.allocators.as_mut().unwrap().worker_leases = 901, Finding::FewWorkerIds { leased: 901 }),
+        (|it| it.pools = vec![pool(871)], Finding::FewWorkerIds(pool(871))),
     ];
     for (break_something, finding) in faults {
         let mut overview = healthy();

@@ -203,6 +203,14 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
         api.ok(f"DELETE /api/v1/workers/{api.ok('POST /api/v1/workers', {})['lease']}")
+    if api.has("/api/v1/pools"):
+        # Each call makes the epoch earlier, and leases from the pool of the first.
+        epoch = 1_420_070_400_000 - len(issued["tickets"]) * 10**10
+        api.ok("PATCH /api/v1/pools/snowflake", {"first": 128, "size": 128, "epoch_ms": epoch})
+        api.ok("POST /api/v1/pools", {"name": "billing", "first": 16, "size": 16})
+        lease = api.ok("POST /api/v1/workers", {"pool": "billing"})["lease"]
+        api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
+        api.ok(f"DELETE /api/v1/workers/{lease}")
 
 
 class Interview:
@@ -240,6 +248,10 @@ class Interview:
 
     def about_ids(self, issued: dict[str, list[int]]) -> None:
         self.ask("GET /api/v1/cluster", lambda cluster: pick(cluster, "cluster_id", "voters", "audit_violations"))
+        if self.api.has("/api/v1/pools"):
+            lasting = ["name", "first", "size", "epoch_ms"]
+            self.ask("GET /api/v1/pools", lambda body: {"pools": [pick(pool, *lasting) for pool in body["pools"]]})
+            self.ask("GET /api/v1/ids/1020616769536020487?namespace=snowflake")
         for name, ids in issued.items():
             # An unpacked directory is a copy, so IDs skip ahead.
             self.ask(f"GET /api/v1/namespaces/{name}", lambda namespace: without(namespace, "floor", "left"))

@@ -1,9 +1,11 @@
 //! The auditor. It reads each committed log entry once, in order, and reports what contradicts earlier entries.
 
+use std::collections::BTreeMap;
+
 use super::namespaces::SeenNamespaces;
 use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
-use crate::allocator::{Command, Reply, Stamped, State};
+use crate::allocator::{Command, NamespaceName, PoolAction, Reply, Stamped, State};
 
 /// Taken counters get a record when they pass a multiple of this. So the records show how far a namespace has got.
 const TAKEN_PER_RECORD: u64 = 1_000_000;
@@ -12,7 +14,7 @@ const TAKEN_PER_RECORD: u64 = 1_000_000;
 #[derive(Clone, Debug, Default)]
 pub struct Auditor {
     namespaces: SeenNamespaces,
-    workers: SeenWorkers,
+    pools: BTreeMap<NamespaceName, SeenWorkers>,
     /// The highest timestamp seen, in Unix milliseconds.
     now_ms: u64,
     violations: u64,
@@ -21,13 +23,13 @@ pub struct Auditor {
 impl Auditor {
     /// Creates an auditor that starts with the first log entry.
     pub const fn new() -> Self {
-        Self { namespaces: SeenNamespaces::new(), workers: SeenWorkers::new(), now_ms: 0, violations: 0 }
+        Self { namespaces: SeenNamespaces::new(), pools: BTreeMap::new(), now_ms: 0, violations: 0 }
     }
 
     /// Creates an auditor that continues after a snapshot. It assumes that everything granted in the state is correct.
     pub fn resume(state: &State) -> Self {
         let namespaces = SeenNamespaces::resume(state.namespaces(), state.last_grant());
-        Self { namespaces, workers: SeenWorkers::resume(state), now_ms: state.clock_ms(), violations: 0 }
+        Self { namespaces, pools: SeenWorkers::resume(state), now_ms: state.clock_ms(), violations: 0 }
     }
 
     /// The number of records with a violation so far.
@@ -102,28 +104,28 @@ impl Auditor {
         }
     }
 
+    /// The events name no pool, so leases of other pools than `snowflake` get a record only if they are wrong.
     fn worker_event(&mut self, command: &Command, reply: &Reply, violations: &mut Vec<String>) -> Option<AuditEvent> {
-        let (workers, now_ms) = (&mut self.workers, self.now_ms);
-        match (command, reply) {
-            (Command::LeaseWorker { holder, .. }, Reply::WorkerLeased(lease)) => {
-                if workers.knows(lease.lease) {
-                    return None;
-                }
-                workers.lease(*holder, lease, violations);
-                Some(AuditEvent::WorkerLeased(*lease))
+        let (pool, action) = command.pool_action().filter(|_| !matches!(reply, Reply::Refused(_)))?;
+        let (workers, now_ms) = (self.pools.entry(pool.clone()).or_default(), self.now_ms);
+        let event = match (action, reply.worker_lease()) {
+            (PoolAction::Lease { holder, .. }, Some((lease, _))) if !workers.knows(lease.lease) => {
+                workers.lease(holder, &lease, violations);
+                AuditEvent::WorkerLeased(lease)
             }
-            (Command::RenewWorker { .. }, Reply::WorkerRenewed(renewed)) => {
-                if !workers.must_record_renewal(renewed, now_ms) {
-                    return None;
-                }
-                workers.renew(renewed, now_ms, violations);
-                Some(AuditEvent::WorkerRenewed(*renewed))
+            (PoolAction::Renew { .. }, Some((renewed, _))) if workers.must_record_renewal(&renewed, now_ms) => {
+                workers.renew(&renewed, now_ms, violations);
+                AuditEvent::WorkerRenewed(renewed)
             }
-            (&Command::ReleaseWorker { holder, worker, lease }, Reply::WorkerReleased) => {
-                let freed = workers.release(worker, lease, now_ms);
-                freed.then_some(AuditEvent::WorkerReleased { worker, holder })
+            (PoolAction::Release { holder, worker, lease }, _) => {
+                workers.release(worker, lease, now_ms).then_some(AuditEvent::WorkerReleased { worker, holder })?
             }
-            _ => None,
+            _ => return None,
+        };
+        if !pool.is_snowflake() {
+            let first = violations.first_mut()?;
+            *first = format!("in the pool `{pool}`, {first}");
         }
+        Some(event)
     }
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::allocator::{HolderId, LeaseId, State, WorkerLease, WorkerStatus};
+use crate::allocator::{HolderId, LeaseId, NamespaceName, State, WorkerLease, WorkerStatus};
 use crate::snowflake::WorkerId;
 
-/// The last lease of every worker ID seen so far, and the highest lease number.
+/// The last lease of every worker ID of a pool, and the highest lease number.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenWorkers {
     by_id: BTreeMap<WorkerId, LastLease>,
@@ -24,18 +24,14 @@ struct LastLease {
 }
 
 impl SeenWorkers {
-    pub(super) const fn new() -> Self {
-        Self { by_id: BTreeMap::new(), last_lease: LeaseId(0) }
-    }
-
-    pub(super) fn resume(state: &State) -> Self {
-        let by_id: BTreeMap<_, _> = state.last_worker_leases().map(|it| (it.worker, LastLease::resume(&it))).collect();
-        let mut seen = Self { by_id, last_lease: LeaseId(state.worker_totals().granted) };
-        // The other leases have ended. Whether they were released or expired no longer matters.
-        for live in state.worker_leases() {
-            seen.by_id.entry(live.worker).and_modify(|last| last.given_up = false);
-        }
-        seen
+    /// What there is to remember of each pool in a snapshot.
+    pub(super) fn resume(state: &State) -> BTreeMap<NamespaceName, Self> {
+        let pools = state.all_pools().map(|(name, _, workers)| {
+            let leases = workers.last_leases(state.clock_ms());
+            let by_id = leases.map(|(it, is_live)| (it.worker, LastLease::resume(&it, is_live))).collect();
+            (name, Self { by_id, last_lease: workers.last_lease() })
+        });
+        pools.collect()
     }
 
     /// Whether a lease with this number was seen.
@@ -93,9 +89,10 @@ impl LastLease {
         Self { lease, holder, not_before_ms, end_ms, given_up: false }
     }
 
-    const fn resume(status: &WorkerStatus<'_>) -> Self {
+    /// Whether a lease that has ended was released or expired no longer matters.
+    const fn resume(status: &WorkerStatus<'_>, is_live: bool) -> Self {
         let WorkerStatus { lease, holder, not_before_ms, lease_until_ms, .. } = *status;
-        Self { lease, holder, not_before_ms, end_ms: lease_until_ms, given_up: true }
+        Self { lease, holder, not_before_ms, end_ms: lease_until_ms, given_up: !is_live }
     }
 
     const fn is_live(&self, now_ms: u64) -> bool {

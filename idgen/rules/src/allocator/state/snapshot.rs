@@ -6,13 +6,15 @@
 mod v1;
 
 use super::holders::label_is_bounded;
-use super::{MAX_NAMESPACES, Restores, State};
+use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Pools, Restores, State};
 use crate::allocator::Reply;
 use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 4;
+const STATE_VERSION: u8 = 5;
+/// The version without pools and epochs. It is written until one is set, so that older members can read it.
+const UNPOOLED_VERSION: u8 = 4;
 /// The version without restores. It is written until there is one, so that older members can read it.
 const UNRESTORED_VERSION: u8 = 3;
 /// The version without ordered namespaces. It is written until there is one, so that older members can read it.
@@ -21,8 +23,10 @@ const UNORDERED_VERSION: u8 = 2;
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
-        if self.restores != Restores::default() {
-            wire::encode(STATE_VERSION, &(self, &self.ordered, self.restores))
+        if self.pools != Pools::default() {
+            wire::encode(STATE_VERSION, &(self, &self.ordered, self.restores, &self.pools))
+        } else if self.restores != Restores::default() {
+            wire::encode(UNPOOLED_VERSION, &(self, &self.ordered, self.restores))
         } else if self.ordered.is_empty() {
             wire::encode(UNORDERED_VERSION, self)
         } else {
@@ -44,7 +48,13 @@ impl State {
             let state: Self = match version {
                 UNORDERED_VERSION => wire::decode_body(body)?,
                 UNRESTORED_VERSION => wire::decode_body(body).map(|(state, ordered)| Self { ordered, ..state })?,
-                _ => wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?,
+                UNPOOLED_VERSION => {
+                    wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
+                }
+                _ => {
+                    let (state, ordered, restores, pools) = wire::decode_body(body)?;
+                    Self { ordered, restores, pools, ..state }
+                }
             };
             let again = state.encode();
             (state, again)
@@ -74,7 +84,8 @@ impl State {
         self.check_namespaces()?;
         self.records.check(self)?;
         self.check_holders()?;
-        self.workers.check(self.clock_ms)?;
+        self.workers.check(self.clock_ms, MAX_WORKER_HOLDERS)?;
+        self.pools.check(self.clock_ms)?;
         self.members.check()
     }
 

@@ -331,7 +331,7 @@ fn log_entries_are_pinned() {
         let entry = Stamped { at_ms: 300, command };
         assert_eq!((&entry.encode()[..], Stamped::decode(bytes)), (&bytes[..], Ok(entry)));
     }
-    assert_eq!(Stamped::decode(b"\x06\xac"), Err(DecodeError::Newer { found: 6, supported: 5 }));
+    assert_eq!(Stamped::decode(b"\x07\xac"), Err(DecodeError::Newer { found: 7, supported: 6 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -345,13 +345,13 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x05\x09"), Err(DecodeError::Newer { found: 5, supported: 4 }));
+    assert_eq!(Command::decode(b"\x06\x09"), Err(DecodeError::Newer { found: 6, supported: 5 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 
 #[test]
 fn a_damaged_snapshot_never_becomes_a_state_that_breaks_a_rule() {
-    assert_eq!(State::decode(b"\x05"), Err(DecodeError::Newer { found: 5, supported: 4 }));
+    assert_eq!(State::decode(b"\x06"), Err(DecodeError::Newer { found: 6, supported: 5 }));
     for (sample, end) in [SAMPLE, SAMPLE_V1].iter().flat_map(|sample| (0..sample.len()).map(move |end| (sample, end))) {
         assert!(matches!(State::decode(&sample[..end]), Err(DecodeError::Corrupt { .. })), "cut at {end}");
     }

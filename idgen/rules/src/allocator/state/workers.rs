@@ -1,4 +1,4 @@
-//! Worker leases: which holder may create Snowflake IDs with which worker ID, and for which timestamps.
+//! The leases of one pool: which holder may create Snowflake IDs with which worker ID, and for which timestamps.
 //!
 //! **Invariant: the windows `[not_before, lease_until)` of a worker ID never overlap between leases.** This holds
 //! because a lease begins at or after the end of the worker ID's previous lease, even if that one was released early,
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::holders::{bounded_label, label_is_bounded};
 use super::{HOLDER_TTL, State};
 use crate::allocator::{HolderId, LeaseId, Refusal, Reply, WorkerLease};
-use crate::snowflake::{WORKERS, WorkerId};
+use crate::snowflake::{Epoch, WORKERS, WorkerId, WorkerRange};
 
 /// The shortest lease. It leaves time for an election and some retries before a renewal is due. Otherwise every holder
 /// would stop when the leader fails.
@@ -26,8 +26,8 @@ pub const MAX_WORKER_LEASE: Duration = Duration::from_hours(1);
 /// A client that repeatedly leases and releases could also push all windows far into the future.
 pub const MAX_WORKER_WAIT: Duration = Duration::from_mins(1);
 
-/// How many holders' last requests are remembered. Above this, the one that was silent longest is forgotten. There are
-/// more than worker IDs, so that refused requests are remembered too.
+/// How many holders' last requests the pool `snowflake` remembers. Above this, the one that was silent longest is
+/// forgotten. There are more than worker IDs, so that refused requests are remembered too.
 pub const MAX_WORKER_HOLDERS: usize = 4 * WORKERS as usize;
 
 const MIN_LEASE_MS: u64 = MIN_WORKER_LEASE.as_secs() * 1_000;
@@ -35,7 +35,7 @@ const MAX_LEASE_MS: u64 = MAX_WORKER_LEASE.as_secs() * 1_000;
 const MAX_WAIT_MS: u64 = MAX_WORKER_WAIT.as_secs() * 1_000;
 const HOLDER_TTL_MS: u64 = HOLDER_TTL.as_secs() * 1_000;
 
-/// How worker IDs were used.
+/// How the worker IDs of the pool `snowflake` were used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerTotals {
     /// Granted leases.
@@ -69,13 +69,22 @@ pub struct WorkerStatus<'a> {
 
 /// The last lease of every worker ID, and the last reply to each holder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Workers {
+pub(in crate::allocator) struct Workers {
     last_lease: u64,
     renewed: u64,
     released: u64,
-    /// Sorted by worker ID. New worker IDs are used in order, so this contains the first ones without gaps.
+    /// Indexed by worker ID, up to the highest that was ever leased. The others have [`Slot::UNUSED`].
     slots: Vec<Slot>,
     requests: BTreeMap<HolderId, LastRequest>,
+}
+
+/// What decides a request, besides the earlier leases.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Terms {
+    pub(super) now_ms: u64,
+    pub(super) range: WorkerRange,
+    pub(super) epoch: Epoch,
+    pub(super) most_holders: usize,
 }
 
 /// The last lease of a worker ID.
@@ -100,43 +109,56 @@ struct LastRequest {
 }
 
 impl State {
-    /// The totals of all leases so far.
+    /// The totals of all leases of the pool `snowflake` so far.
     pub fn worker_totals(&self) -> WorkerTotals {
-        let Workers { last_lease, renewed, released, slots, .. } = &self.workers;
+        let Workers { last_lease, renewed, released, .. } = self.workers;
         WorkerTotals {
-            granted: *last_lease,
-            renewed: *renewed,
-            released: *released,
+            granted: last_lease,
+            renewed,
+            released,
             live: self.worker_leases().count() as u64,
-            used_workers: slots.len() as u64,
+            used_workers: self.last_worker_leases().count() as u64,
         }
     }
 
-    /// The live leases, sorted by worker ID.
+    /// The live leases of the pool `snowflake`, sorted by worker ID.
     pub fn worker_leases(&self) -> impl Iterator<Item = WorkerStatus<'_>> {
-        let now_ms = self.clock_ms;
-        self.workers.statuses().filter(move |(slot, _)| slot.is_live(now_ms)).map(|(_, status)| status)
+        self.workers.last_leases(self.clock_ms).filter_map(|(status, is_live)| is_live.then_some(status))
     }
 
-    /// The last lease of every worker ID that was ever leased, live or not, sorted by worker ID. No earlier lease of a
-    /// worker ID ends later.
+    /// The last lease of every worker ID that the pool `snowflake` ever leased, live or not, sorted by worker ID. No
+    /// earlier lease of a worker ID ends later.
     pub fn last_worker_leases(&self) -> impl Iterator<Item = WorkerStatus<'_>> {
-        self.workers.statuses().map(|(_, status)| status)
+        self.workers.last_leases(self.clock_ms).map(|(status, _)| status)
+    }
+}
+
+impl Workers {
+    /// The number of the last lease.
+    pub(in crate::allocator) const fn last_lease(&self) -> LeaseId {
+        LeaseId(self.last_lease)
+    }
+
+    /// The last lease of every worker ID that had one, and whether it is live.
+    pub(in crate::allocator) fn last_leases(&self, now_ms: u64) -> impl Iterator<Item = (WorkerStatus<'_>, bool)> {
+        (0..).zip(&self.slots).filter(|(_, slot)| **slot != Slot::UNUSED).filter_map(move |(number, slot)| {
+            let Slot { lease, holder, ref label, not_before_ms, lease_until_ms, .. } = *slot;
+            let worker = WorkerId::new(number).ok()?;
+            Some((WorkerStatus { worker, lease, holder, label, not_before_ms, lease_until_ms }, slot.is_live(now_ms)))
+        })
     }
 
     /// Replies to a request for a worker ID. A new request number gets a decision, the last number gets the same reply
     /// again, and lower numbers are refused as stale. As with grants, refusals are remembered too.
-    pub(super) fn lease_worker(
+    pub(super) fn request(
         &mut self,
-        holder: HolderId,
-        label: &str,
+        terms: Terms,
+        (holder, label): (HolderId, &str),
         request: u64,
         duration_ms: u64,
     ) -> Result<Reply, Refusal> {
-        let now_ms = self.clock_ms;
-        let workers = &mut self.workers;
-        workers.forget_silent(now_ms);
-        let known = workers.touch(holder, now_ms);
+        self.forget_silent(terms.now_ms);
+        let known = self.touch(holder, terms.now_ms);
         let last = known.map_or(0, |known| known.request);
         if request < last || request == 0 {
             return Err(Refusal::StaleRequest { last });
@@ -145,93 +167,83 @@ impl State {
             let same = known.duration_ms == duration_ms;
             return if same { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
-        let reply = workers.lease(holder, label, now_ms, duration_ms).map_or_else(Reply::Refused, Reply::WorkerLeased);
-        workers.answer(holder, LastRequest { seen_ms: now_ms, request, duration_ms, reply: reply.clone() });
+        let leased = self.lease(terms, holder, label, duration_ms);
+        let reply = leased.map_or_else(Reply::Refused, |lease| terms.reply(lease, Reply::WorkerLeased));
+        let last = LastRequest { seen_ms: terms.now_ms, request, duration_ms, reply: reply.clone() };
+        self.answer(holder, last, terms.most_holders);
         Ok(reply)
     }
 
     /// Moves the end of a live lease. It never moves back, so a late retry does no harm.
-    pub(super) fn renew_worker(
+    pub(super) fn renew(
         &mut self,
+        terms: Terms,
         holder: HolderId,
         (worker, lease): (WorkerId, LeaseId),
         duration_ms: u64,
     ) -> Result<Reply, Refusal> {
         check_duration(duration_ms)?;
-        let now_ms = self.clock_ms;
-        self.workers.touch(holder, now_ms);
-        let slot = self.workers.slot(holder, worker, lease)?;
-        if !slot.is_live(now_ms) {
+        let now_ms = terms.now_ms;
+        self.touch(holder, now_ms);
+        let slot = self.slot(holder, worker, lease)?;
+        if !slot.is_live(now_ms) || !terms.range.contains(worker) {
             return Err(Refusal::LeaseNotLive(lease));
         }
         let from_ms = slot.not_before_ms.max(now_ms);
         slot.lease_until_ms = slot.lease_until_ms.max(from_ms.saturating_add(duration_ms));
         let renewed = slot.granted(worker, now_ms);
-        self.workers.renewed = self.workers.renewed.saturating_add(1);
-        Ok(Reply::WorkerRenewed(renewed))
+        self.renewed = self.renewed.saturating_add(1);
+        Ok(terms.reply(renewed, Reply::WorkerRenewed))
     }
 
     /// Releases a worker ID before its lease ends. The next lease still begins after the end of this one. Repeating it
     /// succeeds.
-    pub(super) fn release_worker(
+    pub(super) fn release(
         &mut self,
+        now_ms: u64,
         holder: HolderId,
-        worker: WorkerId,
-        lease: LeaseId,
+        (worker, lease): (WorkerId, LeaseId),
     ) -> Result<Reply, Refusal> {
-        let now_ms = self.clock_ms;
-        self.workers.touch(holder, now_ms);
-        let slot = self.workers.slot(holder, worker, lease)?;
+        self.touch(holder, now_ms);
+        let slot = self.slot(holder, worker, lease)?;
         if slot.is_live(now_ms) {
             slot.released = true;
-            self.workers.released += 1;
+            self.released += 1;
         }
         Ok(Reply::WorkerReleased)
     }
-}
-
-impl Workers {
-    fn statuses(&self) -> impl Iterator<Item = (&Slot, WorkerStatus<'_>)> {
-        (0..).zip(&self.slots).filter_map(|(number, slot)| {
-            let Slot { lease, holder, ref label, not_before_ms, lease_until_ms, .. } = *slot;
-            let worker = WorkerId::new(number).ok()?;
-            Some((slot, WorkerStatus { worker, lease, holder, label, not_before_ms, lease_until_ms }))
-        })
-    }
 
     /// Leases the worker ID that was free longest. This releases the holder's previous lease.
-    fn lease(&mut self, holder: HolderId, label: &str, now_ms: u64, duration_ms: u64) -> Result<WorkerLease, Refusal> {
+    fn lease(&mut self, terms: Terms, holder: HolderId, label: &str, duration_ms: u64) -> Result<WorkerLease, Refusal> {
         check_duration(duration_ms)?;
-        let (number, not_before_ms) = self.longest_free(now_ms)?;
+        let now_ms = terms.now_ms;
+        let (number, not_before_ms) = self.longest_free(terms.range, now_ms)?;
         let lease_until_ms =
             not_before_ms.checked_add(duration_ms).ok_or(Refusal::NoWorkerFree { free_at_ms: u64::MAX })?;
-        let worker = WorkerId::new(number).expect("there are no more slots than worker IDs");
+        let worker = WorkerId::new(number).expect("a range has only worker IDs");
         self.release_previous(holder, now_ms);
         self.last_lease += 1;
         let lease = LeaseId(self.last_lease);
         let label = bounded_label(label);
         let slot = Slot { lease, holder, label, not_before_ms, lease_until_ms, released: false };
         let granted = slot.granted(worker, now_ms);
-        match self.slots.get_mut(usize::from(number)) {
-            Some(former) => *former = slot,
-            None => self.slots.push(slot),
-        }
+        let index = usize::from(number);
+        self.slots.resize(self.slots.len().max(index + 1), Slot::UNUSED);
+        self.slots[index] = slot;
         Ok(granted)
     }
 
     /// The worker ID to lease next, and the first millisecond that it can be used for. A worker ID that was never used
     /// comes first, otherwise the one whose last window ended first.
-    fn longest_free(&self, now_ms: u64) -> Result<(u16, u64), Refusal> {
-        let unused = u16::try_from(self.slots.len()).ok().filter(|&number| number < WORKERS);
-        if let Some(number) = unused {
-            return Ok((number, now_ms));
-        }
+    fn longest_free(&self, range: WorkerRange, now_ms: u64) -> Result<(u16, u64), Refusal> {
+        let unused = Slot::UNUSED;
+        let slots = || range.numbers().map(|number| (number, self.slots.get(usize::from(number)).unwrap_or(&unused)));
         let by_end = |(number, slot): (u16, &Slot)| (slot.lease_until_ms, number);
-        let free = (0..).zip(&self.slots).filter(|(_, slot)| !slot.is_live(now_ms)).map(by_end).min();
+        let free = slots().filter(|(_, slot)| !slot.is_live(now_ms)).map(by_end).min();
         match free {
             Some((end_ms, number)) if end_ms.saturating_sub(now_ms) <= MAX_WAIT_MS => Ok((number, end_ms.max(now_ms))),
             _ => {
-                let first_end_ms = self.slots.iter().map(|slot| slot.lease_until_ms).min();
+                let first_end_ms = slots().map(|(_, slot)| slot.lease_until_ms).min();
                 Err(Refusal::NoWorkerFree { free_at_ms: first_end_ms.unwrap_or(now_ms) })
             }
         }
@@ -256,9 +268,9 @@ impl Workers {
         Some(known)
     }
 
-    fn answer(&mut self, holder: HolderId, last: LastRequest) {
+    fn answer(&mut self, holder: HolderId, last: LastRequest, most_holders: usize) {
         self.requests.insert(holder, last);
-        if self.requests.len() > MAX_WORKER_HOLDERS {
+        if self.requests.len() > most_holders {
             let longest_silent = self.requests.iter().map(|(&holder, last)| (last.seen_ms, holder)).min();
             longest_silent.and_then(|(_, holder)| self.requests.remove(&holder));
         }
@@ -270,13 +282,13 @@ impl Workers {
     }
 
     /// Checks the rules that the commands keep. The error names the broken rule.
-    pub(super) fn check(&self, now_ms: u64) -> Result<(), &'static str> {
-        if self.slots.len() > usize::from(WORKERS) || self.requests.len() > MAX_WORKER_HOLDERS {
+    pub(super) fn check(&self, now_ms: u64, most_holders: usize) -> Result<(), &'static str> {
+        if self.slots.len() > usize::from(WORKERS) || self.requests.len() > most_holders {
             return Err("there are too many worker IDs or holders");
         }
         let mut leases = std::collections::BTreeSet::new();
         let latest_end_ms = now_ms.saturating_add(MAX_WAIT_MS + MAX_LEASE_MS);
-        for slot in &self.slots {
+        for slot in self.slots.iter().filter(|slot| **slot != Slot::UNUSED) {
             if slot.lease.0 == 0 || slot.lease.0 > self.last_lease || !leases.insert(slot.lease) {
                 return Err("a lease has a number that was not assigned yet, or that another lease has");
             }
@@ -285,7 +297,7 @@ impl Workers {
                 return Err("a lease's window or label is out of bounds");
             }
         }
-        if self.released > self.last_lease || self.last_lease < self.slots.len() as u64 {
+        if self.released > self.last_lease {
             return Err("the totals of leases do not add up");
         }
         self.requests.iter().try_for_each(|(&holder, last)| self.check_request(holder, last, now_ms))
@@ -293,7 +305,9 @@ impl Workers {
 
     fn check_request(&self, holder: HolderId, last: &LastRequest, now_ms: u64) -> Result<(), &'static str> {
         let is_answer = match &last.reply {
-            Reply::WorkerLeased(it) => it.holder == holder && it.lease.0 <= self.last_lease,
+            Reply::WorkerLeased(it) | Reply::WorkerWithEpoch { lease: it, .. } => {
+                it.holder == holder && it.lease.0 <= self.last_lease
+            }
             Reply::Refused(_) => true,
             _ => false,
         };
@@ -304,7 +318,24 @@ impl Workers {
     }
 }
 
+impl Terms {
+    /// The reply with a lease. With the default epoch it is `plain`, which all versions can read.
+    fn reply(self, lease: WorkerLease, plain: fn(WorkerLease) -> Reply) -> Reply {
+        if self.epoch == Epoch::default() { plain(lease) } else { Reply::WorkerWithEpoch { lease, epoch: self.epoch } }
+    }
+}
+
 impl Slot {
+    /// The slot of a worker ID that was never leased.
+    const UNUSED: Self = Self {
+        lease: LeaseId(0),
+        holder: HolderId(0),
+        label: String::new(),
+        not_before_ms: 0,
+        lease_until_ms: 0,
+        released: false,
+    };
+
     const fn is_live(&self, now_ms: u64) -> bool {
         !self.released && now_ms < self.lease_until_ms
     }

@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{GrantFate, GrantRecord, NamespaceName};
 use stint_idgen::base62;
-use stint_idgen::snowflake::Snowflake;
+use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WORKER_BITS};
 use utoipa::{IntoParams, ToSchema};
 
 use super::RangeBody;
@@ -141,6 +141,8 @@ struct SnowflakeBody {
     timestamp: String,
     /// The same time in Unix milliseconds.
     timestamp_ms: u64,
+    /// The epoch with which the time was computed, in Unix milliseconds.
+    epoch_ms: u64,
     /// The worker ID, 0 to 1,023.
     worker: u16,
     /// The number of the ID within its millisecond.
@@ -166,7 +168,7 @@ impl DecodedIdResponse {
             Trace::Forgotten { before_ms } => {
                 Self { status: Some(IdStatus::Forgotten), before: Some(moment(before_ms)), ..body }
             }
-            Trace::Snowflake(snowflake) => Self { snowflake: Some(snowflake.into()), ..body },
+            Trace::Snowflake(snowflake) => Self { snowflake: Some(SnowflakeBody::new(number, snowflake)), ..body },
         }
     }
 }
@@ -188,10 +190,10 @@ impl GrantBody {
     }
 }
 
-impl From<Snowflake> for SnowflakeBody {
-    fn from(snowflake: Snowflake) -> Self {
-        let Snowflake { timestamp_ms, worker, sequence } = snowflake;
-        Self { timestamp: moment(timestamp_ms), timestamp_ms, worker: worker.get(), sequence }
+impl SnowflakeBody {
+    fn new(id: u64, Snowflake { timestamp_ms, worker, sequence }: Snowflake) -> Self {
+        let epoch_ms = timestamp_ms - (id >> (WORKER_BITS + SEQUENCE_BITS));
+        Self { timestamp: moment(timestamp_ms), timestamp_ms, epoch_ms, worker: worker.get(), sequence }
     }
 }
 

@@ -69,8 +69,13 @@ fn fact(finding: &Finding) -> String {
         }
         Finding::ReplicasUnused(names) => return format!("{} not in use", subject(names)),
         Finding::RedisDown => "Redis is down",
-        Finding::FewWorkerIds { leased } => {
-            return format!("{leased} of 1,024 worker IDs for Snowflake IDs are in use");
+        Finding::FewWorkerIds(pool) => {
+            return format!(
+                "{} of {} worker IDs in the pool {} are blocked",
+                pool.blocked,
+                pool.workers.size(),
+                pool.name
+            );
         }
     };
     text.to_owned()
@@ -89,7 +94,7 @@ const fn action(finding: &Finding) -> &'static str {
         Finding::ReplicasUnused(_) => "Check whether it runs.",
         Finding::ReplicasBehind(_) => "Look for long queries there.",
         Finding::RedisDown => "Start it again.",
-        Finding::FewWorkerIds { .. } => "Look for nodes that restart again and again.",
+        Finding::FewWorkerIds(_) => "Look for services that restart again and again.",
     }
 }
 
@@ -120,7 +125,7 @@ fn reason(finding: &Finding) -> String {
         Finding::ReplicasUnused(_) => "Until then, the other servers do its work.",
         Finding::ReplicasBehind(_) => "It can wait until morning.",
         Finding::RedisDown => "Until then, the database has more to do.",
-        Finding::FewWorkerIds { .. } => "When all are in use, new nodes can’t make Snowflake IDs.",
+        Finding::FewWorkerIds(_) => "When all are blocked, new processes can’t make Snowflake IDs.",
     };
     text.to_owned()
 }
@@ -139,7 +144,7 @@ const fn section(finding: &Finding) -> &'static str {
         Finding::ReplicasUnused(_) => "stintreplicaout",
         Finding::ReplicasBehind(_) => "stintreplicalag",
         Finding::RedisDown => "stintredisdown",
-        Finding::FewWorkerIds { .. } => "stintworkeridslow",
+        Finding::FewWorkerIds(_) => "stintworkeridslow",
     }
 }
 
@@ -171,7 +176,7 @@ mod tests {
             Finding::ReplicasUnused(names.clone()),
             Finding::ReplicasBehind(names),
             Finding::RedisDown,
-            Finding::FewWorkerIds { leased: 901 },
+            Finding::FewWorkerIds(stint_idgen::allocator::WorkerPools::default().pools.remove(0)),
         ];
         let runbook = std::fs::read_to_string("../docs/runbook.md").unwrap().to_lowercase();
         for finding in findings {

@@ -1,0 +1,169 @@
+//! Pools of worker IDs, and the epoch of the cluster's Snowflake IDs.
+//!
+//! Each pool leases its own range of worker IDs, and knows nothing of the others. Nodes use the pool `snowflake`.
+//!
+//! **Invariant: a later window of a worker ID never has a later epoch than an earlier window.** This holds because the
+//! epoch only moves earlier, and a holder learns it only in the reply that grants or renews its lease.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use super::workers::{MAX_WORKER_HOLDERS, Terms, WorkerStatus, Workers};
+use crate::allocator::{Command, NamespaceName, PoolAction, Refusal, Reply};
+use crate::snowflake::{Epoch, Epochs, WorkerRange};
+
+/// The maximum number of pools, besides `snowflake`.
+pub const MAX_POOLS: u32 = 256;
+
+/// How many holders' last requests such a pool remembers. They are needed only for the seconds in which a node repeats
+/// a request. If one is forgotten before, the repeat leases a second worker ID.
+const MAX_POOL_HOLDERS: usize = 256;
+
+/// All pools and the epoch, for display.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WorkerPools {
+    /// `snowflake`, and then the others by name.
+    pub pools: Vec<PoolStatus>,
+    /// The epoch of the Snowflake IDs for services, and the former ones.
+    pub epochs: Epochs,
+}
+
+/// How a pool's worker IDs are used.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PoolStatus {
+    /// Its name.
+    pub name: NamespaceName,
+    /// Its worker IDs.
+    pub workers: WorkerRange,
+    /// How many of them have a live lease.
+    pub leased: u16,
+    /// How many of them have a window that hasn't ended: the leased ones, and those that were released early.
+    pub blocked: u16,
+    /// If worker IDs that the pool had before are still blocked: the Unix millisecond from which none is.
+    pub former_until_ms: Option<u64>,
+}
+
+/// The part of the state that has no place in snapshots of older versions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Pools {
+    /// The worker IDs of `snowflake`, if they were ever set.
+    snowflake: Option<WorkerRange>,
+    others: BTreeMap<NamespaceName, (WorkerRange, Workers)>,
+    epochs: Epochs,
+}
+
+impl State {
+    /// The pools at `now_ms`, in Unix milliseconds. The state's own clock stands still while there are no commands.
+    pub fn worker_pools(&self, now_ms: u64) -> WorkerPools {
+        let now_ms = now_ms.max(self.clock_ms);
+        let pools = self.all_pools().map(|(name, range, workers)| PoolStatus::new(name, range, workers, now_ms));
+        WorkerPools { pools: pools.collect(), epochs: self.pools.epochs.clone() }
+    }
+
+    /// The name, worker IDs and leases of each pool.
+    pub(in crate::allocator) fn all_pools(&self) -> impl Iterator<Item = (NamespaceName, WorkerRange, &Workers)> {
+        let snowflake = (NamespaceName::snowflake(), self.pools.snowflake.unwrap_or_default(), &self.workers);
+        let others = self.pools.others.iter().map(|(name, (range, workers))| (name.clone(), *range, workers));
+        std::iter::once(snowflake).chain(others)
+    }
+
+    pub(super) fn apply_to_pool(&mut self, command: &Command) -> Result<Reply, Refusal> {
+        let (name, action) = command.pool_action().expect("the command is for a pool");
+        let (now_ms, epoch) = (self.clock_ms, self.pools.epochs.current());
+        let (range, workers, most_holders) = match self.pools.others.get_mut(&name) {
+            Some((range, workers)) => (*range, workers, MAX_POOL_HOLDERS),
+            None if name.is_snowflake() => {
+                (self.pools.snowflake.unwrap_or_default(), &mut self.workers, MAX_WORKER_HOLDERS)
+            }
+            None => return self.pools.create(name, &action),
+        };
+        let terms = Terms { now_ms, range, epoch, most_holders };
+        match action {
+            PoolAction::Create(wanted) if wanted == range => Ok(Reply::Pool { created: false }),
+            PoolAction::Create(_) => Err(Refusal::PoolDiffers { name, workers: range }),
+            PoolAction::Resize(wanted) => Ok(self.pools.resize(&name, wanted)),
+            PoolAction::Lease { holder, label, request, duration_ms } => {
+                workers.request(terms, (holder, &label), request, duration_ms)
+            }
+            PoolAction::Renew { holder, worker, lease, duration_ms } => {
+                workers.renew(terms, holder, (worker, lease), duration_ms)
+            }
+            PoolAction::Release { holder, worker, lease } => workers.release(now_ms, holder, (worker, lease)),
+        }
+    }
+
+    pub(super) fn move_epoch(&mut self, epoch: Epoch) -> Result<Reply, Refusal> {
+        let epochs = &mut self.pools.epochs;
+        let has_moved = epochs.move_to(epoch, self.clock_ms);
+        if has_moved { Ok(Reply::EpochMoved) } else { Err(Refusal::EpochIsEarlier(epochs.current())) }
+    }
+}
+
+impl Pools {
+    /// Applies an action to a pool that doesn't exist.
+    fn create(&mut self, name: NamespaceName, action: &PoolAction) -> Result<Reply, Refusal> {
+        let &PoolAction::Create(range) = action else { return Err(Refusal::UnknownPool(name)) };
+        if self.others.len() >= MAX_POOLS as usize {
+            return Err(Refusal::TooManyPools(MAX_POOLS));
+        }
+        self.others.insert(name, (range, Workers::default()));
+        Ok(Reply::Pool { created: true })
+    }
+
+    fn resize(&mut self, name: &NamespaceName, wanted: WorkerRange) -> Reply {
+        match self.others.get_mut(name) {
+            Some((range, _)) => *range = wanted,
+            None => self.snowflake = Some(wanted),
+        }
+        Reply::Pool { created: false }
+    }
+
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check(&self, now_ms: u64) -> Result<(), &'static str> {
+        if self.others.len() > MAX_POOLS as usize || self.others.keys().any(NamespaceName::is_snowflake) {
+            return Err("there are too many pools, or two are called `snowflake`");
+        }
+        if !self.epochs.is_valid() {
+            return Err("the epoch has moved to a later time");
+        }
+        self.others.values().try_for_each(|(_, workers)| workers.check(now_ms, MAX_POOL_HOLDERS))
+    }
+}
+
+impl PoolStatus {
+    /// From this share of blocked worker IDs on, in percent, a pool may soon have none left. The alert
+    /// `StintWorkerIdsLow` has the same limit.
+    const NEARLY_BLOCKED: u32 = 85;
+
+    fn new(name: NamespaceName, range: WorkerRange, workers: &Workers, now_ms: u64) -> Self {
+        let mut status = Self { name, workers: range, leased: 0, blocked: 0, former_until_ms: None };
+        for (WorkerStatus { worker, lease_until_ms, .. }, is_live) in workers.last_leases(now_ms) {
+            if lease_until_ms > now_ms && range.contains(worker) {
+                status.blocked += 1;
+                status.leased += u16::from(is_live);
+            } else if lease_until_ms > now_ms {
+                status.former_until_ms = status.former_until_ms.max(Some(lease_until_ms));
+            }
+        }
+        status
+    }
+
+    /// Whether the pool may soon have no worker ID left.
+    pub fn is_nearly_blocked(&self) -> bool {
+        u32::from(self.blocked) * 100 > u32::from(self.workers.size()) * Self::NEARLY_BLOCKED
+    }
+}
+
+/// The pools of a new cluster.
+impl Default for WorkerPools {
+    fn default() -> Self {
+        State::default().worker_pools(0)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,28 @@
+//! Tells `/readyz` whether the node can create Snowflake IDs.
+
+use std::sync::Arc;
+
+use crate::ids::snowflake::SnowflakeIds;
+use crate::ports::error_chain::Chain;
+use crate::ports::id_source::{IdError, SnowflakeError};
+use crate::service::health::{Component, Condition};
+
+/// The node's worker ID. A new node isn't ready without one, so that a rollout stops. Later it stays ready, because all
+/// nodes may lose theirs at once, and still have other IDs.
+#[derive(Debug)]
+pub(super) struct OwnWorker(pub(super) Arc<SnowflakeIds>);
+
+impl Component for OwnWorker {
+    fn name(&self) -> &'static str {
+        "snowflake"
+    }
+
+    fn condition(&self) -> Condition {
+        match self.0.lease() {
+            // A busy node has used up the IDs of this millisecond.
+            Ok(_) | Err(IdError::Snowflake(SnowflakeError::ClockStopped)) => Condition::Healthy,
+            Err(error) if self.0.had_lease() => Condition::Degraded(vec![Chain(&error).to_string()]),
+            Err(error) => Condition::Failed(Chain(&error).to_string()),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! `stint pools`: creates, lists and changes pools of worker IDs.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::http::{BRIEF, Call};
+use super::record::Record;
+use super::table::{Align, Table};
+use super::{Connection, Console};
+use crate::cli::PoolsCommand;
+
+const PATH: &str = "/api/v1/pools";
+
+#[derive(Debug, Deserialize)]
+struct Pools {
+    pools: Vec<Record>,
+}
+
+pub(super) async fn run(
+    command: &PoolsCommand,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let client = connection.client(BRIEF)?;
+    let pools: Vec<Record> = match command {
+        PoolsCommand::Create(args) => {
+            let request = json!({ "name": args.name, "first": args.first, "size": args.size });
+            vec![client.json(&Call::repeatable_post(PATH, &request)).await?]
+        }
+        PoolsCommand::List(_) => client.json::<Pools>(&Call::get(PATH)).await?.pools,
+        PoolsCommand::Set(args) => {
+            let request = json!({ "first": args.first, "size": args.size, "epoch_ms": args.epoch_ms });
+            let pool = client.json(&Call::patch(format!("{PATH}/{}", args.name), &request)).await?;
+            if args.epoch_ms.is_some() {
+                console.note("running nodes use the new epoch within a minute");
+            }
+            vec![pool]
+        }
+    };
+    for pool in pools.iter().filter(|pool| pool.get("former_workers_until").is_some_and(|until| !until.is_null())) {
+        let (name, until) = (pool.text("name"), pool.text("former_workers_until"));
+        console.note(format_args!("`{name}` may use its former worker IDs until {until}; no other cluster may before"));
+    }
+    if command.output().json { console.print_lines(&pools) } else { console.print_lines(table(&pools).lines()) }
+}
+
+fn table(pools: &[Record]) -> Table {
+    let columns = ["NAME", "FIRST", "SIZE", "LEASED", "BLOCKED", "EPOCH_MS"];
+    let mut table = Table::new(columns.map(|name| (name, if name == "NAME" { Align::Left } else { Align::Right })));
+    for pool in pools {
+        table.row(&columns.map(|name| pool.text(&name.to_lowercase())));
+    }
+    table
+}

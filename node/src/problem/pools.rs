@@ -1,0 +1,62 @@
+//! The problems of worker leases and their pools.
+
+use stint_idgen::allocator::Refusal;
+
+use super::{Problem, ProblemKind};
+use crate::domain::timestamp::UnixMs;
+use crate::service::pools::PoolError;
+use crate::service::workers::LeaseError;
+
+/// The problem for a refusal of the allocators, if it is about a lease or a pool.
+pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
+    Some(match refusal {
+        Refusal::BadLeaseDuration { shortest_ms, longest_ms } => {
+            let detail = format!("use a duration of {} to {} seconds", shortest_ms / 1000, longest_ms / 1000);
+            Problem::field(ProblemKind::InvalidField, "duration_s", detail)
+        }
+        Refusal::NoWorkerFree { free_at_ms } => {
+            let until = UnixMs::from_clock(*free_at_ms);
+            let detail = format!(
+                "all worker IDs of the pool are leased, or were released before the end of their lease; the first lease \
+                 ends at {until}"
+            );
+            Problem::new(ProblemKind::Unavailable, detail)
+        }
+        Refusal::LeaseNotLive(_) => {
+            Problem::new(ProblemKind::LeaseNotFound, "the lease has ended; get a new one with POST /api/v1/workers")
+        }
+        Refusal::UnknownPool(_) => Problem::new(
+            ProblemKind::PoolNotFound,
+            format!("{refusal}; an admin can create it with `stint pools create`"),
+        ),
+        Refusal::PoolDiffers { .. } => {
+            Problem::new(ProblemKind::PoolDiffers, format!("{refusal}; change them with `stint pools set`"))
+        }
+        Refusal::EpochIsEarlier(_) => Problem::field(ProblemKind::PoolDiffers, "epoch_ms", refusal.to_string()),
+        Refusal::TooManyPools(_) => Problem::new(ProblemKind::TooManyPools, format!("{refusal}; use an existing one")),
+        _ => return None,
+    })
+}
+
+impl From<LeaseError> for Problem {
+    fn from(error: LeaseError) -> Self {
+        match error {
+            LeaseError::Foreign(error) => error.into(),
+            LeaseError::BadName => Self::new(ProblemKind::LeaseNotFound, error.to_string()),
+            LeaseError::Source(error) => error.into(),
+        }
+    }
+}
+
+impl From<PoolError> for Problem {
+    fn from(error: PoolError) -> Self {
+        match error {
+            PoolError::Foreign(error) => error.into(),
+            PoolError::Range(_) => Self::field(ProblemKind::InvalidField, "size", error.to_string()),
+            PoolError::Epoch(_) | PoolError::NoEpoch => {
+                Self::field(ProblemKind::InvalidField, "epoch_ms", error.to_string())
+            }
+            PoolError::Source(error) => error.into(),
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Creates, changes and shows pools of worker IDs, and moves the epoch of the cluster's Snowflake IDs.
+
+use std::sync::Arc;
+
+use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolStatus, Refusal, Reply};
+use stint_idgen::snowflake::{Epoch, NotAWorkerRange, NotAnEpoch, WorkerRange};
+
+use super::audit::AuditLog;
+use crate::domain::identity::{ForeignNamespace, Identity};
+use crate::domain::permit::{Administer, Permit};
+use crate::ports::coordination::Allocator;
+use crate::ports::id_source::IdError;
+
+/// Why a pool can't be created, changed or shown.
+#[derive(Debug, thiserror::Error)]
+pub enum PoolError {
+    /// The sender may not use the pool. The names of pools count as those of namespaces.
+    #[error(transparent)]
+    Foreign(#[from] ForeignNamespace),
+    /// The worker IDs are invalid.
+    #[error(transparent)]
+    Range(#[from] NotAWorkerRange),
+    /// The epoch is invalid.
+    #[error(transparent)]
+    Epoch(#[from] NotAnEpoch),
+    /// An epoch was given for another pool than `snowflake`.
+    #[error("only the pool `snowflake` has an epoch; services that use another pool choose their own")]
+    NoEpoch,
+    /// The allocators refused, or didn't respond.
+    #[error(transparent)]
+    Source(#[from] IdError),
+}
+
+/// A pool of worker IDs.
+#[derive(Clone, Debug)]
+pub struct Pool {
+    /// Its worker IDs, and how they are used.
+    pub status: PoolStatus,
+    /// For the pool `snowflake`, the epoch of the IDs that nodes issue with it.
+    pub epoch: Option<Epoch>,
+}
+
+/// A change to a pool. What is `None` stays as it is.
+#[derive(Clone, Copy, Debug)]
+pub struct PoolChange {
+    /// The lowest worker ID.
+    pub first: Option<u16>,
+    /// The number of worker IDs.
+    pub size: Option<u16>,
+    /// The epoch, in Unix milliseconds.
+    pub epoch_ms: Option<u64>,
+}
+
+/// Creates, changes and shows pools.
+#[derive(Debug)]
+pub struct ManagePools {
+    allocator: Arc<dyn Allocator>,
+    audit: AuditLog,
+}
+
+impl ManagePools {
+    /// Manages the pools of `allocator`.
+    pub const fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
+        Self { allocator, audit }
+    }
+
+    /// Creates a pool with `size` worker IDs from `first` on. The flag tells whether it is new.
+    ///
+    /// # Errors
+    /// [`PoolError`]
+    pub async fn create(
+        &self,
+        by: &Permit<Administer>,
+        name: &NamespaceName,
+        (first, size): (u16, u16),
+    ) -> Result<(Pool, bool), PoolError> {
+        let range = WorkerRange::new(first, size)?;
+        let command = Command::for_pool(name.clone(), PoolAction::Create(range));
+        let reply = self.submit(by, "pool.create", format!("`{name}`: {range}"), command).await?;
+        Ok((self.get(by, name).await?, reply == Reply::Pool { created: true }))
+    }
+
+    /// Changes a pool, and returns it. If a part of the change is invalid, nothing changes.
+    ///
+    /// # Errors
+    /// [`PoolError`]
+    pub async fn change(
+        &self,
+        by: &Permit<Administer>,
+        name: &NamespaceName,
+        PoolChange { first, size, epoch_ms }: PoolChange,
+    ) -> Result<Pool, PoolError> {
+        let pool = self.get(by, name).await?;
+        let before = pool.status.workers;
+        let range = WorkerRange::new(first.unwrap_or(before.first()), size.unwrap_or(before.size()))?;
+        // First, because the allocators can refuse only this.
+        if let Some(unix_ms) = epoch_ms {
+            pool.epoch.ok_or(PoolError::NoEpoch)?;
+            let command = Command::MoveEpoch { epoch: Epoch::new(unix_ms)? };
+            self.submit(by, "pool.epoch", format!("`{name}`: {unix_ms}"), command).await?;
+        }
+        if first.or(size).is_some() {
+            let command = Command::for_pool(name.clone(), PoolAction::Resize(range));
+            self.submit(by, "pool.workers", format!("`{name}`: {range}"), command).await?;
+        }
+        self.get(by, name).await
+    }
+
+    /// The pool with this name.
+    ///
+    /// # Errors
+    /// [`PoolError`]
+    pub async fn get(&self, sender: &Identity, name: &NamespaceName) -> Result<Pool, PoolError> {
+        sender.check(name)?;
+        let found = self.list(sender).await?.into_iter().find(|pool| pool.status.name == *name);
+        Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownPool(name.clone())))?)
+    }
+
+    /// The pools that `sender` may use: `snowflake`, and then the others by name.
+    ///
+    /// # Errors
+    /// [`PoolError`]
+    pub async fn list(&self, sender: &Identity) -> Result<Vec<Pool>, PoolError> {
+        let all = self.allocator.worker_pools().await.map_err(IdError::from)?;
+        let epoch = all.epochs.current();
+        let allowed = all.pools.into_iter().filter(|pool| sender.may_use(pool.name.as_str()));
+        Ok(allowed.map(|status| Pool { epoch: status.name.is_snowflake().then_some(epoch), status }).collect())
+    }
+
+    async fn submit(
+        &self,
+        by: &Permit<Administer>,
+        action: &str,
+        details: String,
+        command: Command,
+    ) -> Result<Reply, IdError> {
+        let submitting = async {
+            match self.allocator.submit(command).await? {
+                Reply::Refused(refusal) => Err(IdError::Refused(refusal)),
+                reply => Ok(reply),
+            }
+        };
+        self.audit.record_for_allocators(by, action, details, submitting).await
+    }
+}
