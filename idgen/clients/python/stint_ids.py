@@ -113,10 +113,10 @@ class _Reserved:
 
     def next(self):
         with self.changed:
-            is_aging = self.drop_expired()
+            self.drop_expired()
             if not self.ranges:
                 self.wait()
-                is_aging = False
+            is_aging = self.is_aging()
             current = self.ranges[0]
             number = current[0]
             current[0] += current[2]
@@ -129,14 +129,13 @@ class _Reserved:
             return number
 
     def drop_expired(self):
-        """Returns whether even the newest IDs have reached half of their age."""
-        if self.ids._max_age == math.inf:
-            return False
-        now = time.monotonic()
-        while self.ranges and self.ranges[0][3] <= now:
+        while self.ids._max_age != math.inf and self.ranges and self.ranges[0][3] <= time.monotonic():
             start, end, step, _ = self.ranges.popleft()
             self.left -= (end - start) // step
-        return bool(self.ranges) and self.ranges[-1][3] - now < self.ids._max_age / 2
+
+    def is_aging(self):
+        """Returns whether even the newest IDs have reached half of their age."""
+        return self.ids._max_age != math.inf and self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2
 
     def wait(self):
         deadline = time.monotonic() + self.ids._patience
