@@ -8,19 +8,24 @@
 //	id, err := orders.Next(ctx)          // 4711
 //	text, err := orders.Text(ctx, "ord") // "ord_00000000004k8"
 //
-// Copy this file into a directory `stint` of your module. It needs Go 1.19 or later, and no other modules.
+// Require this module, or copy this file into a directory `stint` of yours. It needs Go 1.19 or later, and no other
+// modules.
 package stint
 
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"math/rand"
+	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -158,6 +163,27 @@ func New(config Config) *IDs {
 		ids.servers = append(ids.servers, &server{url: url})
 	}
 	return ids
+}
+
+// NewWithCA is like New, but the client trusts the certificate authorities in a PEM file, instead of the system's.
+func NewWithCA(config Config, caFile string) (*IDs, error) {
+	certificates, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, fmt.Errorf("stint: can't read the certificate authority %s: %w", caFile, err)
+	}
+	authorities := x509.NewCertPool()
+	if !authorities.AppendCertsFromPEM(certificates) {
+		return nil, fmt.Errorf("stint: the certificate authority %s isn't a PEM file with certificates", caFile)
+	}
+	ids := New(config)
+	ids.http.Transport = &http.Transport{
+		Proxy:           http.ProxyFromEnvironment,
+		TLSClientConfig: &tls.Config{RootCAs: authorities},
+		// Opening a connection may outlast the request that needed it.
+		DialContext:         (&net.Dialer{Timeout: ids.config.Timeout}).DialContext,
+		TLSHandshakeTimeout: ids.config.Timeout,
+	}
+	return ids, nil
 }
 
 // Next returns an ID that nobody else gets. If no reserved IDs are left, it waits for new ones until the context ends.

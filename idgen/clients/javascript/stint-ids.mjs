@@ -5,8 +5,13 @@
  *     await orders.next();       // 4711
  *     await orders.text('ord');  // 'ord_00000000004k8'
  *
- * Copy this file into your project. It needs Node.js 18 or later, and no packages.
+ * Install the package `stint-ids`, or copy this file into your project. It needs Node.js 18 or later, and no packages.
  */
+
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { text as readText } from 'node:stream/consumers';
 
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
@@ -37,10 +42,15 @@ export class Unavailable extends Error {
   name = 'Unavailable';
 }
 
-/** Issues the IDs of one namespace. */
+/**
+ * Issues the IDs of one namespace.
+ *
+ * @template {boolean} [Big=false] the option `bigint`
+ */
 export class Ids {
   #key;
   #headers;
+  #authorities;
   #namespace;
   #options;
   #maxAge;
@@ -58,17 +68,19 @@ export class Ids {
   #waiting = new Set();
 
   /**
-   * @param {string | string[]} servers URLs such as `http://node-1:8080`
+   * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
    * @param {string} key the API key
    * @param {string} namespace
    * @param {object} [options] All times are in milliseconds.
    * @param {number} [options.reserve] how long the reserved IDs should last at the current rate
    * @param {number} [options.timeout] how long one request to a server may take
    * @param {number} [options.patience] how long `next` waits if no IDs are left
-   * @param {boolean} [options.bigint] whether `next` returns a BigInt
+   * @param {Big} [options.bigint] whether `next` returns a BigInt
+   * @param {string} [options.caFile] a PEM file with the certificate authorities to trust, instead of the usual ones
    */
-  constructor(servers, key, namespace, { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false } = {}) {
-    const urls = [servers].flat().map((server) => new URL(server.replace(/\/+$/, '') + '/api/v1/ids'));
+  constructor(servers, key, namespace, options = {}) {
+    const { reserve = 60_000, timeout = 3_000, patience = 10_000, bigint = false, caFile } = options;
+    const urls = [servers].flat().map((server) => new URL(`${server.replace(/\/+$/, '')}/api/v1/ids`));
     if (urls.length === 0) throw new TypeError('there must be at least one server');
     this.#due = new Map(urls.map((url) => [url, -Math.random()])); // in random order
     this.#key = `${key}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''); // Keys from files end with a line break.
@@ -78,6 +90,7 @@ export class Ids {
     }
     // Each request has its own connection, so that a load balancer can choose another node.
     this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
+    this.#authorities = caFile === undefined ? undefined : readAuthorities(caFile);
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
@@ -87,7 +100,7 @@ export class Ids {
   /**
    * Returns an ID that nobody else gets. Throws `Refused` or `Unavailable`.
    *
-   * @returns {Promise<number | bigint>}
+   * @returns {Promise<Big extends true ? bigint : number>}
    */
   async next() {
     const id = await this.#next();
@@ -226,7 +239,8 @@ export class Ids {
   }
 
   async #post(server, count) {
-    const answer = await fetch(server, {
+    const send = this.#authorities && server.protocol === 'https:' ? fetchTrusting(this.#authorities) : fetch;
+    const answer = await send(server, {
       method: 'POST',
       headers: this.#headers,
       body: JSON.stringify({ namespace: this.#namespace, count, as: 'ranges' }),
@@ -267,6 +281,36 @@ export class Ids {
   #wake() {
     for (const done of this.#waiting) done();
   }
+}
+
+/** Returns the certificates in a PEM file. Node.js itself would ignore invalid ones. */
+function readAuthorities(file) {
+  let text;
+  try {
+    text = readFileSync(file, 'utf8');
+  } catch (error) {
+    throw new TypeError(`can't read the certificate authority ${file}: ${error.message}`);
+  }
+  const certificates = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [''];
+  try {
+    return certificates.map((certificate) => new X509Certificate(certificate).toString());
+  } catch {
+    throw new TypeError(`the certificate authority ${file} isn't a PEM file with certificates`);
+  }
+}
+
+/** Returns as much of `fetch` as the client needs. The real one takes a certificate authority only with a package. */
+function fetchTrusting(ca) {
+  return async (url, { method, headers, body, signal }) => {
+    const answer = await new Promise((resolve, reject) => {
+      request(url, { method, headers, signal, ca, agent: false }, resolve).on('error', reject).end(body);
+    });
+    return {
+      status: answer.statusCode,
+      headers: { get: (name) => answer.headers[name.toLowerCase()] },
+      text: () => readText(answer),
+    };
+  };
 }
 
 /** Returns the ranges of an answer, or none unless all are valid. */

@@ -1,11 +1,15 @@
 """Unique IDs from a namespace of Stint. The client reserves ranges of IDs and counts through them.
 
     orders = Ids(["http://node-1:8080", "http://node-2:8080"], key, "orders")
-    orders.next()       # 4711
-    orders.text("ord")  # "ord_00000000004k8"
+    orders.next()              # 4711
+    orders.text("ord")         # "ord_00000000004k8"
+    await orders.next_async()  # 4713
 
-Copy this file into your project. It needs Python 3.8 or later, and no packages.
+Install the package `stint-ids`, or copy this file into your project. It needs Python 3.8 or later, and no packages.
 """
+from __future__ import annotations
+
+import asyncio
 import collections
 import contextlib
 import http.client
@@ -14,9 +18,12 @@ import math
 import os
 import random
 import socket
+import ssl
 import threading
 import time
 import urllib.parse
+from collections.abc import Iterable
+from typing import Any, NoReturn
 
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
@@ -33,11 +40,11 @@ class Refused(Exception):
     `status` is the HTTP status. `type` names the cause, such as "quota-reached" or "unauthorized".
     """
 
-    def __init__(self, status, type, detail):
+    def __init__(self, status: int, type: str, detail: str) -> None:
         super().__init__(f"{status} {type}: {detail}")
         self.status, self.type, self.detail = status, type, detail
 
-    def __reduce__(self):  # `multiprocessing` pickles exceptions.
+    def __reduce__(self) -> tuple[Any, ...]:  # `multiprocessing` pickles exceptions.
         return self.__class__, (self.status, self.type, self.detail), self.__dict__
 
 
@@ -46,14 +53,25 @@ class Unavailable(Exception):
 
 
 class Ids:
-    """Issues the IDs of one namespace. Share one object between all threads."""
+    """Issues the IDs of one namespace. Share one object between all threads and event loops."""
 
-    def __init__(self, servers, key, namespace, *, reserve=60, timeout=3, patience=10):
+    def __init__(
+        self,
+        servers: str | Iterable[str],
+        key: str,
+        namespace: str,
+        *,
+        reserve: float = 60,
+        timeout: float = 3,
+        patience: float = 10,
+        ca_file: str | os.PathLike[str] | None = None,
+    ) -> None:
         """All times are in seconds.
 
         `reserve`: how long the reserved IDs should last at the current rate.
         `timeout`: how long one request to a server may take.
         `patience`: how long `next` waits if no IDs are left.
+        `ca_file`: a PEM file with the certificate authorities to trust, instead of the system's.
         """
         self._servers = [urllib.parse.urlsplit(url) for url in ([servers] if isinstance(servers, str) else servers)]
         if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
@@ -63,8 +81,9 @@ class Ids:
         # Snowflake IDs contain the time of their reservation, so old ones are dropped.
         self._max_age = max(2 * reserve, 1) if namespace == "snowflake" else math.inf
         self._reserve = reserve
+        self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._is_closed = False
-        self._by_process = {}
+        self._by_process: dict[tuple[int, int], _Reserved] = {}
 
     def next(self) -> int:
         """Returns an ID that nobody else gets. Raises `Refused` or `Unavailable`."""
@@ -72,21 +91,41 @@ class Ids:
 
     def text(self, prefix: str) -> str:
         """Returns a new ID as text. These texts sort like the IDs, also in columns that ignore case."""
-        number = self.next()
-        return prefix + "_" + "".join(_DIGITS[number >> shift & 31] for shift in range(60, -1, -5))
+        return _text(prefix, self.next())
 
-    def close(self):
+    async def next_async(self) -> int:
+        """Like `next`, but other tasks of asyncio run while it waits. A cancelled call takes no ID."""
+        deadline = time.monotonic() + self._patience
+        while True:
+            reserved = self._reserved()
+            with reserved.changed:
+                reserved.drop_expired()
+                if reserved.ranges:
+                    return reserved.take()
+                reserved.refill_or_raise(deadline)
+                woken = asyncio.get_running_loop().create_future()
+                reserved.futures.add(woken)
+            try:
+                await asyncio.wait([woken], timeout=deadline - time.monotonic())
+            finally:
+                reserved.futures.discard(woken)
+
+    async def text_async(self, prefix: str) -> str:
+        """Like `text`, but other tasks of asyncio run while it waits."""
+        return _text(prefix, await self.next_async())
+
+    def close(self) -> None:
         """Drops the reserved IDs and ends all waiting calls."""
         self._is_closed = True
         self._reserved().clear()
 
-    def __enter__(self):
+    def __enter__(self) -> Ids:  # noqa: PYI034 (`Self` needs Python 3.11)
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _reserved(self):
+    def _reserved(self) -> _Reserved:
         # After a fork, parent and child must not issue the same IDs, so each process has its own. `_forks` covers
         # process IDs that are used again. The process ID covers servers that fork without telling Python, as uWSGI does.
         # There is no lock here: if another thread held it during the fork, the child would wait forever.
@@ -94,69 +133,104 @@ class Ids:
         return self._by_process.get(process) or self._by_process.setdefault(process, _Reserved(self))
 
 
+class MigrationDefault:
+    """Stands for `default=orders.next` in Django's migrations, which can't refer to a method of an object."""
+
+    @staticmethod
+    def deconstruct() -> tuple[str, list[object], dict[str, object]]:
+        return f"{__name__}.MigrationDefault", [], {}
+
+    def __call__(self) -> NoReturn:
+        raise TypeError(
+            "a migration can't get an ID from `default=orders.next`: in the model and in the migration, "
+            "make the default a function of a module, such as `def next_order_id(): return orders.next()`"
+        )
+
+
+# Without this, Django writes `Ids.next`, which can't be called, and writes it again with each `makemigrations`.
+vars(Ids.next)["deconstruct"] = MigrationDefault.deconstruct
+
+
 class _Reserved:
     """The reserved IDs of one process."""
 
-    def __init__(self, ids):
+    def __init__(self, ids: Ids) -> None:
         self.ids = ids
         self.changed = threading.Condition()
-        self.ranges = collections.deque()  # [next ID, end, step, when it expires]
+        self.futures: set[asyncio.Future[None]] = set()  # of the async calls that wait for a change
+        self.ranges: collections.deque[list[Any]] = collections.deque()  # [next ID, end, step, when it expires]
         self.left = 0
         self.size = 10  # of the last request
         self.used, self.used_since = 0, time.monotonic()
         self.is_refilling = False
-        self.refusal, self.refused_until = None, 0
+        self.refusal: tuple[int, str, str] | None = None
+        self.refused_until = 0.0
         if not (ids._key.isascii() and ids._key.isprintable()):
             self.refusal, self.refused_until = (401, "unauthorized", _INVALID_KEY), math.inf
-        self.failures = {}  # the last one of each server, since the last refill
+        self.failures: dict[urllib.parse.SplitResult, str] = {}  # the last one of each server, since the last refill
         self.due = {server: -random.random() for server in ids._servers}  # when to ask each again; in random order
 
-    def next(self):
+    def next(self) -> int:
         with self.changed:
             self.drop_expired()
             if not self.ranges:
                 self.wait()
-            is_aging = self.is_aging()
-            current = self.ranges[0]
-            number = current[0]
-            current[0] += current[2]
-            if current[0] >= current[1]:
-                self.ranges.popleft()
-            self.left -= 1
-            self.used += 1
-            if self.left <= self.size // 2 or is_aging:
-                self.refill()
-            return number
+            return self.take()
 
-    def drop_expired(self):
+    def take(self) -> int:
+        is_aging = self.is_aging()
+        current = self.ranges[0]
+        number: int = current[0]
+        current[0] += current[2]
+        if current[0] >= current[1]:
+            self.ranges.popleft()
+        self.left -= 1
+        self.used += 1
+        if self.left <= self.size // 2 or is_aging:
+            self.refill()
+        return number
+
+    def drop_expired(self) -> None:
         while self.ids._max_age != math.inf and self.ranges and self.ranges[0][3] <= time.monotonic():
             start, end, step, _ = self.ranges.popleft()
             self.left -= (end - start) // step
 
-    def is_aging(self):
+    def is_aging(self) -> bool:
         """Returns whether even the newest IDs have reached half of their age."""
         return self.ids._max_age != math.inf and self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2
 
-    def wait(self):
+    def wait(self) -> None:
         deadline = time.monotonic() + self.ids._patience
         while not self.ranges:
-            if self.ids._is_closed:
-                raise RuntimeError("the client is closed")
-            if time.monotonic() < self.refused_until:
-                raise Refused(*self.refusal)
-            self.refill()
-            if not self.changed.wait(deadline - time.monotonic()):
-                failures = "; ".join(self.failures.values()) or "no server has answered yet"
-                raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
+            self.refill_or_raise(deadline)
+            self.changed.wait(deadline - time.monotonic())
             self.drop_expired()
 
-    def clear(self):
+    def refill_or_raise(self, deadline: float) -> None:
+        """For a call that has found no IDs. If this returns, the call should wait for a change."""
+        if self.ids._is_closed:
+            raise RuntimeError("the client is closed")
+        if self.refusal and time.monotonic() < self.refused_until:
+            raise Refused(*self.refusal)
+        self.refill()
+        if time.monotonic() >= deadline:
+            failures = "; ".join(self.failures.values()) or "no server has answered yet"
+            raise Unavailable(f"no IDs within {self.ids._patience} s: {failures}")
+
+    def wake(self) -> None:
+        self.changed.notify_all()
+        for future in self.futures.copy():  # Calls remove their future without the lock.
+            self.futures.discard(future)
+            with contextlib.suppress(RuntimeError):  # Its loop is closed.
+                future.get_loop().call_soon_threadsafe(future.set_result, None)
+
+    def clear(self) -> None:
         with self.changed:
             self.ranges.clear()
             self.left = 0
-            self.changed.notify_all()
+            self.wake()
 
-    def refill(self):
+    def refill(self) -> None:
         """Requests more IDs in the background, unless a request is in progress or was just refused."""
         now = time.monotonic()
         if self.is_refilling or now < self.refused_until:
@@ -169,13 +243,14 @@ class _Reserved:
             threading.Thread(target=self.request, args=(count,), name="stint-ids", daemon=True).start()
             self.is_refilling, self.used, self.used_since = True, 0, now
 
-    def request(self, count):
+    def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
-        ranges, refusal, pause = [], None, 0.02
+        ranges: list[list[Any]] = []
+        refusal, pause = None, 0.02
         refusals = dict.fromkeys(self.due, 0)  # in a row
         needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
         while True:
-            server = min(self.due, key=self.due.get)
+            server = min(self.due, key=self.due.__getitem__)
             with self.changed:
                 if self.changed.wait_for(lambda: self.ids._is_closed, max(self.due[server] - time.monotonic(), 0)):
                     break
@@ -192,7 +267,7 @@ class _Reserved:
                 problem = self.problem(status, answer)
                 is_refusal = 300 <= status < 500 and status not in (408, 425, 429)
                 failure = "answered {} {}: {}".format(*problem)
-            except Exception as error:  # Whatever it is, another server may work.
+            except Exception as error:  # noqa: BLE001 (Whatever it is, another server may work.)
                 failure = self.without_key(f"failed: {error!r}")
             with self.changed:
                 self.failures[server] = f"{server.geturl()} {failure}"
@@ -212,23 +287,26 @@ class _Reserved:
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
             self.size, self.is_refilling = count, False
             self.failures.clear()
-            self.changed.notify_all()
+            self.wake()
 
-    def problem(self, status, answer):
+    def problem(self, status: int, answer: dict[str, Any]) -> tuple[int, str, str]:
         """Returns the arguments of `Refused`. Other servers' pages aren't quoted, because they may show the key."""
         kind, detail = answer.get("type"), answer.get("detail")
         if status < 300 or not isinstance(kind, str):
             return status, "", _FOREIGN
         return status, kind.rpartition("/")[2], self.without_key(detail) if isinstance(detail, str) else ""
 
-    def without_key(self, text):
+    def without_key(self, text: str) -> str:
         return text.replace(self.ids._key, "***") if self.ids._key else text
 
-    def post(self, server, count):
+    def post(self, server: urllib.parse.SplitResult, count: int) -> tuple[int, int, dict[str, Any]]:
         """Returns the status, `Retry-After` and the JSON object of the answer, which is empty if there is none."""
         # Each request has its own connection, so that a load balancer can choose another node.
-        connect = http.client.HTTPSConnection if server.scheme == "https" else http.client.HTTPConnection
-        connection = connect(server.netloc, timeout=self.ids._timeout)
+        if server.scheme == "http":
+            connection = http.client.HTTPConnection(server.netloc, timeout=self.ids._timeout)
+        else:
+            context = None if self.ids._authorities is None else _trusting(self.ids._authorities)
+            connection = http.client.HTTPSConnection(server.netloc, timeout=self.ids._timeout, context=context)
         connection.connect()
         # The timeout of a connection applies to each read, so a slow answer could take forever.
         deadline = threading.Timer(self.ids._timeout, _shut_down, [connection.sock])
@@ -243,16 +321,39 @@ class _Reserved:
         finally:
             deadline.cancel()
             connection.close()
-        retry_after = answer.getheader("Retry-After", "")
+        header = answer.getheader("Retry-After", "")
         # Maintenance pages often say an hour, but end earlier.
-        retry_after = min(int(retry_after), 60) if retry_after.isdecimal() else 0
+        retry_after = min(int(header), 60) if header.isdecimal() else 0
         try:
             return answer.status, retry_after, {**json.loads(text)}
         except (ValueError, TypeError):  # The answer of a proxy.
             return answer.status, retry_after, {}
 
 
-def _ranges(answer, expires):
+def _text(prefix: str, number: int) -> str:
+    return prefix + "_" + "".join(_DIGITS[number >> shift & 31] for shift in range(60, -1, -5))
+
+
+def _read_authorities(path: str | os.PathLike[str]) -> str:
+    try:
+        with open(path, encoding="ascii", errors="ignore") as file:  # Comments may have other characters.
+            authorities = file.read()
+    except OSError as error:
+        raise ValueError(f"can't read the certificate authority {path}: {error.strerror}") from None
+    try:
+        _trusting(authorities)
+    except (ssl.SSLError, ValueError):
+        raise ValueError(f"the certificate authority {path} isn't a PEM file with certificates") from None
+    return authorities
+
+
+def _trusting(authorities: str) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # It checks the certificate and the host name.
+    context.load_verify_locations(cadata=authorities)
+    return context
+
+
+def _ranges(answer: dict[str, Any], expires: float) -> list[list[Any]]:
     """Returns the ranges of an answer, or none unless all are valid."""
     try:
         ranges = [(part["start"], part["end"], part.get("step", 1)) for part in answer["ranges"]]
@@ -264,7 +365,7 @@ def _ranges(answer, expires):
     return [[*part, expires] for part in ranges]
 
 
-def _shut_down(connection):
+def _shut_down(connection: socket.socket) -> None:
     with contextlib.suppress(OSError):
         connection.shutdown(socket.SHUT_RDWR)
 
@@ -272,7 +373,7 @@ def _shut_down(connection):
 _forks = 0
 
 
-def _count_fork():
+def _count_fork() -> None:
     global _forks
     _forks += 1
 

@@ -1,6 +1,8 @@
 package stint;
 
+import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -8,6 +10,12 @@ import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodySubscribers;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -23,6 +31,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.regex.Pattern;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
 
 /**
  * Unique IDs from a namespace of Stint. The client reserves ranges of IDs and counts through them. Share one object
@@ -34,7 +44,7 @@ import java.util.regex.Pattern;
  * orders.text("ord");  // "ord_00000000004k8"
  * }</pre>
  *
- * <p>Copy this file into your project. It needs Java 17 or later, and no libraries.
+ * <p>Use the jar `stint-ids`, or copy this file into your project. It needs Java 17 or later, and no libraries.
  */
 public final class Ids implements AutoCloseable {
   /** Stint refused to issue IDs, and will refuse again until somebody fixes the cause. */
@@ -171,8 +181,7 @@ public final class Ids implements AutoCloseable {
       "the API key contains a line break or another character that isn't printable ASCII";
   private static final long START = System.nanoTime();
 
-  // With the default version, the client would first try to change to HTTP/2.
-  private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+  private final HttpClient http;
   private final String key;
   private final String namespace;
   private final double maxAge;
@@ -197,7 +206,18 @@ public final class Ids implements AutoCloseable {
 
   /** Creates a client with a reserve of 60 s, a timeout of 3 s and a patience of 10 s. */
   public Ids(List<String> servers, String key, String namespace) {
-    this(servers, key, namespace, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10));
+    this(servers, key, namespace, null);
+  }
+
+  /** Creates a client with these times, which trusts the certificate authorities in a PEM file. */
+  public Ids(List<String> servers, String key, String namespace, Path caFile) {
+    this(servers, key, namespace, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), caFile);
+  }
+
+  /** Creates a client with other times, which trusts Java's certificate authorities. */
+  public Ids(
+      List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
+    this(servers, key, namespace, reserve, timeout, patience, null);
   }
 
   /**
@@ -206,9 +226,12 @@ public final class Ids implements AutoCloseable {
    * @param reserve how long the reserved IDs should last at the current rate
    * @param timeout how long one request to a server may take
    * @param patience how long {@link #next} waits if no IDs are left
+   * @param caFile a PEM file with the certificate authorities to trust instead of Java's, or null
+   * @throws IllegalArgumentException if there are no servers, or if the file can't be read or has no certificates
    */
   public Ids(
-      List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience) {
+      List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
+      Path caFile) {
     if (servers.isEmpty()) throw new IllegalArgumentException("there must be at least one server");
     for (String server : servers) due.put(URI.create(server.replaceAll("/+$", "") + "/api/v1/ids"), -Math.random());
     // Keys from files end with a line break.
@@ -223,6 +246,31 @@ public final class Ids implements AutoCloseable {
     this.maxAge = "snowflake".equals(namespace) ? Math.max(2 * this.reserve, 1) : NEVER;
     this.timeout = timeout.toMillis() / 1e3;
     this.patience = patience.toMillis() / 1e3;
+    // With the default version, the client would first try to change to HTTP/2.
+    var builder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1);
+    this.http = (caFile == null ? builder : builder.sslContext(trusting(caFile))).build();
+  }
+
+  private static SSLContext trusting(Path caFile) {
+    try {
+      var bytes = new ByteArrayInputStream(Files.readAllBytes(caFile));
+      var store = KeyStore.getInstance("PKCS12");
+      store.load(null, null);
+      for (var certificate : CertificateFactory.getInstance("X.509").generateCertificates(bytes)) {
+        store.setCertificateEntry("authority-" + store.size(), certificate);
+      }
+      if (store.size() == 0) throw new CertificateException("there are no certificates");
+      var trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+      trust.init(store);
+      var context = SSLContext.getInstance("TLS");
+      context.init(null, trust.getTrustManagers(), null);
+      return context;
+    } catch (IOException error) {
+      throw new IllegalArgumentException("can't read the certificate authority " + caFile + ": " + error, error);
+    } catch (GeneralSecurityException error) {
+      String message = "the certificate authority " + caFile + " isn't a PEM file with certificates";
+      throw new IllegalArgumentException(message, error);
+    }
   }
 
   /**
