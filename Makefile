@@ -44,11 +44,12 @@ lint-files: tools
 	.ci/package --quick
 	dashboards/check
 
-## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, and faults.
-checks:
+## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, package managers for the clients, and faults.
+checks: tools
 	.ci/kubernetes
 	.ci/pages
 	.ci/api
+	idgen/clients/test/packages
 	$(MAKE) chaos-short
 
 ## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim` and `checks`.
