@@ -1,5 +1,6 @@
 # Publishes a release for a tag such as v1.2.3, after all checks have passed. A release has binaries for Linux on x86_64
-# and aarch64, their checksums, a signed record of where they come from, the image, and the notes from CHANGELOG.md.
+# and aarch64, the packages of the clients for IDs, their checksums, a signed record of where they come from, the image,
+# and the notes from CHANGELOG.md. The packages also go to each registry whose secret is set: see CONTRIBUTING.md.
 #
 # The binaries need glibc 2.36 or newer (Debian 12, Ubuntu 24.04, Fedora 37), like those in the image. There are none
 # for musl, because all tests and measurements use glibc, and musl's memory allocator is slow with many threads.
@@ -82,8 +83,28 @@ jobs:
           if-no-files-found: error
           retention-days: 1
 
+  clients:
+    # It doesn't wait for the checks, so that a package with another version is noticed early.
+    needs: notes
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
+        with:
+          persist-credentials: false
+      # With the same tools as in the tests, and without a cache.
+      - run: |
+          .ci/tools
+          idgen/clients/package "$RUNNER_TEMP/clients"
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
+        with:
+          name: stint-ids
+          path: ${{ runner.temp }}/clients
+          if-no-files-found: error
+          retention-days: 1
+
   publish:
-    needs: [image, binaries]
+    needs: [image, binaries, clients]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -95,7 +116,7 @@ jobs:
         with:
           pattern: "{stint-*,notes}"
           merge-multiple: true
-      - run: sha256sum stint-*.tar.gz >SHA256SUMS
+      - run: sha256sum stint[-_]* >SHA256SUMS
       - uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
         with:
           subject-checksums: SHA256SUMS
@@ -112,4 +133,57 @@ jobs:
           flags=()
           [[ "$GITHUB_REF_NAME" != *-* ]] || flags+=(--prerelease)
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --title "Stint ${GITHUB_REF_NAME#v}" \
-            --notes-file notes.md "${flags[@]}" stint-*.tar.gz SHA256SUMS
+            --notes-file notes.md "${flags[@]}" stint[-_]* SHA256SUMS
+
+  # Each of the next jobs can be repeated alone if it fails.
+  go-tag:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    permissions:
+      contents: write
+    steps:
+      # Go finds the versions of a module in a directory through tags that begin with this directory.
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh api "repos/$GITHUB_REPOSITORY/git/refs" -f "ref=refs/tags/idgen/clients/go/$GITHUB_REF_NAME" -f "sha=$GITHUB_SHA"
+
+  registries:
+    needs: publish
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { registry: pypi, secret: PYPI_TOKEN }
+          - { registry: npm, secret: NPM_TOKEN }
+          - { registry: crates.io, secret: CARGO_REGISTRY_TOKEN }
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
+        with:
+          name: stint-ids
+          path: ${{ runner.temp }}/clients
+      - env:
+          REGISTRY: ${{ matrix.registry }}
+          TOKEN: ${{ secrets[matrix.secret] }}
+        run: |
+          [ -n "$TOKEN" ] || { echo "::notice::nothing goes to $REGISTRY, because its secret isn't set"; exit 0; }
+          case $REGISTRY in
+            pypi)
+              TWINE_USERNAME=__token__ TWINE_PASSWORD=$TOKEN pipx run twine==7.0.0 upload --non-interactive "$RUNNER_TEMP"/clients/stint_ids-*
+              ;;
+            npm)
+              tag=latest
+              [[ "$GITHUB_REF_NAME" != *-* ]] || tag=next
+              echo "//registry.npmjs.org/:_authToken=\${TOKEN}" >~/.npmrc # npm reads the variable itself.
+              npm publish --tag "$tag" "$RUNNER_TEMP"/clients/stint-ids-*.tgz
+              ;;
+            crates.io)
+              # Cargo can't upload a file, so it packs the same sources again. It runs no build scripts next to the token.
+              CARGO_REGISTRY_TOKEN=$TOKEN cargo publish -p stint-ids --locked --no-verify
+              ;;
+          esac
