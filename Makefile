@@ -44,7 +44,7 @@ lint-files: tools
 	.ci/package --quick
 	dashboards/check
 
-## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, package managers for the clients, and faults.
+## Checks with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, package managers, and faults.
 checks: tools
 	.ci/kubernetes
 	.ci/pages

@@ -127,7 +127,7 @@ class Ids:
 
     def _reserved(self) -> _Reserved:
         # After a fork, parent and child must not issue the same IDs, so each process has its own. `_forks` covers
-        # process IDs that are used again. The process ID covers servers that fork without telling Python, as uWSGI does.
+        # process IDs that are used again. The process ID covers servers that fork without telling Python, like uWSGI.
         # There is no lock here: if another thread held it during the fork, the child would wait forever.
         process = os.getpid(), _forks
         return self._by_process.get(process) or self._by_process.setdefault(process, _Reserved(self))
@@ -159,6 +159,7 @@ class _Reserved:
         self.changed = threading.Condition()
         self.futures: set[asyncio.Future[None]] = set()  # of the async calls that wait for a change
         self.ranges: collections.deque[list[Any]] = collections.deque()  # [next ID, end, step, when it expires]
+        self.can_expire = ids._max_age != math.inf  # Otherwise, a call saves the time to check that.
         self.left = 0
         self.size = 10  # of the last request
         self.used, self.used_since = 0, time.monotonic()
@@ -172,13 +173,14 @@ class _Reserved:
 
     def next(self) -> int:
         with self.changed:
-            self.drop_expired()
+            if self.can_expire:
+                self.drop_expired()
             if not self.ranges:
                 self.wait()
             return self.take()
 
     def take(self) -> int:
-        is_aging = self.is_aging()
+        is_aging = self.can_expire and self.is_aging()
         current = self.ranges[0]
         number: int = current[0]
         current[0] += current[2]
@@ -191,13 +193,13 @@ class _Reserved:
         return number
 
     def drop_expired(self) -> None:
-        while self.ids._max_age != math.inf and self.ranges and self.ranges[0][3] <= time.monotonic():
+        while self.ranges and self.ranges[0][3] <= time.monotonic():
             start, end, step, _ = self.ranges.popleft()
             self.left -= (end - start) // step
 
     def is_aging(self) -> bool:
         """Returns whether even the newest IDs have reached half of their age."""
-        return self.ids._max_age != math.inf and self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2
+        return bool(self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2)
 
     def wait(self) -> None:
         deadline = time.monotonic() + self.ids._patience

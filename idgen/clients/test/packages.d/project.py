@@ -66,8 +66,10 @@ def create_repository() -> None:
           xargs -0 cp --no-dereference --parents --target-directory '{WORK}/repository'
         cd '{WORK}/repository'
         git add .
-        git -c user.name=test -c user.email=test@example.com commit --quiet --message clients
-        git tag 'idgen/clients/go/v{VERSION}'""")
+        commit() {{ git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty -m "$1"; }}
+        commit release
+        git tag 'idgen/clients/go/v{VERSION}'
+        commit 'main has no tag'""")
 
 
 class Project:

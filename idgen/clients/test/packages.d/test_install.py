@@ -86,7 +86,7 @@ class Python(Package):
 
     def test_it_installs_from_git(self) -> None:
         create_repository()
-        project = python_project("pip install \"git+")
+        project = python_project("git+https")
         project.copy("use.py")
         self.check_id(project.run('venv/bin/python use.py "$@"', NODE, "-"))
         [installed] = project.path.glob("venv/lib/*/site-packages/stint_ids-*.dist-info")
@@ -173,7 +173,7 @@ class Java(Package):
 
 
 class Rust(unittest.TestCase):
-    def test_the_crate_has_the_licence(self) -> None:  # Installing it takes minutes: see .ci/package.
+    def test_the_crate_has_the_licence(self) -> None:  # .ci/package compiles a program with it.
         self.assertEqual(in_archive("rust", f"stint-ids-{VERSION}.crate", f"stint-ids-{VERSION}/LICENSE"), LICENCE)
 
 

@@ -10,7 +10,11 @@ import time
 from project import Project
 
 # The name of each server, the authority that signs its certificate, and for which host.
-SERVERS = [("good", "ours", "IP:127.0.0.1"), ("unknown", "theirs", "IP:127.0.0.1"), ("misnamed", "ours", "DNS:x.example")]
+SERVERS = [
+    ("good", "ours", "IP:127.0.0.1"),
+    ("unknown", "theirs", "IP:127.0.0.1"),
+    ("misnamed", "ours", "DNS:other.example"),
+]
 CERTIFICATE = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
 
 
@@ -29,7 +33,8 @@ class Proxy:
             for name, port in self.ports.items()
         )
         paths = "".join(f"{kind}_temp_path tmp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        self.files.write("nginx.conf", f"daemon off; master_process off; pid pid; events {{}} http {{ {paths} {servers} }}")
+        process = "daemon off; master_process off; pid pid; events {}"
+        self.files.write("nginx.conf", f"{process} http {{ {paths} {servers} }}")
         self.nginx = subprocess.Popen(["nginx", "-p", self.files.path, "-c", "nginx.conf", "-e", "stderr"])
         deadline = time.monotonic() + 30
         while not (self.files.path / "pid").exists():  # It is written once nginx listens.
