@@ -44,12 +44,12 @@ lint-files: tools
 	.ci/package --quick
 	dashboards/check
 
-## Checks with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, package managers, and faults.
-checks: tools
+## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, and faults.
+checks:
 	.ci/kubernetes
+	idgen/clients/test/packages
 	.ci/pages
 	.ci/api
-	idgen/clients/test/packages
 	$(MAKE) chaos-short
 
 ## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim` and `checks`.
