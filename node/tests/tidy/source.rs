@@ -6,8 +6,9 @@ use std::path::Path;
 use crate::files::shown;
 
 /// The directories of the workspace's crates, and the names of their libraries.
-const CRATES: [(&str, &str); 4] = [
+const CRATES: [(&str, &str); 5] = [
     ("idgen/allocator", "stint_allocator"),
+    ("idgen/clients/rust", "stint_ids"),
     ("idgen/rules", "stint_idgen"),
     ("loadtest", "stint_loadtest"),
     ("node", "stint"),

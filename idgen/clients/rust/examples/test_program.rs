@@ -1,0 +1,140 @@
+//! The test program of the Rust client. `idgen/clients/test/program.py` explains its commands.
+#![expect(clippy::print_stdout, reason = "it answers on stdout")]
+
+use std::fmt::Write as _;
+use std::io::{self, Read as _, Write as _};
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::Duration;
+
+use stint_ids::{Error, Ids};
+
+#[derive(Default)]
+struct Program {
+    ids: Option<Ids>,
+    authority: Option<Vec<u8>>,
+    last_error: Option<Error>,
+}
+
+fn main() {
+    let mut program = Program::default();
+    for line in io::stdin().lines() {
+        let line = line.expect("commands are text");
+        let answer = program.run(&line.split(' ').collect::<Vec<_>>());
+        println!("{}", answer.unwrap_or_else(|error| name(program.last_error.insert(error))));
+    }
+}
+
+impl Program {
+    fn run(&mut self, command: &[&str]) -> Result<String, Error> {
+        let ids = || self.ids.as_ref().ok_or(Error::Closed);
+        let number = |text: &str| text.parse::<usize>().expect("it is a number");
+        let time = |text: &str| Duration::from_secs_f64(text.parse().expect("it is a number"));
+        match *command {
+            ["open", servers, key, namespace, reserve, timeout, patience] => {
+                let builder = Ids::builder(servers.split(','), decode(key), namespace);
+                let mut builder = builder.reserve(time(reserve)).timeout(time(timeout)).patience(time(patience));
+                if let Some(pem) = self.authority.take() {
+                    builder = builder.certificate_authority(pem);
+                }
+                self.ids = Some(builder.build()?);
+            }
+            ["trust", file] => self.authority = Some(std::fs::read(decode(file)).expect("the file can be read")),
+            ["next", count] => return next(ids()?, number(count)),
+            ["runs", count] => return runs(ids()?, number(count)),
+            ["text", prefix] => return ids()?.text(prefix),
+            ["fork", count] => return self.fork(number(count)),
+            ["pins"] => {
+                let poll = pin!(ids()?.text_async("ord")).poll(&mut Context::from_waker(Waker::noop()));
+                return Ok(poll.is_ready().to_string());
+            }
+            ["why"] => {
+                let error = self.last_error.as_ref().expect("there was an error");
+                return Ok(format!("{error} {error:?} {:?}", self.ids).replace('\n', " "));
+            }
+            ["close"] => ids()?.close(),
+            ["drop"] => self.ids = None,
+            _ => panic!("unknown command: {command:?}"),
+        }
+        Ok("ok".to_owned())
+    }
+
+    /// Returns the answer that a child gets to `next`. The child then drops its copy of the client.
+    fn fork(&mut self, count: usize) -> Result<String, Error> {
+        let (mut reader, mut writer) = io::pipe().expect("a pipe can be created");
+        let fork::Fork::Parent(child) = fork::fork().expect("the process can fork") else {
+            let answer = next(&self.ids.take().ok_or(Error::Closed)?, count).unwrap_or_else(|error| name(&error));
+            writer.write_all(answer.as_bytes()).expect("the parent reads");
+            std::process::exit(0);
+        };
+        drop(writer);
+        let mut answer = String::new();
+        reader.read_to_string(&mut answer).expect("the child writes text");
+        fork::waitpid(child).expect("the child ends");
+        Ok(answer)
+    }
+}
+
+fn name(error: &Error) -> String {
+    match error {
+        Error::Refused(problem) => format!("refused {} {}", problem.status, problem.kind),
+        Error::Unavailable { .. } => "unavailable".to_owned(),
+        Error::Closed => "closed".to_owned(),
+        Error::Forked => "forked".to_owned(),
+        other => other.to_string(),
+    }
+}
+
+/// Two threads use the blocking call and two the async one, so that each rule is tested with both.
+fn next(ids: &Ids, count: usize) -> Result<String, Error> {
+    let threads = [false, true, false, true].map(|is_async| {
+        let ids = ids.clone();
+        let draw = move || if is_async { block_on(ids.next_async()) } else { ids.next() };
+        thread::spawn(move || (0..count / 4).map(|_| Ok(draw()?.to_string())).collect::<Result<Vec<_>, _>>())
+    });
+    let parts = threads.map(|thread| thread.join().expect("no call panics"));
+    Ok(parts.into_iter().collect::<Result<Vec<_>, Error>>()?.concat().join(" "))
+}
+
+fn runs(ids: &Ids, count: usize) -> Result<String, Error> {
+    let mut last = ids.next()?;
+    let mut text = last.to_string();
+    for _ in 1..count {
+        let id = ids.next()?;
+        if id - 1 != last {
+            write!(text, "-{last} {id}").expect("a string can grow");
+        }
+        last = id;
+    }
+    Ok(format!("{text}-{last}"))
+}
+
+/// The smallest runtime. It has no timer, so a call that the client doesn't wake would hang.
+fn block_on<T>(call: impl Future<Output = T>) -> T {
+    struct Unpark(Thread);
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    let (mut call, waker) = (pin!(call), Waker::from(Arc::new(Unpark(thread::current()))));
+    loop {
+        match call.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(result) => return result,
+            Poll::Pending => thread::park(),
+        }
+    }
+}
+
+/// Undoes percent-encoding.
+fn decode(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        bytes.push(u8::from_str_radix(&part[..2], 16).expect("two digits follow"));
+        bytes.extend(part[2..].bytes());
+    }
+    String::from_utf8(bytes).expect("it is text")
+}

@@ -1,0 +1,195 @@
+//! One request for IDs. Its time and the size of its answer are limited. The API key goes only to the given server, and
+//! is masked in everything that comes back.
+
+use std::panic::{self, AssertUnwindSafe};
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+use ureq::Agent;
+use ureq::http::{Response, Uri};
+use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig};
+
+use crate::error::{Error, Problem};
+use crate::stock::Range;
+
+/// Enough for 100,000 IDs, even if each has its own range.
+const MAX_ANSWER_BYTES: u64 = 8 << 20;
+/// How much of an answer an error quotes.
+const MAX_QUOTED_CHARS: usize = 1_000;
+/// Maintenance pages often say an hour, but end earlier.
+const MAX_RETRY_AFTER: Duration = Duration::from_mins(1);
+const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
+const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
+
+/// Why a request brought no IDs.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// This node would give the same answer again.
+    #[error("answered {0}")]
+    Refused(Problem),
+    #[error("answered {problem}")]
+    Temporary { problem: Problem, retry_after: Duration },
+    #[error("failed: {0}")]
+    NoAnswer(String),
+}
+
+/// Not `Debug`, because it has the key.
+pub(crate) struct Http {
+    agent: Agent,
+    key: String,
+    namespace: String,
+}
+
+impl Http {
+    pub(crate) fn new(key: String, namespace: String, timeout: Duration, tls: TlsConfig) -> Result<Self, Error> {
+        if timeout.is_zero() {
+            return Err(Error::Setup("the timeout is 0, so no request could succeed".to_owned()));
+        }
+        let config = Agent::config_builder()
+            .timeout_global(Some(timeout))
+            .tls_config(tls)
+            .http_status_as_error(false)
+            .max_redirects(0)
+            // Each request has its own connection, so that a load balancer can choose another node.
+            .max_idle_connections(0)
+            // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
+            .proxy(None);
+        Ok(Self { agent: config.build().new_agent(), key, namespace })
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    /// Refuses a key that can't be sent in a header.
+    pub(crate) fn check_key(&self) -> Result<(), Problem> {
+        if self.key.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+            return Ok(());
+        }
+        Err(Problem { status: 401, kind: "unauthorized".to_owned(), detail: INVALID_KEY.to_owned() })
+    }
+
+    /// Ends the request in progress. All later ones fail.
+    pub(crate) fn interrupt(&self) {
+        self.agent.clone().shutdown();
+    }
+
+    /// Returns valid ranges with 1 to `count` IDs.
+    pub(crate) fn post(&self, server: &str, count: u64) -> Result<Vec<Range>, Failure> {
+        // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
+        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, count)))
+            .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
+            .map_err(|error| Failure::NoAnswer(self.quote(&error.to_string())))?;
+        let status = answer.status().as_u16();
+        if status == 200
+            && let Some(ranges) = ranges(answer.body(), count)
+        {
+            return Ok(ranges);
+        }
+        let problem = self.problem(status, answer.body());
+        if (300..500).contains(&status) && ![408, 425, 429].contains(&status) {
+            return Err(Failure::Refused(problem));
+        }
+        let seconds = answer.headers().get("Retry-After").and_then(|value| value.to_str().ok()?.parse().ok());
+        Err(Failure::Temporary { problem, retry_after: Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER) })
+    }
+
+    fn send(&self, server: &str, count: u64) -> Result<Response<Vec<u8>>, ureq::Error> {
+        let (head, body) = self
+            .agent
+            .post(format!("{server}/api/v1/ids"))
+            .header("Authorization", format!("Bearer {}", self.key))
+            .header("Connection", "close")
+            .content_type("application/json")
+            .send(json!({ "namespace": self.namespace, "count": count, "as": "ranges" }).to_string())?
+            .into_parts();
+        Ok(Response::from_parts(head, body.into_with_config().limit(MAX_ANSWER_BYTES).read_to_vec()?))
+    }
+
+    /// Describes an answer without IDs. Other servers' pages aren't quoted, because they may show the key.
+    fn problem(&self, status: u16, body: &[u8]) -> Problem {
+        #[derive(Deserialize)]
+        struct Body {
+            r#type: String,
+            detail: Option<String>,
+        }
+        match serde_json::from_slice::<Body>(body) {
+            Ok(body) if status >= 300 => {
+                let kind = self.quote(body.r#type.rsplit('/').next().unwrap_or_default());
+                Problem { status, kind, detail: self.quote(&body.detail.unwrap_or_default()) }
+            }
+            _ => Problem { status, kind: String::new(), detail: FOREIGN.to_owned() },
+        }
+    }
+
+    fn quote(&self, text: &str) -> String {
+        let masked = if self.key.is_empty() { text.to_owned() } else { text.replace(&self.key, "***") };
+        masked.chars().take(MAX_QUOTED_CHARS).collect()
+    }
+}
+
+/// Returns the ranges of an answer, if all are valid and have 1 to `count` IDs together.
+fn ranges(body: &[u8], count: u64) -> Option<Vec<Range>> {
+    #[derive(Deserialize)]
+    struct Body {
+        ranges: Vec<Range>,
+    }
+    let Body { ranges } = serde_json::from_slice(body).ok()?;
+    let total =
+        ranges.iter().try_fold(0_u64, |total, range| total.checked_add(range.is_valid().then(|| range.len())?))?;
+    (1..=count).contains(&total).then_some(ranges)
+}
+
+/// Checks the URLs of the servers, and returns them without a final slash.
+pub(crate) fn urls(servers: &[String]) -> Result<Vec<String>, Error> {
+    if servers.is_empty() {
+        return Err(Error::Setup("the list of servers is empty".to_owned()));
+    }
+    // The error doesn't quote the URL, which may contain a password.
+    let invalid = |number| {
+        Error::Setup(format!(
+            "server number {number} must be a URL such as http://node-1:8080, without a user, a password or a query"
+        ))
+    };
+    (1..).zip(servers).map(|(number, server)| url(server).ok_or_else(|| invalid(number))).collect()
+}
+
+fn url(server: &str) -> Option<String> {
+    let uri: Uri = server.trim_ascii().parse().ok().filter(|_| !server.contains(['@', '?', '#']))?;
+    let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme))?;
+    // With a port that isn't a number up to 65535, ureq would use the default one.
+    let authority = uri.authority().filter(|all| all.port().is_some() || all.as_str() == all.host())?;
+    (!authority.host().is_empty()).then(|| format!("{scheme}://{authority}{}", uri.path().trim_end_matches('/')))
+}
+
+/// Trusts the certificates in these PEM texts and the system's. If there are none at all, as in a container without
+/// files, it trusts Mozilla's list, which ureq contains.
+pub(crate) fn tls(urls: &[String], authorities: &[Vec<u8>]) -> Result<TlsConfig, Error> {
+    let mut roots = Vec::new();
+    for pem in authorities {
+        roots.extend(certificates(pem)?);
+    }
+    if urls.iter().any(|url| url.starts_with("https:")) {
+        let system = rustls_native_certs::load_native_certs().certs;
+        roots.extend(system.iter().map(|der| Certificate::from_der(der).to_owned()));
+    }
+    let roots = if roots.is_empty() { RootCerts::WebPki } else { RootCerts::new_with_certs(&roots) };
+    Ok(TlsConfig::builder().root_certs(roots).build())
+}
+
+fn certificates(pem: &[u8]) -> Result<Vec<Certificate<'static>>, Error> {
+    let invalid = |cause: &str| Error::Setup(format!("the certificate authority {cause}"));
+    let mut found = Vec::new();
+    for item in ureq::tls::parse_pem(pem) {
+        if let PemItem::Certificate(certificate) = item.map_err(|_| invalid("is damaged: it isn't valid PEM"))? {
+            found.push(certificate);
+        }
+    }
+    if found.is_empty() {
+        return Err(invalid(
+            "has no line `-----BEGIN CERTIFICATE-----`: pass the contents of a PEM file, not its name",
+        ));
+    }
+    Ok(found)
+}

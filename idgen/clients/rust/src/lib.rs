@@ -1,0 +1,243 @@
+//! Unique IDs from a namespace of Stint. The client reserves ranges of IDs in the background and counts through them,
+//! so almost no call waits for the network.
+//!
+//! ```no_run
+//! # async fn example(key: &str) -> Result<(), stint_ids::Error> {
+//! let orders = stint_ids::Ids::new(["http://node-1:8080", "http://node-2:8080"], key, "orders")?;
+//! orders.next()?; // 4711
+//! orders.text("ord")?; // "ord_00000000004k8"
+//! orders.next_async().await?; // 4713, on any runtime
+//! # Ok(())
+//! # }
+//! ```
+
+mod error;
+mod http;
+mod refill;
+mod shared;
+mod stock;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, thread};
+
+pub use crate::error::{Error, Problem};
+use crate::http::Http;
+use crate::refill::Refill;
+use crate::shared::Shared;
+use crate::stock::Stock;
+
+/// Longer times count as this one, so that adding them to the clock can't overflow.
+const YEAR: Duration = Duration::from_hours(365 * 24);
+
+/// Issues the IDs of one namespace.
+///
+/// Create one when your program starts. Clones are cheap and share the reserved IDs. Dropping the last one
+/// [closes](Self::close) the client.
+#[derive(Clone)]
+pub struct Ids(Arc<Client>);
+
+impl Ids {
+    /// Creates a client with the default options. It sends no request until you need an ID.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Builder::build`].
+    pub fn new(
+        servers: impl IntoIterator<Item = impl AsRef<str>>,
+        key: impl AsRef<str>,
+        namespace: impl Into<String>,
+    ) -> Result<Self, Error> {
+        Self::builder(servers, key, namespace).build()
+    }
+
+    /// Begins a client with other options. `servers` are URLs such as `http://node-1:8080`, and `key` is an API key.
+    pub fn builder(
+        servers: impl IntoIterator<Item = impl AsRef<str>>,
+        key: impl AsRef<str>,
+        namespace: impl Into<String>,
+    ) -> Builder {
+        Builder {
+            servers: servers.into_iter().map(|url| url.as_ref().to_owned()).collect(),
+            key: key.as_ref().trim_ascii().to_owned(), // Keys from files end with a line break.
+            namespace: namespace.into(),
+            reserve: Duration::from_mins(1),
+            timeout: Duration::from_secs(3),
+            patience: Duration::from_secs(10),
+            authorities: Vec::new(),
+        }
+    }
+
+    /// Returns an ID that nobody else gets. It is never negative, and fits a `BIGINT` column.
+    ///
+    /// If no reserved IDs are left, this blocks the thread. In async code, use [`next_async`](Self::next_async).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] or [`Error::Unavailable`] if no IDs are left and no server issues new ones. [`Error::Closed`]
+    /// or [`Error::Forked`] if the client can't be used any more.
+    pub fn next(&self) -> Result<i64, Error> {
+        self.0.shared()?.next()
+    }
+
+    /// Like [`next`](Self::next), but waits without blocking the thread. It works on any runtime, and loses no ID if
+    /// you cancel it.
+    ///
+    /// # Errors
+    ///
+    /// As for [`next`](Self::next).
+    pub async fn next_async(&self) -> Result<i64, Error> {
+        self.0.shared()?.next_async().await
+    }
+
+    /// Returns a new ID as text, such as `ord_00000000004k8`. These texts sort like the IDs, also in columns that
+    /// ignore case.
+    ///
+    /// # Errors
+    ///
+    /// As for [`next`](Self::next).
+    pub fn text(&self, prefix: &str) -> Result<String, Error> {
+        Ok(as_text(prefix, self.next()?))
+    }
+
+    /// Like [`text`](Self::text), but waits without blocking the thread.
+    ///
+    /// # Errors
+    ///
+    /// As for [`next`](Self::next).
+    pub async fn text_async(&self, prefix: &str) -> Result<String, Error> {
+        Ok(as_text(prefix, self.next_async().await?))
+    }
+
+    /// Gives up the reserved IDs, and ends all waiting calls, the request in progress and the client's threads. This
+    /// applies to all clones, and doesn't wait.
+    pub fn close(&self) {
+        self.0.close();
+    }
+}
+
+impl fmt::Debug for Ids {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ids").field("namespace", &self.0.http.namespace()).finish_non_exhaustive()
+    }
+}
+
+/// The options of a client, from [`Ids::builder`]. Times above a year count as a year.
+#[derive(Clone)]
+#[must_use = "call `build` to create the client"]
+pub struct Builder {
+    servers: Vec<String>,
+    key: String,
+    namespace: String,
+    reserve: Duration,
+    timeout: Duration,
+    patience: Duration,
+    authorities: Vec<Vec<u8>>,
+}
+
+impl Builder {
+    /// How long the reserved IDs should last at the current rate: by default a minute. A request has 100 to 100,000
+    /// IDs.
+    ///
+    /// Snowflake IDs contain the time of their reservation, so they are dropped after twice this time, or after a
+    /// second if that is longer.
+    pub fn reserve(mut self, time: Duration) -> Self {
+        self.reserve = time.min(YEAR);
+        self
+    }
+
+    /// How long one request to a server may take: by default 3 seconds.
+    pub fn timeout(mut self, time: Duration) -> Self {
+        self.timeout = time.min(YEAR);
+        self
+    }
+
+    /// How long a call waits if no IDs are left: by default 10 seconds.
+    pub fn patience(mut self, time: Duration) -> Self {
+        self.patience = time.min(YEAR);
+        self
+    }
+
+    /// Trusts the certificates in this PEM text, besides the system's. You can call this several times.
+    pub fn certificate_authority(mut self, pem: impl Into<Vec<u8>>) -> Self {
+        self.authorities.push(pem.into());
+        self
+    }
+
+    /// Creates the client. It sends no request until you need an ID.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Setup`] if a URL or an option is invalid, or if the system can't start a thread.
+    pub fn build(self) -> Result<Ids, Error> {
+        let servers = http::urls(&self.servers)?;
+        let tls = http::tls(&servers, &self.authorities)?;
+        let stock = Stock::new(self.reserve, self.namespace == "snowflake");
+        let http = Arc::new(Http::new(self.key, self.namespace, self.timeout, tls)?);
+        let shared = Arc::new(Shared::new(stock, self.patience));
+        let refill = Refill::new(servers, Arc::clone(&http), Arc::clone(&shared));
+        // If only the first thread starts, dropping this ends it.
+        let client = Client { process: std::process::id(), http, shared: Arc::clone(&shared) };
+        spawn("stint-ids", move || refill.run())?;
+        spawn("stint-ids-timer", move || shared.wake_calls_at_their_deadlines())?;
+        Ok(Ids(Arc::new(client)))
+    }
+}
+
+/// Leaves out the key, and the URLs, which may contain a password until `build` has checked them.
+impl fmt::Debug for Builder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Builder")
+            .field("namespace", &self.namespace)
+            .field("reserve", &self.reserve)
+            .field("timeout", &self.timeout)
+            .field("patience", &self.patience)
+            .finish_non_exhaustive()
+    }
+}
+
+/// What the clones of an [`Ids`] own. The threads hold only its parts, so they don't keep it from being dropped.
+struct Client {
+    process: u32,
+    http: Arc<Http>,
+    shared: Arc<Shared>,
+}
+
+impl Client {
+    /// After a fork, the child must touch nothing: the IDs and the socket are still its parent's, and the lock may be
+    /// held by a thread that the child doesn't have.
+    fn shared(&self) -> Result<&Shared, Error> {
+        if std::process::id() == self.process { Ok(&self.shared) } else { Err(Error::Forked) }
+    }
+
+    fn close(&self) {
+        if let Ok(shared) = self.shared() {
+            shared.close();
+            self.http.interrupt();
+        }
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), Error> {
+    let started = thread::Builder::new().name(name.to_owned()).spawn(work);
+    started.map(drop).map_err(|error| Error::Setup(format!("a thread can't be started: {error}")))
+}
+
+fn as_text(prefix: &str, id: i64) -> String {
+    const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz"; // Crockford's Base32: no i, l, o and u
+    let digits = (0..13).rev().map(|place| char::from(DIGITS[(id.cast_unsigned() >> (5 * place) & 31) as usize]));
+    prefix.chars().chain(['_']).chain(digits).collect()
+}
+
+/// Compiles the examples of the manual.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Manual;

@@ -1,0 +1,116 @@
+//! The thread that requests IDs. It asks the servers in turn until one issues IDs, and then stays with that one. A
+//! refusal is final only when every server has given it.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::error::Problem;
+use crate::http::{Failure, Http};
+use crate::shared::Shared;
+use crate::stock::Range;
+
+/// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
+const FINAL_REFUSALS: usize = 16;
+const FIRST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+pub(crate) struct Refill {
+    /// At least one, in a random order, so that clients spread over them.
+    servers: Vec<Server>,
+    http: Arc<Http>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Server {
+    url: String,
+    /// When to ask it again, if it has failed.
+    due: Option<Instant>,
+    /// How often in a row it has refused the current order.
+    refusals: usize,
+    /// How it last failed to fill the current order.
+    failure: Option<String>,
+}
+
+impl Refill {
+    pub(crate) fn new(mut urls: Vec<String>, http: Arc<Http>, shared: Arc<Shared>) -> Self {
+        urls.sort_by_cached_key(|_| random());
+        Self { servers: urls.into_iter().map(|url| Server { url, ..Server::default() }).collect(), http, shared }
+    }
+
+    /// Runs until the client is closed.
+    pub(crate) fn run(mut self) {
+        let mut was_refused = false;
+        while let Some(mut count) = self.shared.wait_for_order() {
+            // Confirming a refusal takes fewer answers.
+            let needed = if was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.servers.len()) };
+            let Some(answer) = self.request(&mut count, needed) else { return };
+            was_refused = answer.is_err();
+            self.shared.deliver(count, answer);
+        }
+    }
+
+    /// Asks the servers until one issues IDs, or each has refused `needed` times in a row. Lowers `count` if fewer IDs
+    /// may be left. Returns nothing if the client is closed.
+    fn request(&mut self, count: &mut u64, needed: usize) -> Option<Result<Vec<Range>, Problem>> {
+        if let Err(problem) = self.http.check_key() {
+            return Some(Err(problem));
+        }
+        for server in &mut self.servers {
+            (server.refusals, server.failure) = (0, None);
+        }
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let server = self.servers.iter_mut().min_by_key(|server| server.due)?;
+            self.shared.pause(server.due)?;
+            let failure = match self.http.post(&server.url, *count) {
+                Ok(ranges) => {
+                    server.due = None;
+                    return Some(Ok(ranges));
+                }
+                Err(Failure::Refused(Problem { status: 409, .. })) if *count > 1 => {
+                    *count /= 2;
+                    continue;
+                }
+                Err(failure) => failure,
+            };
+            server.note(&failure, needed, &mut pause);
+            if let Failure::Refused(problem) = failure
+                && self.servers.iter().all(|server| server.refusals >= needed)
+            {
+                return Some(Err(problem));
+            }
+            self.shared.report(self.servers.iter().filter_map(|server| server.failure.clone()).collect());
+        }
+    }
+}
+
+impl Server {
+    /// Counts a failure, and decides when to ask again. Each pause doubles the next one.
+    fn note(&mut self, failure: &Failure, needed: usize, pause: &mut Duration) {
+        self.failure = Some(format!("{} {failure}", self.url));
+        self.refusals = match failure {
+            Failure::Refused(_) => self.refusals + 1,
+            // Stint may answer 429 to a key that it has often refused.
+            Failure::Temporary { problem: Problem { status: 429, .. }, .. } => self.refusals,
+            Failure::Temporary { .. } | Failure::NoAnswer(_) => 0,
+        };
+        let at_least = match failure {
+            Failure::Refused(_) if self.refusals <= needed => {
+                self.due = Some(Instant::now());
+                return;
+            }
+            Failure::Temporary { retry_after, .. } => *retry_after,
+            Failure::Refused(_) | Failure::NoAnswer(_) => Duration::ZERO,
+        };
+        let jittered = *pause * (50 + u32::from(random().to_le_bytes()[0]) % 51) / 100;
+        self.due = Some(Instant::now() + jittered.max(at_least));
+        *pause = (*pause * 2).min(LONGEST_PAUSE);
+    }
+}
+
+/// Each `RandomState` has other keys, which is random enough to spread load.
+fn random() -> u64 {
+    RandomState::new().hash_one(())
+}

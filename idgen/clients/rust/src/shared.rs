@@ -1,0 +1,197 @@
+//! Where calls and the client's two threads meet. Calls take IDs and order more, and `refill` delivers them. Nobody
+//! holds the lock during a request, or while waking or dropping a waker, which runs other people's code.
+
+use std::collections::BTreeMap;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+use std::time::{Duration, Instant};
+use std::{future, mem};
+
+use crate::error::{Error, Problem};
+use crate::stock::{Range, Stock};
+
+/// For this time after a refusal, calls get it without another request.
+const REFUSAL_LASTS: Duration = Duration::from_secs(1);
+
+pub(crate) struct Shared {
+    patience: Duration,
+    state: Mutex<State>,
+    /// Notified of everything that a blocking call or a thread may wait for.
+    changed: Condvar,
+}
+
+struct State {
+    stock: Stock,
+    /// How many IDs are being requested.
+    order: Option<u64>,
+    /// The last refusal, and its time.
+    refusal: Option<(Problem, Instant)>,
+    /// How each server has failed to fill the current order.
+    failures: Vec<String>,
+    /// The async calls that wait.
+    waiting: BTreeMap<Ticket, Waker>,
+    tickets: u64,
+    is_closed: bool,
+}
+
+/// The deadline of an async call, and a number that tells it from others with that deadline.
+type Ticket = (Instant, u64);
+
+impl State {
+    fn recent_refusal(&self) -> Option<&Problem> {
+        self.refusal.as_ref().filter(|(_, time)| time.elapsed() < REFUSAL_LASTS).map(|(problem, _)| problem)
+    }
+}
+
+/// For calls.
+impl Shared {
+    pub(crate) fn new(stock: Stock, patience: Duration) -> Self {
+        let (failures, waiting) = Default::default();
+        let state = State { stock, order: None, refusal: None, failures, waiting, tickets: 0, is_closed: false };
+        Self { patience, state: Mutex::new(state), changed: Condvar::new() }
+    }
+
+    pub(crate) fn next(&self) -> Result<i64, Error> {
+        let (mut state, mut deadline) = (self.lock(), None);
+        loop {
+            if let Some(result) = self.take(&mut state, deadline) {
+                return result;
+            }
+            state = self.wait(state, Some(*deadline.get_or_insert_with(|| Instant::now() + self.patience)));
+        }
+    }
+
+    pub(crate) async fn next_async(&self) -> Result<i64, Error> {
+        let mut call = AsyncCall { shared: self, ticket: None };
+        future::poll_fn(|context| call.poll(context.waker())).await
+    }
+
+    pub(crate) fn close(&self) {
+        let mut state = self.lock();
+        state.is_closed = true;
+        self.wake_all(state);
+    }
+
+    /// Returns the result of a call, or nothing if it must wait. A call gets its deadline when it first waits.
+    fn take(&self, state: &mut State, deadline: Option<Instant>) -> Option<Result<i64, Error>> {
+        if state.is_closed {
+            return Some(Err(Error::Closed));
+        }
+        let id = state.stock.take();
+        if state.order.is_none() && state.stock.is_low() && state.recent_refusal().is_none() {
+            (state.order, state.refusal) = (Some(state.stock.order()), None);
+            self.changed.notify_all();
+        }
+        if let Some(id) = id {
+            return Some(Ok(id));
+        }
+        // Without an order, nothing would end the wait.
+        if let Some((problem, _)) = &state.refusal {
+            return Some(Err(Error::Refused(problem.clone())));
+        }
+        let is_late = deadline.is_some_and(|deadline| deadline <= Instant::now());
+        is_late.then(|| Err(Error::Unavailable { patience: self.patience, failures: state.failures.clone() }))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Releases the lock until something changes, or at most until the deadline.
+    fn wait<'a>(&self, state: MutexGuard<'a, State>, deadline: Option<Instant>) -> MutexGuard<'a, State> {
+        match deadline.map(|deadline| deadline.saturating_duration_since(Instant::now())) {
+            Some(time) => self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0,
+            None => self.changed.wait(state).unwrap_or_else(PoisonError::into_inner),
+        }
+    }
+
+    fn wake_all(&self, mut state: MutexGuard<'_, State>) {
+        let waiting = mem::take(&mut state.waiting);
+        drop(state);
+        self.changed.notify_all();
+        waiting.into_values().for_each(Waker::wake);
+    }
+}
+
+/// For the threads.
+impl Shared {
+    /// Waits until IDs are ordered, and returns how many. Returns nothing if the client is closed.
+    pub(crate) fn wait_for_order(&self) -> Option<u64> {
+        let mut state = self.lock();
+        while state.order.is_none() && !state.is_closed {
+            state = self.wait(state, None);
+        }
+        state.order.filter(|_| !state.is_closed)
+    }
+
+    /// Waits until this time, if there is one. Returns nothing if the client is closed.
+    pub(crate) fn pause(&self, until: Option<Instant>) -> Option<()> {
+        let mut state = self.lock();
+        while until.is_some_and(|until| Instant::now() < until) && !state.is_closed {
+            state = self.wait(state, until);
+        }
+        (!state.is_closed).then_some(())
+    }
+
+    pub(crate) fn report(&self, failures: Vec<String>) {
+        self.lock().failures = failures;
+    }
+
+    /// Ends the order with the answer to its last request, which was for `count` IDs.
+    pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) {
+        let mut state = self.lock();
+        state.refusal = answer.as_ref().err().map(|problem| (problem.clone(), Instant::now()));
+        state.stock.add(count, answer.unwrap_or_default());
+        state.order = None;
+        state.failures.clear();
+        self.wake_all(state);
+    }
+
+    /// Runs until the client is closed. Async calls need this, because the standard library has no timer for them, and
+    /// the other thread may hang in a request for longer than their patience.
+    pub(crate) fn wake_calls_at_their_deadlines(&self) {
+        let mut state = self.lock();
+        while !state.is_closed {
+            let deadline = state.waiting.first_key_value().map(|((deadline, _), _)| *deadline);
+            if deadline.is_none_or(|deadline| Instant::now() < deadline) {
+                state = self.wait(state, deadline);
+            } else if let Some((_, waker)) = state.waiting.pop_first() {
+                drop(state);
+                waker.wake();
+                state = self.lock();
+            }
+        }
+    }
+}
+
+/// A call of `next_async`. If it is cancelled, it leaves the list of waiting calls.
+struct AsyncCall<'a> {
+    shared: &'a Shared,
+    ticket: Option<Ticket>,
+}
+
+impl AsyncCall<'_> {
+    fn poll(&mut self, waker: &Waker) -> Poll<Result<i64, Error>> {
+        let shared = self.shared;
+        let mut state = shared.lock();
+        if let Some(result) = shared.take(&mut state, self.ticket.map(|(deadline, _)| deadline)) {
+            return Poll::Ready(result);
+        }
+        state.tickets += 1;
+        let ticket = *self.ticket.get_or_insert((Instant::now() + shared.patience, state.tickets));
+        let replaced = state.waiting.insert(ticket, waker.clone());
+        if state.waiting.first_key_value().is_some_and(|(first, _)| *first == ticket) {
+            shared.changed.notify_all(); // The timer has a new deadline.
+        }
+        drop(state);
+        drop(replaced);
+        Poll::Pending
+    }
+}
+
+impl Drop for AsyncCall<'_> {
+    fn drop(&mut self) {
+        let waker = self.ticket.and_then(|ticket| self.shared.lock().waiting.remove(&ticket));
+        drop(waker);
+    }
+}

@@ -1,0 +1,106 @@
+//! The reserved IDs, and when to request how many more. Each ID is taken at most once.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use serde::Deserialize;
+
+const MIN_COUNT: u64 = 100;
+/// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
+const MAX_COUNT: u64 = 100_000;
+
+/// The IDs `start`, `start + step`, … below `end`.
+#[derive(Deserialize)]
+pub(crate) struct Range {
+    start: u64,
+    end: u64,
+    #[serde(default = "one")]
+    step: u64,
+}
+
+const fn one() -> u64 {
+    1
+}
+
+impl Range {
+    /// Whether it has IDs, ends one step after the last of them, and all fit into 63 bits.
+    pub(crate) fn is_valid(&self) -> bool {
+        self.start < self.end
+            && (self.end - self.start).is_multiple_of(self.step)
+            && i64::try_from(self.end - self.step).is_ok()
+    }
+
+    /// The number of IDs in a valid range.
+    pub(crate) const fn len(&self) -> u64 {
+        (self.end - self.start) / self.step
+    }
+}
+
+pub(crate) struct Stock {
+    reserve: Duration,
+    /// After this time, reserved IDs are dropped.
+    max_age: Option<Duration>,
+    /// Each with the time of its arrival, the oldest first. None is empty.
+    ranges: VecDeque<(Range, Instant)>,
+    left: u64,
+    /// How many IDs the last request asked for.
+    last_count: u64,
+    used: u64,
+    used_since: Instant,
+}
+
+impl Stock {
+    pub(crate) fn new(reserve: Duration, is_snowflake: bool) -> Self {
+        Self {
+            reserve,
+            max_age: is_snowflake.then(|| (2 * reserve).max(Duration::from_secs(1))),
+            ranges: VecDeque::new(),
+            left: 0,
+            last_count: MIN_COUNT / 10,
+            used: 0,
+            used_since: Instant::now(),
+        }
+    }
+
+    pub(crate) fn take(&mut self) -> Option<i64> {
+        self.drop_expired();
+        let (range, _) = self.ranges.front_mut()?;
+        let id = range.start;
+        range.start += range.step;
+        if range.start == range.end {
+            self.ranges.pop_front();
+        }
+        self.left -= 1;
+        self.used += 1;
+        Some(id.cast_signed())
+    }
+
+    fn drop_expired(&mut self) {
+        let Some(max_age) = self.max_age else { return };
+        while let Some((range, _)) = self.ranges.pop_front_if(|(_, arrived)| arrived.elapsed() >= max_age) {
+            self.left -= range.len();
+        }
+    }
+
+    /// Whether half of the IDs are used, or even the newest have reached half of their age.
+    pub(crate) fn is_low(&self) -> bool {
+        let is_aging = |max_age| self.ranges.back().is_some_and(|(_, arrived)| arrived.elapsed() > max_age / 2);
+        self.left <= self.last_count / 2 || self.max_age.is_some_and(is_aging)
+    }
+
+    /// Returns how many IDs to request, and begins to measure the rate again.
+    pub(crate) fn order(&mut self) -> u64 {
+        let enough = u128::from(self.used) * self.reserve.as_millis() / self.used_since.elapsed().as_millis().max(1);
+        (self.used, self.used_since) = (0, Instant::now());
+        // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
+        u64::try_from(enough).unwrap_or(MAX_COUNT).clamp(MIN_COUNT, MAX_COUNT).min(10 * self.last_count)
+    }
+
+    /// Adds the valid ranges that a request for `count` IDs has brought.
+    pub(crate) fn add(&mut self, count: u64, ranges: Vec<Range>) {
+        let now = Instant::now();
+        self.last_count = count;
+        self.left += ranges.iter().map(Range::len).sum::<u64>();
+        self.ranges.extend(ranges.into_iter().map(|range| (range, now)));
+    }
+}
