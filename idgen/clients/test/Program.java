@@ -1,3 +1,8 @@
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.ObjectInputStream;
+import java.io.ObjectOutputStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.lang.management.ManagementFactory;
@@ -38,6 +43,7 @@ public class Program {
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "text" -> ids.text(line[1]);
         case "why" -> why();
+        case "pickle" -> pickle();
         case "pins" -> String.valueOf(pins());
         case "locale" -> {
           Locale.setDefault(Locale.forLanguageTag(line[1].replace('_', '-')));
@@ -63,6 +69,18 @@ public class Program {
     var trace = new StringWriter();
     lastError.printStackTrace(new PrintWriter(trace));
     return (trace + " " + ids).replaceAll("\\s+", " ");
+  }
+
+  private static String pickle() {
+    var bytes = new ByteArrayOutputStream();
+    try (var output = new ObjectOutputStream(bytes)) {
+      output.writeObject(lastError);
+      output.flush();
+      Object copy = new ObjectInputStream(new ByteArrayInputStream(bytes.toByteArray())).readObject();
+      return copy.toString().equals(lastError.toString()) ? "same" : copy.toString();
+    } catch (IOException | ClassNotFoundException error) {
+      return error.toString();
+    }
   }
 
   /** Java 17 has no virtual threads, so this looks for what pins them in Java 21: waiting in or for a monitor. */

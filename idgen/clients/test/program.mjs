@@ -31,6 +31,11 @@ const commands = {
     return `${text}-${last}`;
   },
   text: (prefix) => ids.text(prefix),
+  pins() {
+    const ended = () => true;
+    const hasRunOtherWork = new Promise((resolve) => setTimeout(resolve, 0, false));
+    return Promise.race([ids.next().then(ended, ended), hasRunOtherWork]);
+  },
   why: () => inspect([lastError, ids], { showHidden: true, depth: 5 }).replace(/\s+/g, ' '),
   close() {
     ids.close();

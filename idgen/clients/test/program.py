@@ -8,12 +8,15 @@ It reads commands from stdin and answers each with a line:
     text PREFIX                                            a new ID as text
     close                                                  ok
     why                                                    the last error and the client, as a log would show them
-    pickle                                                 `same` if the last error survives pickling (only Python)
-    pins                                                   whether a waiting call uses a monitor (only Java)
+    pickle                                                 `same` if the last error survives serializing (Python, Java)
+    pins                                                   whether a waiting call holds its thread (not Python, Go)
     locale NAME                                            ok (only Java)
-    fork COUNT                                             new IDs, drawn by this process and a child (only Python)
+    fork COUNT                                             new IDs, drawn by this process and a child (Python), or the
+                                                           child's answer to `next` (Rust)
+    trust FILE                                             ok; the next client trusts this authority (only Rust)
+    drop                                                   ok; drops the client without closing it (only Rust)
 
-KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable` or `closed`.
+KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`.
 """
 import concurrent.futures
 import os

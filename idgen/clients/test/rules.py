@@ -5,13 +5,14 @@ import os
 import pathlib
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
-from servers import KEY, Server, balancer, problem
+from servers import KEY, Server, TlsServer, balancer, problem
 
 
 class Rules:
@@ -166,6 +167,23 @@ class Rules:
             self.assertGreaterEqual(len(bad.times), 2)
             self.ask("close")
 
+    def test_behind_one_address_it_leaves_a_node_that_has_worked_before(self):
+        for answer in (problem(503, "unavailable"), problem(401, "unauthorized")):
+            first = Server()
+            self.open(balancer(first, Server(first=1_000)), patience=5)
+            self.draw(4)
+            first.answer = answer
+            self.assertGreaterEqual(max(self.draw(100)), 1_000)
+            self.ask("close")
+
+    def test_a_redirect_is_not_followed(self):
+        for status in (302, 307):
+            redirect = status, "", ("Location", f"{self.server.url}/api/v1/ids")
+            self.open(Server(answer=lambda _, redirect=redirect: redirect))
+            self.assertEqual(self.ask("next 4"), f"refused {status}")
+            self.ask("close")
+        self.assertEqual(self.server.times, [])
+
     def test_a_200_that_is_not_from_stint_gives_no_ids_but_a_pause_and_a_clear_error(self):
         parts = [{}, {"end": 5}, {"start": 5, "end": 5}, {"start": 9, "end": 5}, {"start": -5, "end": 5}]
         parts += [{"start": 1, "end": 5, "step": 0}, {"start": 1, "end": 6, "step": 2}, {"start": 1.5, "end": 5.5}]
@@ -290,13 +308,8 @@ class Rules:
         self.assertEqual(len(self.server.times), 1)
 
 
-class Python(Rules, unittest.TestCase):
-    def test_after_a_fork_no_id_is_issued_twice(self):
-        self.open()
-        drawn = self.draw(20)
-        drawn += map(int, self.ask("fork 60").split())
-        drawn += self.draw(20)
-        self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
+class Serializing:
+    """For languages that send errors between processes."""
 
     def test_errors_survive_pickling(self):
         for status, expected in [(409, "refused 409 reason"), (503, "unavailable")]:
@@ -306,11 +319,29 @@ class Python(Rules, unittest.TestCase):
             self.ask("close")
 
 
-class JavaScript(Rules, unittest.TestCase):
+class SharingThreads:
+    """For languages in which many tasks share a thread, and the client could hold it. In Go, no code can."""
+
+    def test_a_waiting_call_leaves_its_thread_to_other_tasks(self):
+        self.server.answer = problem(503, "unavailable")
+        self.open()
+        self.assertEqual(self.ask("pins"), "false")
+
+
+class Python(Rules, Serializing, unittest.TestCase):
+    def test_after_a_fork_no_id_is_issued_twice(self):
+        self.open()
+        drawn = self.draw(20)
+        drawn += map(int, self.ask("fork 60").split())
+        drawn += self.draw(20)
+        self.assertEqual((len(drawn), len(set(drawn))), (160, 160))
+
+
+class JavaScript(Rules, SharingThreads, unittest.TestCase):
     pass
 
 
-class Java(Rules, unittest.TestCase):
+class Java(Rules, Serializing, SharingThreads, unittest.TestCase):
     @contextlib.contextmanager
     def in_locale(self, locale):  # Java ignores LC_ALL unless the system has that locale.
         self.ask(f"locale {locale}")
@@ -319,14 +350,81 @@ class Java(Rules, unittest.TestCase):
         finally:
             self.ask("locale en_US")
 
-    def test_a_waiting_call_would_not_pin_a_virtual_thread(self):
-        self.server.answer = problem(503, "unavailable")
-        self.open()
-        self.assertEqual(self.ask("pins"), "false")
-
 
 class Go(Rules, unittest.TestCase):
     pass
+
+
+class Rust(Rules, SharingThreads, unittest.TestCase):
+    def tls_server(self, name="127.0.0.1"):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        return TlsServer(pathlib.Path(directory.name, "tls"), name)
+
+    def open_trusting(self, trusted, server, **options):
+        self.assertEqual(self.ask(f"trust {urllib.parse.quote(str(trusted.authority))}"), "ok")
+        self.open(server, **options)
+
+    def test_a_private_authority_is_trusted_besides_those_of_the_system(self):
+        public, private = self.tls_server(), self.tls_server()
+        with self.another_program(SSL_CERT_FILE=str(public.authority)):
+            for server in (public, private):
+                self.open_trusting(private, server)
+                self.assertEqual(self.ask("runs 1"), "1-1")
+
+    def test_a_server_with_another_authority_or_name_does_not_get_the_key(self):
+        unknown, misnamed = self.tls_server(), self.tls_server(name="127.0.0.2")
+        self.open(unknown, patience=0.05)
+        self.unavailable_because("UnknownIssuer")
+        self.open_trusting(misnamed, misnamed, patience=0.05)
+        self.unavailable_because("not valid for name")
+        self.assertEqual(unknown.times + misnamed.times, [])
+
+    def test_a_forked_child_gets_no_ids_and_leaves_the_request_of_its_parent_alone(self):
+        self.open(reserve=10**6, timeout=20)
+        drawn, answer_now = self.draw(48), threading.Event()
+        self.server.answer = lambda count: answer_now.wait() and self.server.issue(count)
+        drawn += self.draw(4)
+        self.wait_for(lambda: len(self.server.times) == 2)
+        self.assertEqual(self.ask("fork 4"), "forked")
+        answer_now.set()
+        self.assertEqual(sorted(drawn + self.draw(100)), list(range(1, 153)))
+        self.assertEqual(len(self.server.times), 2)
+
+    @unittest.skipUnless(sys.platform == "linux", "it counts the threads in /proc")
+    def test_its_threads_end_when_it_is_dropped_while_idle_in_a_request_or_in_a_pause(self):
+        hangs = Server(answer=lambda _: threading.Event().wait())
+        pauses = Server(answer=lambda _: (503, "", ("Retry-After", "60")))
+        for server in (self.server, hangs, pauses):
+            self.open(server, timeout=60, patience=0.05)
+            self.ask("next 4")
+            self.wait_for(lambda: server.times)
+            self.assertEqual(self.ask("drop"), "ok")
+            self.wait_for(lambda: len(os.listdir(f"/proc/{self.program.pid}/task")) == 1)
+
+    def test_answers_that_are_too_large_are_failures(self):
+        for body, reason in [
+            (lambda: iter(lambda: " " * 2**16, None), "larger than"),
+            (lambda: {"ranges": [{"start": 1, "end": 102}]}, "isn't Stint's"),
+            (lambda: {"ranges": [{"start": 2**63 - 1, "end": 2**63 + 1}]}, "isn't Stint's"),
+            (lambda: {"ranges": [{"start": 0, "end": 2**63}] * 2}, "isn't Stint's"),
+        ]:
+            self.open(Server(answer=lambda _, body=body: (200, body())), patience=0.05)
+            self.unavailable_because(reason)
+        self.open(Server(answer=problem(403, "forbidden", "a" * 995 + KEY * 1_000)))
+        self.assertEqual(self.ask("next 4"), "refused 403 forbidden")
+        self.assertIn("a***** Refused", self.ask("why"))
+
+    def test_the_largest_answer_of_stint_is_accepted(self):
+        def answer(count):  # Each ID has its own range.
+            self.server.next += count
+            starts = range(2**62 + 1_024 * (self.server.next - count), 2**62 + 1_024 * self.server.next, 1_024)
+            return 200, {"ranges": [{"start": start, "end": start + 1_024, "step": 1_024} for start in starts]}
+
+        self.server.answer = answer
+        self.open(reserve=10**6, timeout=20, patience=20)
+        self.assertEqual(len(self.ask("runs 12000").split()), 12_000)
+        self.assertEqual(self.server.counts, [100, 1_000, 10_000, 100_000])
 
 
 if __name__ == "__main__":

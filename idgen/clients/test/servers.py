@@ -5,6 +5,9 @@ import contextlib
 import http.server
 import itertools
 import json
+import pathlib
+import ssl
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -36,6 +39,33 @@ class Server(http.server.ThreadingHTTPServer):
     def issue(self, count: int) -> tuple[Any, ...]:
         self.next += count
         return 200, {"namespace": self.namespace, "ranges": [{"start": self.next - count, "end": self.next}]}
+
+
+class TlsServer(Server):
+    """Has a certificate for the IP address `name`, from a new authority. That one's certificate is in `authority`."""
+
+    def __init__(self, directory: pathlib.Path, name: str = "127.0.0.1") -> None:
+        def create(file: str, *options: str) -> None:
+            new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{file}.key"]
+            command = ["openssl", "req", "-x509", *new_key, "-out", f"{file}.pem", "-subj", f"/CN={file}", *options]
+            subprocess.run(command, cwd=directory, check=True, capture_output=True)
+
+        directory.mkdir()
+        create("authority")
+        extensions = ["-addext", f"subjectAltName=IP:{name}", "-addext", "basicConstraints=CA:FALSE"]
+        create("server", "-CA", "authority.pem", "-CAkey", "authority.key", *extensions)
+        self.authority = directory / "authority.pem"
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.context.load_cert_chain(directory / "server.pem", directory / "server.key")
+        super().__init__()
+
+    @property
+    def url(self) -> str:
+        return f"https://127.0.0.1:{self.server_port}"
+
+    def finish_request(self, request: Any, client_address: Any) -> None:
+        with contextlib.suppress(OSError), self.context.wrap_socket(request, server_side=True) as connection:
+            super().finish_request(connection, client_address)
 
 
 def balancer(*nodes: Server) -> Server:

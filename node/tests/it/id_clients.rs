@@ -14,15 +14,16 @@ use crate::cluster::create_orders;
 use crate::support::{Cluster, DEADLINE, TestNode, eventually, in_parallel};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
-const LANGUAGES: [&str; 4] = ["python", "javascript", "java", "go"];
+const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
 
 /// What draws at the same time: a language and a command for 400 IDs.
-const DRAWING: [(&str, &str); 5] = [
+const DRAWING: [(&str, &str); 6] = [
     ("python", "next 400"),
     ("python", "fork 200"),
     ("javascript", "next 400"),
     ("java", "next 400"),
     ("go", "next 400"),
+    ("rust", "next 400"),
 ];
 
 /// The directory with a test program for each language. They are built once. If a language isn't installed, this fails
@@ -73,7 +74,7 @@ impl TestClient {
 #[tokio::test]
 async fn every_client_follows_the_same_rules() {
     let programs = programs().await;
-    in_parallel(4, ["Python", "JavaScript", "Java", "Go"], |language| async move {
+    in_parallel(LANGUAGES.len(), ["Python", "JavaScript", "Java", "Go", "Rust"], |language| async move {
         let mut rules = Command::new("python3");
         let output = rules.arg(format!("{TESTS}/rules.py")).arg(programs).arg(language).output().await;
         let output = output.expect("Python is installed");
@@ -95,7 +96,7 @@ async fn every_client_says_why_stint_refuses() {
         (key, "small", "refused 409 quota-reached"),
         (key, "Upper", "refused 422 invalid-field"),
     ];
-    in_parallel(4, LANGUAGES, |language| {
+    in_parallel(LANGUAGES.len(), LANGUAGES, |language| {
         let server = &server;
         async move {
             let mut client = TestClient::start(language).await;

@@ -20,12 +20,13 @@ use crate::support::{Cluster, Program, RespClient, free_address};
 const ORDERS: Range<u64> = 1 << 40..1 << 41;
 const EVENTS: Range<u64> = 1..1 << 31;
 /// A language, a command, and how many IDs it draws.
-const CLIENTS: [(&str, &str, u64); 5] = [
+const CLIENTS: [(&str, &str, u64); 6] = [
     ("python", "runs 20000", 20_000),
     ("python", "fork 200", 400),
     ("javascript", "runs 50000", 50_000),
     ("java", "runs 500000", 500_000),
     ("go", "runs 500000", 500_000),
+    ("rust", "runs 100000", 100_000),
 ];
 /// For each client of the Redis protocol, its namespace and its increment.
 const INCREMENTS: [(&str, u64); 7] =
