@@ -32,7 +32,7 @@ test: tools
 test-loadtest:
 	cargo test -p stint-loadtest
 
-## Checks the format, the lints of Rust and scripts, the packages, and the dashboards and alerts.
+## Checks the format, the lints of Rust and scripts, and the dashboards and alerts.
 lint: lint-files
 	cargo clippy $(SERVER) --all-targets -- -D warnings
 	cargo clippy -p stint-loadtest --all-targets -- -D warnings
@@ -41,15 +41,15 @@ lint: lint-files
 lint-files: tools
 	cargo fmt --all --check
 	.ci/lint
-	.ci/package --quick
 	dashboards/check
 
-## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, and faults.
+## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, the packages, and faults.
 checks:
 	.ci/kubernetes
 	idgen/clients/test/packages
 	.ci/pages
 	.ci/api
+	.ci/package --quick
 	$(MAKE) chaos-short
 
 ## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim` and `checks`.
@@ -97,7 +97,7 @@ loadtest:
 docs:
 	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_generated_documents_are_up_to_date
 
-## Makes the packages of the crates, installs the program from them outside the checkout, and runs it.
+## Makes the packages of the crates, builds the program and a user of the Rust client from them, and runs both.
 package:
 	.ci/package
 
