@@ -134,7 +134,7 @@ chaos-short: tools
 	cargo build $(SERVER) --bin stint --example chaos
 	$(CHAOS) --short
 
-## Gets a billion IDs through all clients while nodes and allocators fail, and checks each one. Takes a few minutes.
+## Gets a billion IDs through all clients and from two clusters while nodes and allocators fail, and checks each one. Takes a few minutes.
 billion: tools
 	STINT_TEST_IDS=1000000000 cargo test $(SERVER) --test it id_faults -- --nocapture
 

@@ -14,7 +14,7 @@ use crate::cluster::create_orders;
 use crate::support::{Cluster, DEADLINE, TestNode, eventually, in_parallel};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
-const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
+pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
 
 /// What draws at the same time: a language and a command for 400 IDs.
 const DRAWING: [(&str, &str); 6] = [

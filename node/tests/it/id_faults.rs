@@ -1,5 +1,6 @@
 //! All kinds of clients get IDs from three nodes, while nodes and allocators are killed and paused. No ID is issued
-//! twice or lies outside its namespace, and the IDs of an ordered namespace are linearizable.
+//! twice or lies outside its namespace, and the IDs of an ordered namespace are linearizable. A second cluster
+//! issues IDs of a shared namespace, and Snowflake IDs, at the same time.
 //!
 //! The faults are repeated until `STINT_TEST_IDS` IDs were issued. `make billion` sets this to a billion.
 
@@ -9,16 +10,19 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join_all, join4};
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use crate::id_clients::{TestClient, all_draw_more, programs};
+use crate::id_clients::{LANGUAGES, TestClient, all_draw_more, programs};
+use crate::support::fleet::ready;
 use crate::support::{Cluster, Program, RespClient, free_address};
 
 /// The IDs of the namespace `orders`, and those of the ordered namespace `events`.
 const ORDERS: Range<u64> = 1 << 40..1 << 41;
 const EVENTS: Range<u64> = 1..1 << 31;
+/// The IDs of `users`, which both clusters have, and Snowflake IDs.
+const SHARED: [(&str, Range<u64>); 2] = [("users", 1 << 42..1 << 43), ("snowflake", 1 << 59..1 << 63)];
 /// A language, a command, and how many IDs it draws.
 const CLIENTS: [(&str, &str, u64); 6] = [
     ("python", "runs 20000", 20_000),
@@ -28,6 +32,7 @@ const CLIENTS: [(&str, &str, u64); 6] = [
     ("go", "runs 500000", 500_000),
     ("rust", "runs 100000", 100_000),
 ];
+const SNOWFLAKES: (&str, &str) = ("STINT_IDS__SOURCE", "snowflake");
 /// For each client of the Redis protocol, its namespace and its increment.
 const INCREMENTS: [(&str, u64); 7] =
     [("orders", 1), ("orders", 700), ("orders", 5000), ("events", 1), ("events", 1), ("events", 9), ("events", 2000)];
@@ -37,6 +42,8 @@ const INCREMENTS: [(&str, u64); 7] =
 struct Run {
     http: [String; 3],
     resp: [String; 3],
+    /// The node of the second cluster.
+    elsewhere: String,
     key: String,
     is_over: Cell<bool>,
     /// How many answers each client has received.
@@ -55,8 +62,37 @@ impl Run {
     }
 
     async fn serve(&self, cluster: &Cluster, node: usize) -> Program {
-        let settings = [("STINT_HTTP__LISTEN", &*self.http[node]), ("STINT_RESP__LISTEN", &*self.resp[node])];
+        let settings =
+            [("STINT_HTTP__LISTEN", &*self.http[node]), ("STINT_RESP__LISTEN", &*self.resp[node]), SNOWFLAKES];
         cluster.serve(node as u64, &settings).await
+    }
+
+    /// Draws shared IDs with an official client, from one cluster after the other.
+    async fn draw_shared(&self, language: &'static str) {
+        let mut client = TestClient::start(language).await;
+        let clusters = [format!("http://{}", self.http.join(",http://")), self.elsewhere.clone()];
+        let mut pace = interval(Duration::from_secs(1));
+        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while !self.is_over.get() {
+            pace.tick().await;
+            for (namespace, allowed) in &SHARED {
+                for (region, servers) in (0..).zip(&clusters) {
+                    assert_eq!(client.ask(&format!("open {servers} {} {namespace} 1 1 25", self.key)).await, "ok");
+                    let (began, answer) = (Instant::now(), client.ask("next 400").await);
+                    for id in answer.split(' ') {
+                        let id: u64 = id.parse().unwrap_or_else(|_| panic!("{language}: {answer}"));
+                        // Equal Snowflake IDs need the same millisecond, so the worker ID shows a fault much sooner.
+                        assert_eq!(
+                            if *namespace == "users" { id % 2 } else { (id >> 12) % 1024 / 512 },
+                            region,
+                            "{id}"
+                        );
+                        self.record(namespace, id..id + 1, allowed, began);
+                    }
+                    assert_eq!(client.ask("close").await, "ok");
+                }
+            }
+        }
     }
 
     /// Draws with one of the official clients. Any error fails the test.
@@ -130,14 +166,28 @@ impl Run {
     }
 }
 
+/// Gives the first or the second cluster its part of the shared IDs.
+async fn divide(cluster: &Cluster, region: u64) {
+    let node = cluster.serve(9, &[]).await;
+    let users = json!({ "name": "users", "start": SHARED[0].1.start, "stride": 2, "offset": region });
+    assert_eq!(node.client().post("/api/v1/namespaces", &users).await.status, 201);
+    let workers = json!({ "first": 512 * region, "size": 512 });
+    assert_eq!(node.client().patch("/api/v1/pools/snowflake", &workers).await.status, 200);
+}
+
 #[tokio::test]
 #[expect(clippy::disallowed_methods, reason = "the length of the test is set from outside")]
 async fn ids_stay_unique_and_ordered_while_everything_is_killed_paused_and_forked() {
     let wanted = std::env::var("STINT_TEST_IDS").map_or(1_000_000, |count| count.parse().unwrap());
     programs().await;
     let mut cluster = Cluster::start_three().await;
-    let mut run =
-        Run { http: [(); 3].map(|()| free_address()), resp: [(); 3].map(|()| free_address()), ..Run::default() };
+    let second = Cluster::of(1).start_all().await;
+    divide(&cluster, 0).await;
+    divide(&second, 1).await;
+    let elsewhere = second.serve(1, &[SNOWFLAKES]).await;
+    ready(&elsewhere).await;
+    let (http, resp) = ([(); 3].map(|()| free_address()), [(); 3].map(|()| free_address()));
+    let mut run = Run { http, resp, elsewhere: elsewhere.base.clone(), ..Run::default() };
     let mut nodes = join_all((0..3).map(|node| run.serve(&cluster, node))).await;
     run.key = nodes[0].key.clone();
     for (name, ids) in [("orders", ORDERS), ("events", EVENTS)] {
@@ -146,7 +196,9 @@ async fn ids_stay_unique_and_ordered_while_everything_is_killed_paused_and_forke
     }
     let drawing = join_all((0..CLIENTS.len()).map(|number| run.draw(number)));
     let incrementing = join_all((0..INCREMENTS.len()).map(|number| run.increment(number)));
-    let (faults, ..) = join3(Box::pin(run.cause_faults(&mut cluster, &mut nodes, wanted)), drawing, incrementing).await;
+    let sharing = join_all(LANGUAGES.map(|language| run.draw_shared(language)));
+    let faults = Box::pin(run.cause_faults(&mut cluster, &mut nodes, wanted));
+    let (faults, ..) = join4(faults, drawing, incrementing, sharing).await;
 
     let mut history = run.history.take();
     history.sort_unstable_by_key(|(ids, _)| ids.start);
