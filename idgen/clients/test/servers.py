@@ -92,7 +92,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             super().handle()
 
     def do_POST(self) -> None:
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        text = self.rfile.read(int(self.headers["Content-Length"]))
+        if not text:  # The client was closed after it had sent the headers.
+            return
+        request = json.loads(text)
         assert request == {"namespace": self.node.namespace, "count": request["count"], "as": "ranges"}, request
         assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", f"Bearer {KEY}"), self.path
         self.node.times.append(time.monotonic())
