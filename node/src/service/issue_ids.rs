@@ -104,6 +104,20 @@ impl IssueIds {
             }
         }
     }
+
+    /// Checks that `sender` can ask this node for IDs of `namespace`. It issues none, but the node starts to reserve
+    /// some. So only the first check of a namespace needs the allocators.
+    ///
+    /// # Errors
+    /// Those of a request for IDs, except that the namespace may be used up.
+    pub async fn prepare(&self, sender: &Identity, namespace: &NamespaceName) -> Result<(), IssueError> {
+        check(sender, namespace, 1, 1)?;
+        if namespace.as_str() == SNOWFLAKE {
+            return if self.has_snowflakes() { Ok(()) } else { Err(IssueError::NoSnowflakes) };
+        }
+        self.issuer.warm_up(namespace).await?;
+        Ok(())
+    }
 }
 
 fn check(sender: &Identity, namespace: &NamespaceName, count: u64, most: u64) -> Result<(), IssueError> {
