@@ -22,7 +22,7 @@ use crate::http::state::IdApi;
 use crate::lifecycle::{Readiness, Tasks, raise_open_file_limit};
 use crate::metrics::{AdminMetrics, Registry, RespMetrics};
 use crate::ports::spawn::Spawn;
-use crate::resp::{Commands, RespServer};
+use crate::resp::{Commands, RespServer, TransactionMemory};
 use crate::service::health::Health;
 
 /// How much longer than the deadline the servers may take, so that they can report what they cut off.
@@ -111,6 +111,7 @@ impl Ports {
                 limits: api.clients.limits.clone(),
                 failures: Arc::clone(&api.failures),
                 metrics: RespMetrics::new(registry),
+                transactions: TransactionMemory::default(),
             };
             let server = RespServer { commands, tls, max_connections, timeout, stopping: api.stopping.clone() };
             frontend.servers.start(RESP_PORT, server.serve(listener));

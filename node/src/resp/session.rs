@@ -1,21 +1,27 @@
-//! The commands of one connection. Except for `HELLO`, their answers are the same in versions 2 and 3 of the protocol.
+//! Carries out the commands of one connection.
 
-use std::fmt::{self, Write as _};
+use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use stint_idgen::allocator::NamespaceName;
-
+use super::answer::Answer;
+use super::command::{Command, Form, Increment, OnKeys, is};
+use super::keys::namespace_of;
+use super::request::Request;
+use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
 use crate::domain::access::ApiKeyHash;
+use crate::domain::identity::Identity;
 use crate::domain::rate::Client;
 use crate::metrics::RespMetrics;
 use crate::problem::{Failures, Problem, ProblemKind};
-use crate::service::issue_ids::{IssueIds, MAX_COUNT_IN_RANGES};
+use crate::service::issue_ids::IssueIds;
 use crate::service::keys::IdentifyCallers;
 use crate::service::limits::RateLimits;
 
-/// Clients choose their commands by the version of Redis. This is the first one with `HELLO`.
-const VERSION: &str = "6.0.0";
+/// How the names of the libraries begin that read an integer into a JavaScript number.
+const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];
+/// The highest integer that they read exactly. node-redis adds the code of a digit before it subtracts 48, that of `0`.
+const MAX_UNROUNDED: u64 = (1 << 53) - 48;
 
 /// What the commands of all connections use. The public port has the same use cases.
 #[derive(Debug)]
@@ -30,6 +36,8 @@ pub struct Commands {
     pub failures: Arc<Failures>,
     /// Counts the answers.
     pub metrics: RespMetrics,
+    /// Limits the memory of open transactions.
+    pub transactions: TransactionMemory,
 }
 
 /// The state of one connection.
@@ -40,23 +48,27 @@ pub(super) struct Session<'a> {
     key: Option<ApiKeyHash>,
     protocol: u8,
     is_open: bool,
-}
-
-/// The answer to a command.
-enum Answer {
-    Status(&'static str),
-    Number(u64),
-    Text(String),
-    Hello {
-        protocol: u8,
-    },
-    /// The code by which clients recognize an error, and a message for people.
-    Error(&'static str, String),
+    /// Whether the client's library is one of [`ROUNDING_LIBRARIES`].
+    rounds: bool,
+    transaction: Option<Transaction<'a>>,
+    execution: Option<Execution<'a>>,
+    /// The memory of the last increment's namespace, for that of the next.
+    name_buffer: String,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(commands: &'a Commands, peer: IpAddr) -> Self {
-        Self { commands, client: Client::at(peer.to_canonical()), key: None, protocol: 2, is_open: true }
+        Self {
+            commands,
+            client: Client::at(peer.to_canonical()),
+            key: None,
+            protocol: 2,
+            is_open: true,
+            rounds: false,
+            transaction: None,
+            execution: None,
+            name_buffer: String::new(),
+        }
     }
 
     pub(super) const fn is_open(&self) -> bool {
@@ -67,15 +79,61 @@ impl<'a> Session<'a> {
         self.key.is_some()
     }
 
-    /// Adds an error to `output`, and takes no more commands.
-    pub(super) fn close(&mut self, reason: &str, output: &mut String) {
-        self.is_open = false;
-        self.write(&refused("ERR", reason), output);
+    /// Whether the answer to `EXEC` is incomplete. [`Session::execute_next`] must complete it before the next command.
+    pub(super) const fn is_executing(&self) -> bool {
+        self.execution.is_some()
     }
 
-    /// Carries out a command, which has at least a name, and adds its answer to `output`.
-    pub(super) async fn answer(&mut self, words: &[&str], output: &mut String) {
-        let answer = self.run(&words[0].to_ascii_uppercase(), &words[1..]).await.unwrap_or_else(|problem| {
+    /// Adds an error to `output`, and takes no more commands.
+    pub(super) fn close(&mut self, reason: &str, output: &mut Vec<u8>) {
+        self.is_open = false;
+        self.write(Ok(Answer::error("ERR", reason)), output);
+    }
+
+    /// Carries out a command or queues it, and adds its answer to `output`.
+    pub(super) async fn answer(&mut self, request: &Request<'_>, output: &mut Vec<u8>) {
+        let [name, arguments @ ..] = &request.words[..] else { return };
+        let refusal = match (Command::read(name, arguments), &mut self.transaction) {
+            (Err(refusal), _) => refusal,
+            (Ok(command @ (Command::Multi | Command::Exec | Command::Discard | Command::Quit)), _)
+            | (Ok(command), None) => {
+                let answer = self.run(command, None).await;
+                return self.write(answer, output);
+            }
+            // All commands of a transaction have the same API key, and one version of the protocol.
+            (Ok(Command::Auth(_) | Command::Hello(_)), Some(_)) => {
+                Answer::error("ERR", "Command not allowed inside a transaction")
+            }
+            (Ok(_), Some(transaction)) => match transaction.queue(request.bytes, &self.commands.transactions) {
+                // The command is counted when it runs.
+                Ok(()) => return Answer::Status("QUEUED").write(self.protocol, output),
+                Err(refusal) => refusal,
+            },
+        };
+        if let Some(transaction) = &mut self.transaction {
+            transaction.fail();
+        }
+        self.write(Ok(refusal), output);
+    }
+
+    /// Carries out the next command of a transaction, and adds its answer to `output`.
+    pub(super) async fn execute_next(&mut self, output: &mut Vec<u8>) {
+        let Some(mut execution) = self.execution.take() else { return };
+        let Some((request, draws)) = execution.advance() else { return };
+        if let [name, arguments @ ..] = &request.words[..] {
+            let answer = match Command::read(name, arguments) {
+                Ok(command) => self.run(command, Some(draws)).await,
+                Err(refusal) => Ok(refusal),
+            };
+            self.write(answer, output);
+        }
+        if !execution.is_done() {
+            self.execution = Some(execution);
+        }
+    }
+
+    fn write(&self, answer: Result<Answer, Problem>, output: &mut Vec<u8>) {
+        let answer = answer.unwrap_or_else(|problem| {
             self.commands.failures.note(&problem, "resp", None);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
@@ -85,125 +143,133 @@ impl<'a> Session<'a> {
             };
             Answer::Error(code, format!("{}: {}", problem.kind().slug(), problem.detail()))
         });
-        self.write(&answer, output);
-    }
-
-    fn write(&self, answer: &Answer, output: &mut String) {
         match answer {
             Answer::Error("LOADING", _) => &self.commands.metrics.failed,
             Answer::Error(..) => &self.commands.metrics.refused,
             _ => &self.commands.metrics.ok,
         }
         .increment(1);
-        // Writing to a string can't fail.
-        let _ = write!(output, "{answer}");
+        answer.write(self.protocol, output);
     }
 
-    async fn run(&mut self, name: &str, arguments: &[&str]) -> Result<Answer, Problem> {
-        Ok(match (name, arguments) {
-            ("INCR", [namespace]) => self.increment(namespace, 1).await?,
-            ("INCRBY", [namespace, count]) => match count.parse() {
-                Ok(count @ 1..=MAX_COUNT_IN_RANGES) => self.increment(namespace, count).await?,
-                _ => Answer::Error("ERR", format!("use an increment of 1 to {MAX_COUNT_IN_RANGES}")),
+    /// `draws` are those of the transaction to which the command belongs.
+    async fn run(&mut self, command: Command<'_>, draws: Option<&mut Draws>) -> Result<Answer, Problem> {
+        Ok(match command {
+            Command::OnKeys(command) => self.run_on_keys(command, draws).await?,
+            Command::Answered(answer) => answer,
+            Command::Auth(key) => self.sign_in(key).await?,
+            Command::Hello([]) => Answer::Hello,
+            Command::Hello([b"2", options @ ..]) => self.hello(2, options).await?,
+            Command::Hello([b"3", options @ ..]) => self.hello(3, options).await?,
+            Command::Hello(_) => Answer::error("NOPROTO", "use version 2 or 3 of the protocol"),
+            Command::Library(name) => {
+                self.rounds |= ROUNDING_LIBRARIES.iter().any(|library| name.starts_with(library.as_bytes()));
+                Answer::OK
+            }
+            Command::Multi if self.transaction.is_some() => Answer::error("ERR", "MULTI calls can not be nested"),
+            Command::Multi if self.key.is_none() => not_signed_in(),
+            Command::Multi => {
+                self.transaction = Some(Transaction::default());
+                Answer::OK
+            }
+            Command::Exec => match self.transaction.take().map(Transaction::execute) {
+                Some((answer, execution)) => {
+                    self.execution = execution;
+                    answer
+                }
+                None => Answer::error("ERR", "EXEC without MULTI"),
             },
-            ("AUTH", [key] | [_, key]) => self.sign_in(key).await?,
-            ("HELLO", []) => Answer::Hello { protocol: self.protocol },
-            ("HELLO", ["2", options @ ..]) => self.hello(2, options).await?,
-            ("HELLO", ["3", options @ ..]) => self.hello(3, options).await?,
-            ("HELLO", _) => refused("NOPROTO", "use version 2 or 3 of the protocol"),
-            ("PING", []) => Answer::Status("PONG"),
-            ("PING" | "ECHO", [text]) => Answer::Text((*text).to_owned()),
-            ("INFO", _) => Answer::Text(format!(
-                "# Server\r\nserver_name:stint\r\nredis_version:{VERSION}\r\nredis_mode:standalone\r\n\
-                 # Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\n"
-            )),
-            ("CLIENT", [what, ..]) if what.eq_ignore_ascii_case("SETNAME") || what.eq_ignore_ascii_case("SETINFO") => {
-                Answer::Status("OK")
-            }
-            ("SELECT", ["0"]) => Answer::Status("OK"),
-            ("SELECT", _) => refused("ERR", "Stint has only database 0; use namespaces to keep IDs apart"),
-            ("QUIT", _) => {
+            Command::Discard => match self.transaction.take() {
+                Some(_) => Answer::OK,
+                None => Answer::error("ERR", "DISCARD without MULTI"),
+            },
+            Command::Quit => {
                 self.is_open = false;
-                Answer::Status("OK")
+                Answer::OK
             }
-            ("INCR" | "INCRBY" | "AUTH" | "PING" | "ECHO", _) => {
-                Answer::Error("ERR", format!("wrong number of arguments for '{}' command", name.to_ascii_lowercase()))
-            }
-            ("SET" | "SETNX" | "GETSET" | "DECR" | "DECRBY" | "DEL" | "EXPIRE" | "FLUSHDB" | "FLUSHALL", _) => refused(
-                "ERR",
-                "this could repeat IDs; to continue at a higher ID, raise the namespace's floor over HTTP",
-            ),
-            ("MULTI" | "EXEC", _) => refused("ERR", "Stint has no transactions; use a pipeline without MULTI"),
-            _ => refused("ERR", "unknown command: this is Stint, which only issues IDs, with INCR and INCRBY"),
         })
     }
 
-    async fn increment(&mut self, name: &str, count: u64) -> Result<Answer, Problem> {
-        let Some(key) = self.key else { return Ok(refused("NOAUTH", "send an API key as the password")) };
+    async fn run_on_keys(&mut self, command: OnKeys<'_>, draws: Option<&mut Draws>) -> Result<Answer, Problem> {
+        let Some(key) = self.key else { return Ok(not_signed_in()) };
         // The key is checked each time, because connections last longer than keys do.
         let Some(sender) = self.commands.callers.identify(key).await? else {
             self.key = None;
-            return Ok(refused("NOAUTH", "the API key was revoked"));
+            return Ok(Answer::error("NOAUTH", "the API key was revoked"));
         };
-        // Keys in Redis usually have colons between their parts.
-        let namespace = NamespaceName::try_from(name.replace(':', "."))
-            .map_err(|error| Problem::new(ProblemKind::InvalidField, error.to_string()))?;
-        Ok(Answer::Number(self.commands.ids.increment(&sender, &namespace, count).await?))
-    }
-
-    async fn sign_in(&mut self, key: &str) -> Result<Answer, Problem> {
-        let key = ApiKeyHash::of(key);
-        if self.commands.callers.identify(key).await?.is_none() {
-            self.commands.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
-            return Ok(refused("WRONGPASS", "the API key is unknown or revoked"));
-        }
-        self.key = Some(key);
-        Ok(Answer::Status("OK"))
-    }
-
-    async fn hello(&mut self, protocol: u8, mut options: &[&str]) -> Result<Answer, Problem> {
-        while !options.is_empty() {
-            options = match options {
-                [option, _, key, rest @ ..] if option.eq_ignore_ascii_case("AUTH") => match self.sign_in(key).await? {
-                    error @ Answer::Error(..) => return Ok(error),
-                    _ => rest,
-                },
-                [option, _, rest @ ..] if option.eq_ignore_ascii_case("SETNAME") => rest,
-                _ => return Ok(refused("ERR", "write HELLO version [AUTH user key] [SETNAME name]")),
-            };
-        }
-        self.protocol = protocol;
-        Ok(Answer::Hello { protocol })
-    }
-}
-
-fn refused(code: &'static str, reason: &str) -> Answer {
-    Answer::Error(code, reason.to_owned())
-}
-
-impl fmt::Display for Answer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Status(status) => write!(f, "+{status}\r\n"),
-            Self::Number(number) => write!(f, ":{number}\r\n"),
-            Self::Text(text) => write!(f, "${}\r\n{text}\r\n", text.len()),
-            Self::Error(code, message) => write!(f, "-{code} {}\r\n", message.replace(['\r', '\n'], " ")),
-            Self::Hello { protocol } => {
-                // Seven pairs: a map in version 3, and a flat array in version 2.
-                f.write_str(if *protocol == 3 { "%7\r\n" } else { "*14\r\n" })?;
-                let text = |text: &str| Self::Text(text.to_owned());
-                for (name, value) in [
-                    ("server", text("stint")),
-                    ("version", text(VERSION)),
-                    ("proto", Self::Number((*protocol).into())),
-                    ("id", Self::Number(1)),
-                    ("mode", text("standalone")),
-                    ("role", text("master")),
-                ] {
-                    write!(f, "{}{value}", text(name))?;
+        match command {
+            OnKeys::Increment(increment) => self.increment(&sender, increment, draws).await,
+            OnKeys::Exists(keys) => {
+                let mut found = 0;
+                for key in keys {
+                    found += u64::from(self.exists(&sender, key).await?);
                 }
-                write!(f, "{}*0\r\n", text("modules"))
+                Ok(Answer::Number(found))
+            }
+            // Without a namespace, this is an error. Redis would create the key, and start it at the client's value.
+            OnKeys::SetIfAbsent(key, unchanged) => {
+                self.commands.ids.prepare(&sender, &namespace_of(key, String::new())?).await?;
+                Ok(unchanged)
             }
         }
     }
+
+    async fn increment(
+        &mut self,
+        sender: &Identity,
+        Increment { key, count, form }: Increment<'_>,
+        draws: Option<&mut Draws>,
+    ) -> Result<Answer, Problem> {
+        if form == Form::NumberIfExists && !self.exists(sender, key).await? {
+            return Ok(Answer::Null);
+        }
+        let namespace = namespace_of(key, mem::take(&mut self.name_buffer))?;
+        let last = match draws {
+            Some(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await?,
+            None => self.commands.ids.increment(sender, &namespace, count).await?,
+        };
+        self.name_buffer = namespace.into();
+        // A string is what these libraries return anyway if they were told not to round.
+        let as_text = form == Form::Text || (self.rounds && last > MAX_UNROUNDED);
+        Ok(if as_text { Answer::Bytes(last.to_string().into_bytes()) } else { Answer::Number(last) })
+    }
+
+    /// Fails for a namespace that `sender` may not use, whether it exists or not.
+    async fn exists(&self, sender: &Identity, key: &[u8]) -> Result<bool, Problem> {
+        let Ok(namespace) = namespace_of(key, String::new()) else { return Ok(false) };
+        match self.commands.ids.prepare(sender, &namespace).await.map_err(Problem::from) {
+            Ok(()) => Ok(true),
+            Err(problem) if problem.kind() == ProblemKind::NamespaceNotFound => Ok(false),
+            Err(problem) => Err(problem),
+        }
+    }
+
+    async fn sign_in(&mut self, key: &[u8]) -> Result<Answer, Problem> {
+        let key = ApiKeyHash::of(&String::from_utf8_lossy(key));
+        if self.commands.callers.identify(key).await?.is_none() {
+            self.commands.limits.note_guess(self.client).await.inspect_err(|_| self.is_open = false)?;
+            return Ok(Answer::error("WRONGPASS", "the API key is unknown or revoked"));
+        }
+        self.key = Some(key);
+        Ok(Answer::OK)
+    }
+
+    async fn hello(&mut self, protocol: u8, mut options: &[&[u8]]) -> Result<Answer, Problem> {
+        while !options.is_empty() {
+            options = match options {
+                [option, _, key, rest @ ..] if is(option, "AUTH") => match self.sign_in(key).await? {
+                    error @ Answer::Error(..) => return Ok(error),
+                    _ => rest,
+                },
+                [option, _, rest @ ..] if is(option, "SETNAME") => rest,
+                _ => return Ok(Answer::error("ERR", "write HELLO version [AUTH user key] [SETNAME name]")),
+            };
+        }
+        self.protocol = protocol;
+        Ok(Answer::Hello)
+    }
+}
+
+fn not_signed_in() -> Answer {
+    Answer::error("NOAUTH", "send an API key as the password")
 }

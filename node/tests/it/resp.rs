@@ -1,6 +1,12 @@
 //! IDs over the Redis protocol, with the clients that people already have.
 
-use serde_json::json;
+mod clients;
+mod keys;
+mod like_redis;
+mod replays;
+mod transactions;
+
+use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::process::Command;
@@ -17,6 +23,7 @@ pipeline = ids.pipeline(transaction=False)
 for _ in range(2000):
     pipeline.incr("orders")
 assert pipeline.execute() == list(range(12, 2012))
+assert ids.pipeline().incr("orders").incrby("orders", 2).execute() == [2012, 2014]
 try:
     ids.set("orders", 0)
 except redis.ResponseError as error:
@@ -31,6 +38,18 @@ async fn start(settings: &[(&'static str, &str)]) -> (TestNode, String) {
     (node, address)
 }
 
+async fn create(node: &TestNode, namespace: Value) {
+    assert_eq!(node.client().post("/api/v1/namespaces", &namespace).await.status, 201, "{namespace}");
+}
+
+/// Sends each command, and checks how its answer begins.
+async fn expect(client: &mut RespClient, steps: &[(&str, &str)]) {
+    for (command, expected) in steps {
+        let answer = client.ask(command).await;
+        assert!(answer.starts_with(expected), "{command}: {answer}");
+    }
+}
+
 async fn output_of(program: &str, arguments: &[&str]) -> String {
     let output = tokio::time::timeout(DEADLINE, Command::new(program).args(arguments).kill_on_drop(true).output());
     let output = output.await.expect("it ends").expect("it is installed: `make tools`");
@@ -43,10 +62,10 @@ async fn redis_py_redis_benchmark_and_redis_cli_work_unchanged() {
     let (node, address) = start(&[]).await;
     let url = format!("redis://default:{}@{address}/0", node.key);
     assert!(output_of("/usr/bin/python3", &["-c", PYTHON, &url]).await.contains("this could repeat IDs"));
-    assert_eq!(output_of("redis-cli", &["-3", "-u", &url, "incr", "orders"]).await, "2012\n");
+    assert_eq!(output_of("redis-cli", &["-3", "-u", &url, "incr", "orders"]).await, "2015\n");
     output_of("redis-benchmark", &["-u", &url, "-n", "1600", "-c", "4", "-P", "16", "INCR", "orders"]).await;
     let issued = node.admin().sample::<u64>("stint_ids_issued_by_key_total{namespace=\"orders\",key=\"admin\"}").await;
-    assert_eq!(issued, Some(2012 + 1600));
+    assert_eq!(issued, Some(2015 + 1600));
     let _idle = RespClient::signed_in(&address, &node.key).await.unwrap();
     assert!(node.node.stop().await, "an idle connection doesn't delay the stop");
 }
@@ -85,7 +104,7 @@ async fn each_refusal_has_its_code_and_reason() {
         ("INCR orders", "-NOPERM forbidden"),
         ("INCR links", "-NOPERM forbidden"),
         ("INCR shop:none", "-ERR namespace-not-found"),
-        ("INCR a\r\n:1", "-ERR invalid-field"),
+        ("INCR 1\r\n:1", "-ERR invalid-field"),
         ("INCRBY shop:odd 2", "-ERR invalid-field: the IDs of this namespace aren't consecutive"),
         ("INCR shop:odd", ":1"),
         ("INCRBY shop:few 6", "-ERR quota-reached"),
@@ -94,7 +113,9 @@ async fn each_refusal_has_its_code_and_reason() {
         ("INCR", "-ERR wrong number"),
         ("DECR shop:few", "-ERR this could repeat IDs"),
         ("SELECT 1", "-ERR Stint has only database 0"),
-        ("LPUSH a b", "-ERR unknown command"),
+        ("LPUSH a b", "-ERR unknown command 'LPUSH'"),
+        ("a\r\n:1", r"-ERR unknown command 'a\r\n:1'"),
+        ("CLIENT KILL", "-ERR unknown command 'CLIENT KILL'"),
     ] {
         let answer = client.ask(command).await;
         assert!(answer.starts_with(expected), "{command}: {answer}");
@@ -103,6 +124,73 @@ async fn each_refusal_has_its_code_and_reason() {
     assert_eq!(client.ask("INCR shop:odd").await, "-NOAUTH the API key was revoked");
     assert!(client.ask(&"x".repeat(2000)).await.contains("at most 1024 bytes"));
     assert_eq!(client.ask("PING").await, "", "the connection is closed");
+}
+
+#[tokio::test]
+async fn no_command_reads_a_counter_or_seems_to_set_one() {
+    let (node, address) = start(&[]).await;
+    let mut client = RespClient::signed_in(&address, &node.key).await.unwrap();
+    let steps = [
+        ("GET orders", "-ERR unknown command 'GET': IDs computed from a counter's value could repeat"),
+        ("WATCH orders", "-ERR unknown command 'WATCH'"),
+        ("INCRBY orders 0", "-ERR use an increment"),
+        ("INCRBYFLOAT orders 1", "-ERR unknown command 'INCRBYFLOAT'"),
+        ("EVAL return(redis.call('INCRBY',KEYS[1],ARGV[1])-1) 1 orders 1", "-ERR unknown command 'EVAL'"),
+        ("SET orders 5", "-ERR this could repeat IDs"),
+        ("SET orders NX", "-ERR this could repeat IDs"),
+        ("SET orders 5 XX", "-ERR this could repeat IDs"),
+        ("SET orders 5 NX GET", "-ERR this could repeat IDs"),
+        ("SETNX invoices 5", "-ERR namespace-not-found: there is no namespace `invoices`"),
+        ("SET invoices 5 NX EX 10", "-ERR namespace-not-found: there is no namespace `invoices`"),
+        ("EXISTS invoices snowflake 42", ":0"),
+        ("SETNX orders 5", ":0"),
+    ];
+    expect(&mut client, &steps).await;
+    assert_eq!(client.ask("INCR orders").await, ":1");
+}
+
+#[tokio::test]
+async fn a_key_learns_nothing_about_namespaces_that_it_may_not_use() {
+    let (node, address) = start(&[]).await;
+    let key = json!({ "name": "shop", "scopes": ["ids"], "namespaces": ["shop.*"] });
+    let key = node.client().post("/api/v1/keys", &key).await.json();
+    let mut shop = RespClient::signed_in(&address, key["key"].as_str().unwrap()).await.unwrap();
+    let mut stranger = RespClient::connect(&address).await.unwrap();
+    let script = "EVAL return\tredis.call('INCRBY',KEYS[1],ARGV[1]) 1 ? 1";
+    for command in ["INCR ?", "NEXTID ?", "EXISTS ?", "EXISTS shop:a ?", "SETNX ? 0", "SET ? 0 NX", script] {
+        let existing = shop.ask(&command.replace('?', ":1:Orders")).await;
+        assert!(existing.starts_with("-NOPERM"), "{command}: {existing}");
+        assert_eq!(shop.ask(&command.replace('?', ":1:Absent")).await, existing.replace("orders", "absent"));
+        expect(&mut stranger, &[(command.replace('?', "orders").as_str(), "-NOAUTH")]).await;
+    }
+    expect(&mut shop, &[("MULTI", "+OK"), ("INCR orders", "+QUEUED"), ("EXEC", "*1 -NOPERM")]).await;
+    expect(&mut stranger, &[("MULTI", "-NOAUTH")]).await;
+}
+
+#[tokio::test]
+async fn http_and_bad_inline_commands_close_the_connection_before_anything_runs() {
+    let (node, address) = start(&[]).await;
+    let longest = format!("ECHO {}\r\n", "x".repeat(1017));
+    let too_long = format!(" {longest}");
+    for (start, reason) in [
+        ("POST / HTTP/1.1\r\nHost: localhost\r\n\r\n", "not for HTTP"),
+        ("PUT /a HTTP/1.0\r\n\r\n", "not for HTTP"),
+        ("PRI * HTTP/2.0\r\n\r\n", "not for HTTP"),
+        ("host: localhost\r\n", "not for HTTP"),
+        ("\x16\x03\x01", "as a line of text"),
+        ("ECHO \"\\x41\"\r\n", "can't have escapes"),
+        (too_long.as_str(), "at most 1024 bytes"),
+    ] {
+        let mut client = RespClient::connect(&address).await.unwrap();
+        client.send(format!("{start}AUTH {}\r\nINCR orders\r\n", node.key).as_bytes()).await;
+        let answer = client.answer().await;
+        assert!(answer.starts_with("-ERR Protocol error") && answer.contains(reason), "{start}: {answer}");
+        assert_eq!(client.answer().await, "", "{start}");
+    }
+    let mut client = RespClient::signed_in(&address, &node.key).await.unwrap();
+    client.send(longest.as_bytes()).await;
+    assert!(client.answer().await.starts_with("$1017 x"));
+    assert_eq!(client.ask("INCR orders").await, ":1");
 }
 
 #[tokio::test]
@@ -141,4 +229,6 @@ async fn incrby_gives_consecutive_ids_across_blocks_and_says_loading_without_all
     cluster.take(1).kill().await;
     assert!(clients[0].ask("INCR events").await.starts_with("-LOADING unavailable"));
     assert!(clients[0].number("INCR orders").await.is_some(), "reserved IDs are still issued");
+    expect(&mut clients[0], &[("EXISTS orders events", ":2"), ("SETNX orders 0", ":0"), ("EXISTS new", "-LOADING")])
+        .await;
 }

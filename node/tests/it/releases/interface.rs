@@ -20,9 +20,14 @@ const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The program can't list these, so the test tries them.
 const ADMIN_ROUTES: [(&str, &str); 5] =
     [("GET", "/metrics"), ("GET", "/livez"), ("GET", "/readyz"), ("GET", "/log-level"), ("PUT", "/log-level")];
-const REDIS_COMMANDS: [&str; 14] = [
+const REDIS_COMMANDS: [&str; 19] = [
     "INCR orders",
     "INCRBY orders 2",
+    "NEXTID orders",
+    "EXISTS orders",
+    "SETNX orders 0",
+    "SET orders 0 NX",
+    "MULTI",
     "AUTH KEY",
     "AUTH user KEY",
     "HELLO",

@@ -1,8 +1,6 @@
 //! A client for the Redis protocol that shows answers as they are.
 
-use std::fmt::Write as _;
-
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
 /// One connection.
@@ -20,21 +18,51 @@ impl RespClient {
         (client.ask(&format!("AUTH {key}")).await == "+OK").then_some(client)
     }
 
-    /// Sends a command, and returns the first line of the answer. It is empty if the connection is closed.
+    /// The bytes that a library sends for a command with these words.
+    pub(crate) fn encode<W: AsRef<[u8]>>(words: impl IntoIterator<Item = W>) -> Vec<u8> {
+        let bulk = |word: W| [format!("${}\r\n", word.as_ref().len()).as_bytes(), word.as_ref(), b"\r\n"].concat();
+        let words: Vec<Vec<u8>> = words.into_iter().map(bulk).collect();
+        [format!("*{}\r\n", words.len()).into_bytes(), words.concat()].concat()
+    }
+
+    /// Sends a command, and returns [the answer](Self::answer).
     pub(crate) async fn ask(&mut self, command: &str) -> String {
-        let mut request = format!("*{}\r\n", command.split(' ').count());
-        for word in command.split(' ') {
-            write!(request, "${}\r\n{word}\r\n", word.len()).unwrap();
-        }
-        let mut answer = String::new();
-        if self.0.write_all(request.as_bytes()).await.is_ok() {
-            let _ = self.0.read_line(&mut answer).await;
-        }
-        answer.trim_end().to_owned()
+        self.send(&Self::encode(command.split(' '))).await;
+        self.answer().await
     }
 
     /// Sends a command whose answer is a number. `None` after an error.
     pub(crate) async fn number(&mut self, command: &str) -> Option<u64> {
         self.ask(command).await.strip_prefix(':')?.parse().ok()
+    }
+
+    /// Sends bytes. If the connection is closed, the next answer is empty.
+    pub(crate) async fn send(&mut self, bytes: &[u8]) {
+        let _ = self.0.write_all(bytes).await;
+    }
+
+    /// Reads a whole answer, such as `*2 :1 $2 hi`, with spaces between its lines, and with escapes in bulk strings. It
+    /// is empty if the connection is closed.
+    pub(crate) async fn answer(&mut self) -> String {
+        let (mut lines, mut missing) = (Vec::new(), 1);
+        while missing > 0 {
+            let mut line = String::new();
+            if !matches!(self.0.read_line(&mut line).await, Ok(1..)) {
+                break;
+            }
+            lines.push(line.trim_end().to_owned());
+            missing -= 1;
+            match (line.as_bytes()[0], line[1..].trim_end().parse::<usize>()) {
+                (b'*', Ok(length)) => missing += length,
+                (b'%', Ok(pairs)) => missing += 2 * pairs,
+                (b'$', Ok(length)) => {
+                    let mut bytes = vec![0; length + 2];
+                    self.0.read_exact(&mut bytes).await.expect("a bulk string is complete");
+                    lines.push(bytes.strip_suffix(b"\r\n").expect("its length is right").escape_ascii().to_string());
+                }
+                _ => {}
+            }
+        }
+        lines.join(" ")
     }
 }

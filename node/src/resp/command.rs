@@ -1,0 +1,176 @@
+//! What the words of a command mean.
+//!
+//! No command reads a counter, and none seems to write one. A program that computes its IDs from such an answer would
+//! repeat those of other programs.
+
+use super::answer::{Answer, VERSION};
+use crate::service::issue_ids::MAX_COUNT_IN_RANGES;
+
+/// The scripts with which django-redis increments, without white space. Stint recognizes them, and runs no Lua.
+const INCREMENT_SCRIPT: &str = "returnredis.call('INCRBY',KEYS[1],ARGV[1])";
+const INCREMENT_EXISTING_SCRIPT: &str = "localexists=redis.call('EXISTS',KEYS[1])\
+    if(exists==1)thenreturnredis.call('INCRBY',KEYS[1],ARGV[1])elsereturnfalseend";
+/// How many bytes of an unknown command's name an error shows.
+const MAX_SHOWN: usize = 64;
+
+type Words<'a> = &'a [&'a [u8]];
+
+/// A command that Stint knows.
+pub(super) enum Command<'a> {
+    OnKeys(OnKeys<'a>),
+    /// Its answer depends only on its words.
+    Answered(Answer),
+    Auth(&'a [u8]),
+    Hello(Words<'a>),
+    /// The client tells the name of its library.
+    Library(&'a [u8]),
+    Multi,
+    Exec,
+    Discard,
+    Quit,
+}
+
+/// A command that needs an API key.
+pub(super) enum OnKeys<'a> {
+    Increment(Increment<'a>),
+    Exists(Words<'a>),
+    /// `SETNX` and `SET … NX`, with the answer by which Redis says that the key exists and stays as it is.
+    SetIfAbsent(&'a [u8], Answer),
+}
+
+/// Asks for consecutive IDs.
+#[derive(Clone, Copy)]
+pub(super) struct Increment<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) count: u64,
+    pub(super) form: Form,
+}
+
+/// How an increment is answered.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Number,
+    /// Null if there is no such namespace.
+    NumberIfExists,
+    Text,
+}
+
+impl<'a> Command<'a> {
+    /// An `Err` makes a transaction fail as a whole. As in Redis, a wrong argument only gives its own command an error.
+    pub(super) fn read(name: &[u8], arguments: Words<'a>) -> Result<Self, Answer> {
+        let mut buffer = [0; 8];
+        let known = uppercase(name, &mut buffer);
+        Ok(match (known, arguments) {
+            ("INCR", &[key]) => Self::OnKeys(OnKeys::Increment(Increment { key, count: 1, form: Form::Number })),
+            ("INCRBY", &[key, count]) => increment(key, count, Form::Number),
+            ("NEXTID", &[key]) => increment(key, b"1", Form::Text),
+            ("NEXTID", &[key, count]) => increment(key, count, Form::Text),
+            ("EVAL", &[script, b"1", key, count]) if is_script(script, INCREMENT_SCRIPT) => {
+                increment(key, count, Form::Number)
+            }
+            ("EVAL", &[script, b"1", key, count]) if is_script(script, INCREMENT_EXISTING_SCRIPT) => {
+                increment(key, count, Form::NumberIfExists)
+            }
+            ("EXISTS", [_, ..]) => Self::OnKeys(OnKeys::Exists(arguments)),
+            ("SETNX", &[key, _]) => Self::OnKeys(OnKeys::SetIfAbsent(key, Answer::Number(0))),
+            ("SET", [key, _, options @ ..]) if has(options, "NX") && !has(options, "GET") => {
+                set_if_absent(key, options)
+            }
+            ("MULTI", []) => Self::Multi,
+            ("EXEC", []) => Self::Exec,
+            ("DISCARD", []) => Self::Discard,
+            ("AUTH", &[key] | &[_, key]) => Self::Auth(key),
+            ("HELLO", _) => Self::Hello(arguments),
+            ("PING", []) => Self::Answered(Answer::Status("PONG")),
+            ("PING" | "ECHO", [bytes]) => Self::Answered(Answer::Bytes(bytes.to_vec())),
+            ("INFO", _) => Self::Answered(info()),
+            ("CLIENT", &[what, field, value]) if is(what, "SETINFO") && is(field, "LIB-NAME") => Self::Library(value),
+            ("CLIENT", [what, ..]) if is(what, "SETNAME") || is(what, "SETINFO") => Self::Answered(Answer::OK),
+            ("SELECT", [b"0"]) => Self::Answered(Answer::OK),
+            ("SELECT", _) => return Err(error("Stint has only database 0; use namespaces to keep IDs apart")),
+            ("QUIT", _) => Self::Quit,
+            _ => return Err(refusal(known, name, arguments)),
+        })
+    }
+}
+
+/// Whether a word is this keyword.
+pub(super) fn is(word: &[u8], keyword: &str) -> bool {
+    word.eq_ignore_ascii_case(keyword.as_bytes())
+}
+
+fn has(words: Words<'_>, keyword: &str) -> bool {
+    words.iter().any(|word| is(word, keyword))
+}
+
+/// Empty if the name doesn't fit into `buffer`. That of every known command does.
+fn uppercase<'a>(name: &[u8], buffer: &'a mut [u8]) -> &'a str {
+    let Some(buffer) = buffer.get_mut(..name.len()) else { return "" };
+    buffer.copy_from_slice(name);
+    buffer.make_ascii_uppercase();
+    str::from_utf8(buffer).unwrap_or_default()
+}
+
+fn is_script(script: &[u8], known: &str) -> bool {
+    script.iter().filter(|byte| !byte.is_ascii_whitespace()).eq(known.as_bytes())
+}
+
+fn number(word: &[u8]) -> Option<u64> {
+    str::from_utf8(word).ok()?.parse().ok()
+}
+
+fn error(reason: impl Into<String>) -> Answer {
+    Answer::error("ERR", reason)
+}
+
+fn increment<'a>(key: &'a [u8], count: &[u8], form: Form) -> Command<'a> {
+    match number(count) {
+        Some(count @ 1..=MAX_COUNT_IN_RANGES) => Command::OnKeys(OnKeys::Increment(Increment { key, count, form })),
+        _ => Command::Answered(error(format!("use an increment of 1 to {MAX_COUNT_IN_RANGES}"))),
+    }
+}
+
+/// Redis ignores the time to live if the key exists.
+fn set_if_absent<'a>(key: &'a [u8], options: Words<'_>) -> Command<'a> {
+    let others: Vec<&[u8]> = options.iter().copied().filter(|option| !is(option, "NX")).collect();
+    let is_valid = match others[..] {
+        [] => true,
+        [option] => is(option, "KEEPTTL"),
+        [unit, time] => ["EX", "PX", "EXAT", "PXAT"].iter().any(|known| is(unit, known)) && number(time) > Some(0),
+        _ => false,
+    };
+    if is_valid {
+        Command::OnKeys(OnKeys::SetIfAbsent(key, Answer::Null))
+    } else {
+        Command::Answered(error("syntax error"))
+    }
+}
+
+fn info() -> Answer {
+    let text = format!(
+        "# Server\r\nserver_name:stint\r\nredis_version:{VERSION}\r\nredis_mode:standalone\r\n\
+         # Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\n"
+    );
+    Answer::Bytes(text.into_bytes())
+}
+
+/// Why a command isn't carried out. Clients look for Redis' words "unknown command", and then do without it.
+fn refusal(known: &str, name: &[u8], arguments: Words<'_>) -> Answer {
+    const ONLY_IDS: &str = "this is Stint, which only issues IDs, with INCR and INCRBY";
+    let shown = |word: &[u8]| word[..word.len().min(MAX_SHOWN)].escape_ascii().to_string();
+    error(match (known, arguments) {
+        ("CLIENT", [what, ..]) => format!("unknown command '{} {}': {ONLY_IDS}", shown(name), shown(what)),
+        (
+            "INCR" | "INCRBY" | "NEXTID" | "EXISTS" | "SETNX" | "MULTI" | "EXEC" | "DISCARD" | "AUTH" | "PING" | "ECHO"
+            | "CLIENT",
+            _,
+        ) => format!("wrong number of arguments for '{}' command", known.to_ascii_lowercase()),
+        ("SET" | "GETSET" | "DECR" | "DECRBY" | "DEL" | "EXPIRE" | "FLUSHDB" | "FLUSHALL", _) => {
+            "this could repeat IDs; to continue at a higher ID, raise the namespace's floor over HTTP".to_owned()
+        }
+        ("GET" | "MGET" | "WATCH", _) => {
+            format!("unknown command '{}': IDs computed from a counter's value could repeat; use INCR", shown(name))
+        }
+        _ => format!("unknown command '{}': {ONLY_IDS}", shown(name)),
+    })
+}

@@ -1,0 +1,172 @@
+//! `MULTI` and `EXEC`.
+//!
+//! Redis runs no other command during a transaction, so its increments of one key get consecutive numbers. A program
+//! may rely on this, and use the numbers in between. So these increments share one draw of consecutive IDs.
+
+use std::collections::HashMap;
+use std::iter;
+
+use stint_idgen::allocator::NamespaceName;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::answer::Answer;
+use super::command::{Command, OnKeys};
+use super::keys::namespace_of;
+use super::request::{Request, parse};
+use crate::domain::identity::Identity;
+use crate::problem::{Problem, ProblemKind};
+use crate::service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
+
+/// How many commands a transaction can have, and how many bytes.
+const MAX_COMMANDS: usize = 10_000;
+const MAX_BYTES: usize = 1 << 20;
+/// The bytes that each transaction has for itself, so that large ones can't crowd out small ones.
+const OWN_BYTES: usize = 16 << 10;
+/// The bytes that all transactions of a node share beyond their own.
+const SHARED_BYTES: usize = 32 << 20;
+
+/// The memory that large transactions share.
+#[derive(Debug)]
+pub struct TransactionMemory(Semaphore);
+
+impl Default for TransactionMemory {
+    fn default() -> Self {
+        Self(Semaphore::new(SHARED_BYTES))
+    }
+}
+
+/// The commands since `MULTI`.
+#[derive(Default)]
+pub(super) struct Transaction<'a> {
+    /// As they were sent.
+    commands: Vec<u8>,
+    count: usize,
+    shared: Option<SemaphorePermit<'a>>,
+    has_failed: bool,
+}
+
+/// A transaction after `EXEC`. It is answered in parts, like a pipeline, so its answer is never in memory as a whole.
+pub(super) struct Execution<'a> {
+    transaction: Transaction<'a>,
+    /// How many bytes of the commands were run.
+    done: usize,
+    draws: Draws,
+}
+
+/// The IDs of a transaction, by namespace.
+pub(super) struct Draws(HashMap<NamespaceName, Draw>);
+
+enum Draw {
+    /// The sum of the increments, before the first of them has run.
+    Wanted(u64),
+    /// The first ID that no increment has received yet.
+    Drawn(u64),
+    /// The namespace has no consecutive IDs, so each increment draws its own.
+    Separate,
+    Failed(Box<Problem>),
+}
+
+impl<'a> Transaction<'a> {
+    /// Keeps a command for `EXEC`. The error is the limit that was reached.
+    pub(super) fn queue(&mut self, command: &[u8], memory: &'a TransactionMemory) -> Result<(), Answer> {
+        if self.has_failed {
+            return Ok(());
+        }
+        let bytes = self.commands.len() + command.len();
+        if self.count == MAX_COMMANDS || bytes > MAX_BYTES {
+            let reason = format!("a transaction can have at most {MAX_COMMANDS} commands and {MAX_BYTES} bytes");
+            return Err(Answer::error("ERR", reason));
+        }
+        if bytes > OWN_BYTES {
+            let permit = u32::try_from(command.len()).ok().and_then(|more| memory.0.try_acquire_many(more).ok());
+            let busy = || Answer::error("LOADING", "overloaded: too many large transactions are open; try again");
+            let permit = permit.ok_or_else(busy)?;
+            match &mut self.shared {
+                Some(shared) => shared.merge(permit),
+                None => self.shared = Some(permit),
+            }
+        }
+        self.commands.extend_from_slice(command);
+        self.count += 1;
+        Ok(())
+    }
+
+    /// Forgets all commands, also those that follow.
+    pub(super) fn fail(&mut self) {
+        *self = Self { has_failed: true, ..Self::default() };
+    }
+
+    /// The answer to `EXEC`, and the commands whose answers must follow it.
+    pub(super) fn execute(self) -> (Answer, Option<Execution<'a>>) {
+        if self.has_failed {
+            return (Answer::error("EXECABORT", "Transaction discarded because of previous errors."), None);
+        }
+        let draws = Draws::of(&self.commands);
+        (Answer::Array(self.count), Some(Execution { transaction: self, done: 0, draws }))
+    }
+}
+
+impl Execution<'_> {
+    /// The next command to run, and where it gets its IDs.
+    pub(super) fn advance(&mut self) -> Option<(Request<'_>, &mut Draws)> {
+        let request = parse(&self.transaction.commands[self.done..]).ok()??;
+        self.done += request.bytes.len();
+        Some((request, &mut self.draws))
+    }
+
+    pub(super) const fn is_done(&self) -> bool {
+        self.done == self.transaction.commands.len()
+    }
+}
+
+impl Draws {
+    fn of(mut commands: &[u8]) -> Self {
+        let requests = iter::from_fn(|| {
+            let request = parse(commands).ok()??;
+            commands = &commands[request.bytes.len()..];
+            Some(request)
+        });
+        let mut draws = HashMap::new();
+        for request in requests {
+            if let [name, arguments @ ..] = &request.words[..]
+                && let Ok(Command::OnKeys(OnKeys::Increment(increment))) = Command::read(name, arguments)
+                && let Ok(namespace) = namespace_of(increment.key, String::new())
+                && let Draw::Wanted(sum) = draws.entry(namespace).or_insert(Draw::Wanted(0))
+            {
+                *sum += increment.count;
+            }
+        }
+        Self(draws)
+    }
+
+    /// Gives one of the transaction's increments its `count` IDs, and returns the last one.
+    pub(super) async fn take(
+        &mut self,
+        ids: &IssueIds,
+        sender: &Identity,
+        namespace: &NamespaceName,
+        count: u64,
+    ) -> Result<u64, Problem> {
+        let mut separate = Draw::Separate;
+        let draw = self.0.get_mut(namespace).unwrap_or(&mut separate);
+        if let Draw::Wanted(sum) = *draw {
+            *draw = match ids.increment(sender, namespace, sum).await {
+                Ok(last) => Draw::Drawn(last - (sum - 1)),
+                Err(IssueError::NotConsecutive) => Draw::Separate,
+                Err(IssueError::BadCount { .. }) => {
+                    let reason = format!("a transaction can take at most {MAX_COUNT_IN_RANGES} IDs of a namespace");
+                    Draw::Failed(Box::new(Problem::new(ProblemKind::InvalidField, reason)))
+                }
+                Err(error) => Draw::Failed(Box::new(error.into())),
+            };
+        }
+        match draw {
+            Draw::Drawn(next) => {
+                *next += count;
+                Ok(*next - 1)
+            }
+            Draw::Failed(problem) => Err(Problem::clone(problem)),
+            Draw::Wanted(_) | Draw::Separate => Ok(ids.increment(sender, namespace, count).await?),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Real client libraries, with their default settings.
+
+use std::collections::HashSet;
+
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use super::{create, output_of, start};
+
+const DJANGO: &str = r#"
+import sys, django.conf, redis
+backends = {"own": "django.core.cache.backends.redis.RedisCache", "other": "django_redis.cache.RedisCache"}
+django.conf.settings.configure(CACHES={name: {"BACKEND": it, "LOCATION": sys.argv[1]} for name, it in backends.items()})
+from django.core.cache import caches
+
+def error(call, *arguments):
+    try:
+        return call(*arguments)
+    except Exception as failure:
+        return f"{type(failure).__name__}: {failure}"
+
+for cache in caches.all():
+    print(cache.add("orders", 0), cache.add("orders", 0, timeout=None), cache.incr("orders"), cache.incr("orders", 10))
+    assert cache.has_key("orders") and error(cache.incr, "invoices").startswith("ValueError")
+    assert "there is no namespace `invoices`" in error(cache.add, "invoices", 0)
+    assert "this could repeat IDs" in error(cache.set, "orders", 0)
+print(caches["other"].incr("orders", ignore_key_check=True))
+for protocol in (2, 3):
+    ids = redis.from_url(sys.argv[1], protocol=protocol)
+    print(ids.pipeline().setnx("orders", 0).set("orders", 0, nx=True).incr("orders").incr("orders").execute())
+"#;
+
+/// This version doesn't tell its name, so Stint can't know that it rounds.
+const NODE_REDIS: &str = r"
+const client = require('redis').createClient({ url: process.argv[1] });
+const many = (ask) => Promise.all(Array.from({ length: 200 }, async () => String(await ask())));
+(async () => {
+  await client.connect();
+  console.log(JSON.stringify({
+    transaction: await client.multi().incr('orders').incrBy('orders', 10).exec(),
+    text: await many(() => client.sendCommand(['NEXTID', 'large'])),
+    rounded: await many(() => client.incr('large')),
+    int53: await many(() => client.incr('small')),
+  }));
+  await client.quit();
+})();
+";
+
+const RUBY: &str = r#"
+require "redis"
+ids = Redis.new(url: ARGV[0], id: "shop")
+p [ids.setnx("orders", 0), ids.incr("orders"), ids.multi { |it| it.incr("orders"); it.incrby("orders", 10) }]
+"#;
+
+const PHP: &str = r#"
+$url = parse_url($argv[1]);
+$ids = new Redis();
+$ids->pconnect($url["host"], $url["port"]);
+$ids->auth($url["pass"]);
+$alone = [$ids->setnx("orders", 0), $ids->incr("orders")];
+echo json_encode([...$alone, $ids->multi()->incr("orders")->incrBy("orders", 10)->exec()]);
+"#;
+
+#[tokio::test]
+async fn both_caches_of_django_and_a_recent_redis_py_increment() {
+    let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/resp-python");
+    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/resp/python-packages");
+    assert!(Command::new(install).arg(venv).status().await.unwrap().success());
+    let (node, address) = start(&[]).await;
+    let url = format!("redis://:{}@{address}/0", node.key);
+    assert_eq!(
+        output_of(&format!("{venv}/bin/python"), &["-c", DJANGO, &url]).await,
+        "False False 1 11\nFalse False 12 22\n23\n[False, None, 24, 25]\n[False, None, 26, 27]\n"
+    );
+}
+
+#[tokio::test]
+async fn node_redis_repeats_large_ids_with_incr_but_not_with_nextid_or_int53() {
+    const LARGE: u64 = 5_000_000_000_000_000_000;
+    const SMALL: u64 = (1 << 53) - 1000;
+    let (node, address) = start(&[]).await;
+    create(&node, json!({ "name": "large", "start": LARGE })).await;
+    create(&node, json!({ "name": "small", "start": SMALL, "int53": true })).await;
+    let url = format!("redis://:{}@{address}", node.key);
+    // Only Debian's own build of Node.js looks for libraries there.
+    let output = output_of("env", &["NODE_PATH=/usr/share/nodejs", "node", "-e", NODE_REDIS, &url]).await;
+    let ids: Value = serde_json::from_str(&output).unwrap();
+    let from = |start: u64| (start..start + 200).map(|id| id.to_string()).collect::<Value>();
+    assert_eq!(ids["transaction"], json!([1, 11]));
+    assert_eq!(ids["text"], from(LARGE));
+    assert_eq!(ids["int53"], from(SMALL));
+    let distinct: HashSet<_> = ids["rounded"].as_array().unwrap().iter().map(Value::as_str).collect();
+    assert_eq!(distinct.len(), 1, "the warning in the docs is still true");
+}
+
+#[tokio::test]
+async fn redis_rb_and_phpredis_increment() {
+    let (node, address) = start(&[]).await;
+    let url = format!("redis://:{}@{address}/0", node.key);
+    assert_eq!(output_of("/usr/bin/ruby", &["-e", RUBY, &url]).await, "[false, 1, [2, 12]]\n");
+    assert_eq!(output_of("/usr/bin/php", &["-r", PHP, &url]).await, "[false,13,[14,24]]");
+}
