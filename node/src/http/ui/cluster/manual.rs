@@ -6,17 +6,30 @@ use std::sync::Arc;
 use askama::Template;
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, Uri};
+use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
 
 use crate::http::html::layout::{Layout, Section, page};
 use crate::http::html::session::Session;
+use crate::http::manual::Manual;
 use crate::http::state::Api;
 
-/// The names of the documents.
-const DOCUMENTS: [&str; 3] = ["runbook", "allocator", "database"];
+/// A page of the manual.
+#[derive(Clone, Copy)]
+struct Document {
+    /// The last segment of its path, and the name of its file.
+    name: &'static str,
+    title: &'static str,
+    markdown: fn(&Manual) -> &'static str,
+}
+
+const DOCUMENTS: [Document; 3] = [
+    Document { name: "runbook", title: "Runbook", markdown: |manual| manual.runbook },
+    Document { name: "allocator", title: "Allocators", markdown: |manual| manual.allocator },
+    Document { name: "database", title: "Postgres", markdown: |manual| manual.database },
+];
 
 /// The template of the pages.
 #[derive(Template)]
@@ -30,18 +43,17 @@ struct ManualPage {
 
 /// One route for each document.
 pub(super) fn routes() -> Router<Arc<Api>> {
-    DOCUMENTS.iter().fold(Router::new(), |routes, name| routes.route(&format!("/docs/{name}"), get(show)))
+    DOCUMENTS.into_iter().fold(Router::new(), |routes, document| {
+        let handler =
+            async move |api: State<Arc<Api>>, session: Option<Session>| show(&api, session.as_ref(), document);
+        routes.route(&format!("/docs/{}", document.name), get(handler))
+    })
 }
 
-async fn show(State(api): State<Arc<Api>>, session: Option<Session>, uri: Uri) -> Response {
-    let (title, markdown) = match uri.path().rsplit('/').next() {
-        Some("allocator") => ("Allocators", api.manual.allocator),
-        Some("database") => ("Postgres", api.manual.database),
-        _ => ("Runbook", api.manual.runbook),
-    };
-    let layout = Layout::new(&api, session.as_ref(), Section::Cluster);
-    let text = to_html(markdown, &layout.base);
-    page(StatusCode::OK, &ManualPage { layout, title, text })
+fn show(api: &Api, session: Option<&Session>, document: Document) -> Response {
+    let layout = Layout::new(api, session, Section::Cluster);
+    let text = to_html((document.markdown)(&api.manual), &layout.base);
+    page(StatusCode::OK, &ManualPage { layout, title: document.title, text })
 }
 
 /// Converts a document. `base` is what the addresses of pages begin with.
@@ -88,7 +100,8 @@ fn address(link: &str, base: &str) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());
     }
-    let (name, anchor) = link.split_once(".md").filter(|(name, _)| DOCUMENTS.contains(name))?;
+    let (name, anchor) =
+        link.split_once(".md").filter(|(name, _)| DOCUMENTS.iter().any(|known| known.name == *name))?;
     Some(format!("{base}/docs/{name}{anchor}"))
 }
 
@@ -108,7 +121,7 @@ mod tests {
 
     #[test]
     fn documents_contain_no_styles_that_browsers_would_refuse() {
-        for name in DOCUMENTS {
+        for Document { name, .. } in DOCUMENTS {
             let markdown = std::fs::read_to_string(format!("manual/{name}")).unwrap();
             assert!(!to_html(&markdown, "").contains(" style="), "{name}");
         }
