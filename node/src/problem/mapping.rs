@@ -213,7 +213,8 @@ impl From<DecodeError> for Problem {
         match error {
             DecodeError::Malformed => Self::new(
                 ProblemKind::IdNotFound,
-                "this isn't an ID; use a decimal number below 2^64, or Base62 (with `as=base62` if it has only digits)",
+                "this isn't an ID; use a decimal number below 2^64, Base62 (with `as=base62` if it has only digits), \
+                 or a client's text, which ends with `_` and 13 digits of Base32",
             ),
             DecodeError::Denied(error) => error.into(),
             DecodeError::NotAdmin => Self::new(ProblemKind::Forbidden, error.to_string()),

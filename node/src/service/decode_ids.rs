@@ -1,5 +1,7 @@
 //! Decodes an ID: finds its grant, or reads the parts of a Snowflake ID.
 
+mod client_text;
+
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -22,7 +24,7 @@ pub enum DecodeError {
     #[error("decoding link keys needs the scope `admin`")]
     NotAdmin,
     /// The text isn't an ID.
-    #[error("an ID is a decimal number below 2^64, or a number in Base62")]
+    #[error("an ID is a decimal number below 2^64, a number in Base62, or a client's text")]
     Malformed,
     /// The ID is a link key, and this node has no links.
     #[error("this node has no links")]
@@ -109,7 +111,7 @@ impl DecodeIds {
     }
 
     /// Decodes `text`. It is read as a decimal number if it has only digits and `is_base62` is false, otherwise as
-    /// Base62. In the namespace `links`, the Base62 text is the link's code.
+    /// Base62, or with `_` as the clients' text form. In the namespace `links`, the Base62 text is the link's code.
     ///
     /// # Errors
     /// [`DecodeError`]
@@ -135,7 +137,8 @@ impl DecodeIds {
             let key = if is_decimal { key_of(decimal()?) } else { codec.key(text) };
             return self.decode_key(namespace, key.ok_or(DecodeError::Malformed)?, codec).await;
         }
-        let id = if is_decimal { decimal()? } else { base62::decode(text.as_bytes()).ok_or(DecodeError::Malformed)? };
+        let other = || base62::decode(text.as_bytes()).or_else(|| client_text::parse(text));
+        let id = if is_decimal { decimal()? } else { other().ok_or(DecodeError::Malformed)? };
         let trace = if namespace.as_str() == SNOWFLAKE {
             if let Ok(pools) = self.allocator.worker_pools().await {
                 *self.epochs.lock() = pools.epochs;

@@ -50,6 +50,28 @@ async fn ids_that_a_namespace_can_not_have_are_not_found() {
 }
 
 #[tokio::test]
+async fn the_text_of_a_client_is_decoded_like_its_number() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    namespace(&client, &json!({ "name": "orders" })).await;
+    let decode = async |id: &str| client.get(&format!("/api/v1/ids/{id}?namespace=orders")).await;
+    for (text, id) in [
+        ("ord_00000000004k8", 4712),
+        ("ORD_00000000004K8", 4712),
+        ("my_ord%2F_0000000000010", 32),
+        ("_7zzzzzzzzzzzz", i64::MAX),
+        // Without a prefix, the same digits are Base62.
+        ("00000000004k8", 18_236),
+    ] {
+        let decoded = decode(text).await;
+        assert_eq!((decoded.status.as_u16(), decoded.json()), (200, decode(&id.to_string()).await.json()), "{text}");
+    }
+    for text in ["ord_4k8", "ord_000000000004k8", "ord_00000000004u8", "ord_g000000000001", "ord_00000000004%C3%A9"] {
+        assert!(decode(text).await.problem(404, "id-not-found").contains("13 digits"), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_snowflake_id_says_its_time_worker_and_number() {
     let node = TestNode::start().await;
     let client = node.client_of("reader", &["ids"]).await;

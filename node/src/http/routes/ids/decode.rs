@@ -28,7 +28,7 @@ pub(in crate::http) struct DecodeParams {
     /// The namespace of the ID. `links` needs the scope `admin`.
     #[param(pattern = "^[a-z][a-z0-9._-]{0,63}$", required = true, example = "orders")]
     namespace: Option<String>,
-    /// The format of the ID. An ID with letters is always read as Base62. For one with only digits, set `base62`.
+    /// The format of the ID. It is only needed for Base62 that has no letters: then set `base62`.
     #[serde(rename = "as")]
     #[param(inline)]
     form: Option<IdForm>,
@@ -208,7 +208,7 @@ fn moment(unix_ms: u64) -> String {
     get,
     path = "/api/v1/ids/{id}",
     tag = "Ids",
-    params(("id" = String, Path, description = "The ID, in decimal or Base62", example = "1042"), DecodeParams),
+    params(("id" = String, Path, description = "The ID, in decimal, in Base62, or as a client's text such as `ord_00000000004k8`", example = "1042"), DecodeParams),
     security(("bearer" = []), ("api_key" = [])),
     responses(
         (status = 200, description = "What is known about the ID", body = DecodedIdResponse),

@@ -111,9 +111,10 @@ pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, i
     let namespace = namespace_name("namespace", namespace.to_owned())?;
     match api.decode.decode_for(sender, &namespace, id.trim(), false).await {
         Ok(decoded) => Ok(Origin::new(decoded)),
-        Err(DecodeError::Malformed) => {
-            Err(Problem::new(ProblemKind::IdNotFound, "an ID is a number, or it has letters and digits"))
-        }
+        Err(DecodeError::Malformed) => Err(Problem::new(
+            ProblemKind::IdNotFound,
+            "an ID is a number, letters and digits, or a text such as ord_00000000004k8",
+        )),
         Err(error) => Err(error.into()),
     }
 }
