@@ -28,6 +28,8 @@ async fn a_namespace_is_created_used_up_and_extended_and_its_ids_are_traced() {
     assert!(drawn.text().contains("3 new IDs from invoices") && drawn.text().contains(">1\n2\n3</pre>"), "{drawn:?}");
     let found = visitor.open("/ui/ids?id=2&namespace=invoices").await;
     assert!(found.text().contains("From dev, on ") && found.text().contains("In use"), "{found:?}");
+    assert!(visitor.open("/ui/ids?id=inv_0000000000002&namespace=invoices").await.text().contains("In use"));
+    assert!(!found.text().contains(" an hour") && !found.text().contains(" a day"), "a reserved block is no rate");
 
     let refused = visitor.submit("/ui/ids", &draw("98")).await;
     assert!(refused.status == 409 && refused.text().contains("Its limit is reached"), "{refused:?}");

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use stint_idgen::allocator::{NamespaceName, RecentGrants};
+use stint_idgen::allocator::{NamespaceName, NamespaceTotals, RecentGrants};
 
 use crate::ports::coordination::NamespaceStatus;
 
-/// A rate is measured over at least this time. Otherwise, the first block of a namespace would look like a high rate.
+/// A rate is measured over at least this time. Otherwise, one large request would look like a high rate.
 const MIN_SPAN_MS: u64 = 3_600_000;
 const DAY_MS: u128 = 24 * 3_600_000;
 
@@ -21,7 +21,7 @@ pub struct Supply {
     pub used_percent: f64,
     /// How many more nodes can receive.
     pub left: u64,
-    /// How many nodes receive on a day. `None` if they received none on the last day.
+    /// How many are issued on a day. `None` if the last day gives no measure of that.
     pub per_day: Option<u64>,
     /// How long the rest lasts at this rate.
     pub lasts: Option<Duration>,
@@ -35,9 +35,9 @@ impl Supply {
 
     /// The supply of a namespace that has granted these IDs lately.
     pub(super) fn new(status: &NamespaceStatus, recent: Option<RecentGrants>, now_ms: u64) -> Self {
-        let rate = recent.map(|recent| {
+        let rate = recent.and_then(|recent| {
             let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);
-            (u128::from(recent.ids), u128::from(span_ms))
+            Some((u128::from(issued(recent, &status.totals)?), u128::from(span_ms)))
         });
         let left = status.left();
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
@@ -52,20 +52,28 @@ impl Supply {
     }
 }
 
+/// How many of the IDs that were granted lately are known to be issued. Nodes reserve a block before anybody asks for
+/// an ID, and another one at each start, so grants alone say nothing about use. `None` if more than a quarter of them
+/// may be unused, because the number could then be far too low.
+fn issued(recent: RecentGrants, totals: &NamespaceTotals) -> Option<u64> {
+    let maybe_unused = totals.granted.saturating_sub(totals.used);
+    (recent.ids > 0 && maybe_unused <= recent.ids / 4).then(|| recent.ids - maybe_unused)
+}
+
 fn clamp(number: u128) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
-    use stint_idgen::allocator::{NamespaceSpec, NamespaceTotals};
+    use stint_idgen::allocator::NamespaceSpec;
 
     use super::*;
 
     const HOUR_MS: u64 = 3_600_000;
 
     fn status(quota: Option<u64>, granted: u64) -> NamespaceStatus {
-        let totals = NamespaceTotals { granted, live: granted, ..NamespaceTotals::default() };
+        let totals = NamespaceTotals { granted, used: granted, ..NamespaceTotals::default() };
         let spec = NamespaceSpec { quota, ..NamespaceSpec::contiguous(1, 1 << 63, 1_000) };
         NamespaceStatus { name: "orders".parse().unwrap(), spec, floor: 1 + granted, totals, ordered: false }
     }
@@ -81,10 +89,17 @@ mod tests {
     }
 
     #[test]
-    fn the_first_block_of_a_namespace_counts_for_an_hour() {
-        let recent = Some(RecentGrants { ids: 1_000, since_ms: HOUR_MS });
-        let supply = Supply::new(&status(None, 1_000), recent, HOUR_MS + 1);
-        assert_eq!(supply.per_day, Some(24_000));
+    fn only_ids_that_were_reported_as_issued_count_for_the_rate() {
+        let per_day = |live, used, returned, after_ms| {
+            let granted = live + used + returned;
+            let totals = NamespaceTotals { granted, live, used, returned, lost: 0 };
+            let recent = Some(RecentGrants { ids: granted, since_ms: 0 });
+            Supply::new(&NamespaceStatus { totals, ..status(None, granted) }, recent, after_ms).per_day
+        };
+        assert_eq!(per_day(60_000, 0, 0, 1), None, "a first block");
+        assert_eq!(per_day(60_000, 4, 59_996, 24 * HOUR_MS), None, "a restart after four links");
+        assert_eq!(per_day(1_500, 48_000, 500, 24 * HOUR_MS), Some(48_000));
+        assert_eq!(per_day(0, 1_000, 0, 1), Some(24_000), "one request counts for an hour");
     }
 
     #[test]
