@@ -6,6 +6,7 @@
 //! resets it.
 
 mod connection;
+mod own_wakes;
 #[cfg(test)]
 mod tests;
 

@@ -2,6 +2,7 @@
 //! server stops, a connection ends after its last response.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,7 +11,7 @@ use std::time::Duration;
 use axum::http::{HeaderValue, Request, header};
 use axum::response::Response;
 use futures_util::future::{Either, FutureExt as _, ready};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -21,6 +22,7 @@ use tokio_io_timeout::TimeoutStream;
 use tokio_util::sync::CancellationToken;
 
 use super::ServerLimits;
+use super::own_wakes::OwnWakes;
 use crate::http::shortcut::Routes;
 
 /// After the stop, a connection may still begin a request for this long, because a client may just have sent one. hyper
@@ -84,10 +86,16 @@ impl Connections {
         // Reads have their own limits: a timer for headers, and the time limit of the request for bodies.
         let mut stream = TimeoutStream::new(stream);
         stream.set_write_timeout(Some(self.write_timeout));
+        let own_wakes = OwnWakes::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             let response = match self.routes.redirect(&mut request, peer) {
                 Some(response) => Either::Left(ready(response)),
-                None => Either::Right(self.routes.answer(request, peer)),
+                None => {
+                    if !request.body().is_end_stream() {
+                        own_wakes.start_catching();
+                    }
+                    Either::Right(self.routes.answer(request, peer))
+                }
             };
             response.map(|response| Ok::<_, Infallible>(self.finish(response)))
         });
@@ -96,7 +104,7 @@ impl Connections {
         // `biased`, so that data that has already arrived is read before the stop is checked.
         tokio::select! {
             biased;
-            _ = connection.as_mut() => return,
+            _ = poll_fn(|context| own_wakes.poll(connection.as_mut(), context)) => return,
             () = self.closing.cancelled() => {}
         }
         tokio::select! {
