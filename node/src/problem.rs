@@ -66,6 +66,16 @@ impl Problem {
         )
     }
 
+    /// The answer of such a node to requests that manage API keys.
+    pub(crate) fn keys_only_in_a_file() -> Self {
+        Self::new(
+            ProblemKind::IdsOnly,
+            "this node has no database (--ids-only), so its API keys are the lines of a file; add one with `stint keys \
+             create --file keys.jsonl --name NAME --scopes ids`, delete a line to revoke one, and start each node with \
+             STINT_AUTH__KEYS_PATH=keys.jsonl",
+        )
+    }
+
     /// Adds the cause, which is only logged.
     #[must_use]
     pub fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use stint_idgen::allocator::NamespaceName;
 
-pub(super) use self::body::{JsonBody, content_type, parse_object, read_body, wrong_content_type};
+pub(super) use self::body::{JsonBody, content_type, parse_object, read_body, read_json, wrong_content_type};
 use super::account;
 use super::error::{Problem, ProblemKind};
 use super::limits::Sender;
@@ -99,6 +99,12 @@ pub(super) struct Authenticated {
 }
 
 impl Authenticated {
+    /// The caller, if the headers have an API key that the node needn't look up in the database.
+    pub(super) fn from_memory(api: &IdApi, headers: &HeaderMap) -> Option<Self> {
+        let key = ApiKeyHash::of(presented_key(headers).ok()??);
+        Some(Self { identity: api.callers.in_memory(key)?, key })
+    }
+
     /// The sender, if it has the right that a use case asks for.
     pub(super) fn permit<R: Right>(self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(self.identity)?)

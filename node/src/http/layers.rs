@@ -1,11 +1,12 @@
 //! The layers around every request: its ID, its time limit, its metrics, its trace, and the body of an error.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{MatchedPath, Request, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
@@ -17,6 +18,7 @@ use super::limits::Sender;
 use super::state::{IdApi, RequestId};
 use super::visitors::{wants_html, wants_json};
 use crate::domain::alias::is_reserved;
+use crate::domain::rate::Client;
 use crate::domain::target_url::TargetUrl;
 use crate::metrics;
 use crate::ports::trace::TraceContext;
@@ -38,6 +40,8 @@ const API: &str = "/api/";
 pub(super) const LINKS: &str = "/api/v1/links";
 /// The route for issuing IDs.
 pub(super) const IDS: &str = "/api/v1/ids";
+/// The route for issuing one ID as text.
+pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
 /// The front page, whose form creates a link too.
 const HOME: &str = "/";
 /// The routes for changing the cluster's members.
@@ -105,68 +109,119 @@ pub(super) fn is_own_path(uri: &Uri) -> bool {
 }
 
 /// Wraps the handler of one route.
-pub(super) async fn handle_route<F: Future<Output = Response>>(
-    api: &IdApi,
-    route: &str,
+pub(super) fn handle_route<'a, F: Future<Output = Response>>(
+    api: &'a IdApi,
+    route: &'a str,
     mut request: Request,
     handler: impl FnOnce(Request) -> F,
-) -> Response {
-    let exchange = Exchange::begin(api, route, &request, api.clock.monotonic());
-    let is_page = !request.uri().path().starts_with(API) && wants_html(request.headers());
-    let address = is_page.then(|| request.uri().clone());
-    let is_visit = route == FOLLOW && !wants_json(request.headers()) && !is_own_path(request.uri());
-    let session = KnownSession::attach(&mut request);
-    if route == BULK {
-        request.extensions_mut().insert(RequestId(exchange.id().to_owned()));
-    }
+) -> impl Future<Output = Response> {
     let client = api.clients.client(&request);
-    let sender = client.filter(|_| api.clients.limits.depend_on_address()).map(Sender);
-    if let Some(sender) = sender {
+    let layers = Layers::begin(api, route, &mut request, client);
+    if route == BULK {
+        request.extensions_mut().insert(RequestId(layers.exchange.id().to_owned()));
+    }
+    if let Some(sender) = layers.sender {
         request.extensions_mut().insert(sender);
     }
-    let limit = time_limit(api, route);
-    let (may_refuse, stranger) = (may_refuse_answer(route, &request), Party::Stranger(client));
-    let answered = account::open(stranger, tokio::time::timeout(limit, handler(request)));
-    let (answered, party) = match exchange.span.context() {
-        Some(trace) => trace.clone().scope(answered).await,
-        None => answered.await,
-    };
-    let mut response = answered.unwrap_or_else(|_| {
-        count_timeout(api, route, exchange.method);
-        timed_out(limit).into_response()
-    });
-    let mut share = None;
-    if !is_file(route) {
-        match account::charge_answer(&api.capacity.memory, party, &response) {
-            Err(busy) if may_refuse => response = Problem::from(busy).into_response(),
-            charged => share = charged.unwrap_or_default(),
+    layers.around(handler(request))
+}
+
+/// The layers around one handler, with what they need to know about its request after the handler has taken it.
+pub(super) struct Layers<'a> {
+    exchange: Exchange<'a>,
+    /// The address of the request, if it is for a page.
+    page: Option<Uri>,
+    is_visit: bool,
+    may_refuse: bool,
+    session: Option<KnownSession>,
+    stranger: Party,
+    sender: Option<Sender>,
+}
+
+impl<'a> Layers<'a> {
+    /// Begins with a request from `client`.
+    pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &mut Request<B>, client: Option<Client>) -> Self {
+        let is_page = !request.uri().path().starts_with(API) && wants_html(request.headers());
+        Self {
+            exchange: Exchange::begin(api, route, request, api.clock.monotonic()),
+            page: is_page.then(|| request.uri().clone()),
+            is_visit: route == FOLLOW && !wants_json(request.headers()) && !is_own_path(request.uri()),
+            may_refuse: may_refuse_answer(route, request.method()),
+            session: KnownSession::attach(request),
+            stranger: Party::Stranger(client),
+            sender: client.filter(|_| api.clients.limits.depend_on_address()).map(Sender),
         }
     }
-    if let Some(Sender(sender)) = sender
-        && response.extensions().get::<Problem>().is_some_and(Problem::is_guess)
-        && let Err(excess) = api.clients.limits.note_guess(sender).await
-    {
-        response = Problem::from(excess).into_response();
+
+    /// Runs the handler, and completes its response.
+    pub(super) async fn around(self, handler: impl Future<Output = Response>) -> Response {
+        let (api, route) = (self.exchange.api, self.exchange.route);
+        let limit = time_limit(api, route);
+        // Pinned here, because each future around it would otherwise have its own copy.
+        let handler = pin!(handler);
+        let answered = account::open(self.stranger, tokio::time::timeout(limit, handler));
+        let (answered, party) = match self.exchange.span.context() {
+            Some(trace) => trace.clone().scope(answered).await,
+            None => answered.await,
+        };
+        let mut response = answered.unwrap_or_else(|_| {
+            count_timeout(api, route, self.exchange.method);
+            timed_out(limit).into_response()
+        });
+        let mut share = None;
+        if !is_file(route) {
+            match account::charge_answer(&api.capacity.memory, party, &response) {
+                Err(busy) if self.may_refuse => response = Problem::from(busy).into_response(),
+                charged => share = charged.unwrap_or_default(),
+            }
+        }
+        if let Some(Sender(sender)) = self.sender
+            && response.extensions().get::<Problem>().is_some_and(Problem::is_guess)
+            && let Err(excess) = api.clients.limits.note_guess(sender).await
+        {
+            response = Problem::from(excess).into_response();
+        }
+        if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+            self.report(&problem, &mut response);
+        }
+        account::send_in_pieces(&mut response, share);
+        self.exchange.end(&mut response);
+        response
     }
-    if let Some(problem) = response.extensions_mut().remove::<Problem>() {
+
+    /// Counts and logs a problem, and writes it into the response.
+    fn report(&self, problem: &Problem, response: &mut Response) {
+        let Exchange { api, route, span, .. } = &self.exchange;
         if let Some(excess) = problem.excess() {
             api.clients.count(excess);
         }
-        api.failures.note(&problem, exchange.id(), exchange.span.context());
-        match elsewhere(api, problem.kind()).filter(|_| is_visit) {
-            Some(url) => response = message::send_to(url),
-            None => write_body(&mut response, &problem, api, exchange.id(), address.as_ref(), session.as_ref()),
+        api.failures.note(problem, self.exchange.id(), span.context());
+        if another_node_may_help(route, problem.kind()) {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        match elsewhere(api, problem.kind()).filter(|_| self.is_visit) {
+            Some(url) => *response = message::send_to(url),
+            None => write_body(response, problem, api, self.exchange.id(), self.page.as_ref(), self.session.as_ref()),
         }
     }
-    account::send_in_pieces(&mut response, share);
-    exchange.end(&mut response);
-    response
+}
+
+/// Whether to close the connection after this problem. Behind one address, a client stays with this node for as long
+/// as it keeps the connection, although the node may be the only one that has lost the allocators or the database.
+///
+/// Visitors keep theirs: a proxy sends their redirects from memory over the same connections. So do the clients of an
+/// overloaded node, because new connections would add to its load. The exception is a request for IDs. It is only
+/// refused for overload if its list is long, which costs far more than a connection.
+fn another_node_may_help(route: &str, kind: ProblemKind) -> bool {
+    kind.status() == StatusCode::SERVICE_UNAVAILABLE
+        && route.starts_with(API)
+        && (kind != ProblemKind::Overloaded || route == IDS)
 }
 
 /// Whether the answer can be dropped if its sender has no memory left for it. The answer to a change can't, but IDs
 /// can: they become a gap.
-fn may_refuse_answer(route: &str, request: &Request) -> bool {
-    request.method().is_safe() || route == IDS
+fn may_refuse_answer(route: &str, method: &Method) -> bool {
+    method.is_safe() || route == IDS
 }
 
 /// Whether the route answers with files that are always in memory.
@@ -245,4 +300,19 @@ fn write_body(
     response.headers_mut().remove(header::CONTENT_LENGTH);
     response.headers_mut().extend(parts.headers);
     *response.body_mut() = body;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_503_closes_the_connection_of_a_program_unless_that_adds_to_an_overload() {
+        use ProblemKind::{Overloaded, QuotaReached, TimedOut, Unavailable};
+        let closes =
+            |route| [Unavailable, TimedOut, Overloaded, QuotaReached].map(|it| another_node_may_help(route, it));
+        assert_eq!(closes(IDS), [true, true, true, false]);
+        assert_eq!(closes(LINKS), [true, true, false, false]);
+        assert_eq!(closes(FOLLOW), [false; 4]);
+    }
 }

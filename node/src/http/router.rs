@@ -29,6 +29,7 @@ use super::ui;
 fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
     OpenApiRouter::default()
         .routes(routes!(ids::issue_ids))
+        .routes(routes!(ids::next::next_id))
         .routes(routes!(ids::decode::decode_id))
         .routes(routes!(ids::audit::read_audit))
         .routes(routes!(namespaces::create_namespace, namespaces::list_namespaces))
@@ -145,8 +146,8 @@ fn openapi(document: Bytes) -> impl IntoResponse {
 }
 
 /// A wrong API key is still reported first, as on other nodes.
-async fn ids_only(_: Option<Authenticated>) -> Problem {
-    Problem::ids_only()
+async fn ids_only(_: Option<Authenticated>, uri: Uri) -> Problem {
+    if uri.path().starts_with("/api/v1/keys") { Problem::keys_only_in_a_file() } else { Problem::ids_only() }
 }
 
 async fn not_found(State(api): State<Arc<IdApi>>, uri: Uri) -> Problem {

@@ -9,15 +9,20 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::handler::Handler;
 use axum::http::{Method, Request, header};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use futures_util::future::{BoxFuture, FutureExt as _};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
+use stint_idgen::allocator::NamespaceName;
 use tower::ServiceExt as _;
 
-use super::layers::{Exchange, FOLLOW, IDS, LINKS, handle_route};
+use super::account;
+use super::extract::{Authenticated, read_json};
+use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route};
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
 use crate::domain::alias::is_reserved;
+use crate::domain::permit::{Permit, UseIds};
+use crate::domain::rate::Client;
 
 /// Everything that a port answers.
 #[derive(Debug)]
@@ -27,6 +32,13 @@ pub struct Routes {
     pub(super) ids: Option<Arc<IdApi>>,
     /// Set if the port redirects.
     pub(super) links: Option<Arc<Api>>,
+}
+
+/// A request for IDs that needs neither the router nor its extractors.
+struct ForIds {
+    sender: Permit<UseIds>,
+    /// The namespace in the path of a request for one ID. Otherwise, the body says which IDs are wanted.
+    next_of: Option<NamespaceName>,
 }
 
 impl From<Router> for Routes {
@@ -51,14 +63,19 @@ impl Routes {
 
     /// Answers any request. Each handler's future is boxed separately, so small ones don't pay for the largest.
     pub(super) fn answer(&self, request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
+        // Only the router adds the headers for CORS.
+        let needs_router = request.headers().contains_key(header::ORIGIN);
+        if let Some(api) = self.ids.as_deref().filter(|_| !needs_router)
+            && let Some(for_ids) = ForIds::recognize(api, &request)
+        {
+            return for_ids.answer(api, request, peer);
+        }
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
-        // Only the router adds the headers for CORS.
-        if !request.headers().contains_key(header::ORIGIN) {
-            match (request.method(), request.uri().path(), &self.ids, &self.links) {
-                (&Method::POST, IDS, Some(api), _) => return call(ids::issue_ids, IDS, api, request),
-                (&Method::POST, LINKS, _, Some(api)) => return call(links::create_link, LINKS, api, request),
-                (&Method::GET, path, _, Some(api)) if is_simple_name(path) => {
+        if let Some(api) = self.links.as_ref().filter(|_| !needs_router) {
+            match (request.method(), request.uri().path()) {
+                (&Method::POST, LINKS) => return call(links::create_link, LINKS, api, request),
+                (&Method::GET, path) if is_simple_name(path) => {
                     return call(follow::follow, FOLLOW, api, request);
                 }
                 _ => {}
@@ -68,14 +85,49 @@ impl Routes {
     }
 }
 
+impl ForIds {
+    /// `None` for other requests, and unless the node knows from memory that the sender may ask for IDs. The router
+    /// then looks the API key up, or says what is wrong.
+    fn recognize(api: &IdApi, request: &Request<Incoming>) -> Option<Self> {
+        let next_of = match (request.method(), request.uri().path()) {
+            (&Method::POST, IDS) => None,
+            (&Method::POST, path) if request.body().is_end_stream() && request.uri().query().is_none() => {
+                Some(path.strip_prefix("/api/v1/namespaces/")?.strip_suffix("/next")?.parse().ok()?)
+            }
+            _ => return None,
+        };
+        Some(Self { sender: Authenticated::from_memory(api, request.headers())?.permit().ok()?, next_of })
+    }
+
+    /// Calls what the handlers of both routes call, within the same layers.
+    fn answer(self, api: &IdApi, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
+        let Self { sender, next_of } = self;
+        let client = Client::at(api.clients.address(peer.ip(), request.headers()));
+        let layers = Layers::begin(api, if next_of.is_some() { NEXT_ID } else { IDS }, &mut request, Some(client));
+        let headers = std::mem::take(request.headers_mut());
+        let body = request.into_body();
+        Box::pin(layers.around(async move {
+            account::identify(sender.caller.owner);
+            let answer = match next_of {
+                Some(namespace) => ids::next::answer(api, &sender, &namespace, headers).await,
+                None => match read_json(api, &headers, Body::new(body)).await {
+                    Ok(wanted) => ids::answer(api, &sender, wanted, headers).await,
+                    Err(problem) => Err(problem),
+                },
+            };
+            answer.into_response()
+        }))
+    }
+}
+
 /// Calls the handler of a route, as the router would.
-fn call<'a, T: 'a, A: AsRef<IdApi> + Send + Sync>(
-    handler: impl Handler<T, Arc<A>>,
+fn call<'a, T: 'a>(
+    handler: impl Handler<T, Arc<Api>>,
     route: &'static str,
-    api: &'a Arc<A>,
+    api: &'a Arc<Api>,
     request: Request<Body>,
 ) -> BoxFuture<'a, Response> {
-    Box::pin(handle_route(A::as_ref(api), route, request, |request| handler.call(request, Arc::clone(api))))
+    Box::pin(handle_route(&api.common, route, request, |request| handler.call(request, Arc::clone(api))))
 }
 
 /// Whether the path has one segment, which isn't one of Stint's own.

@@ -1,11 +1,13 @@
 //! API keys: how many IDs each has received, and whether the file of keys can be used.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metrics::{Counter, Gauge};
+use parking_lot::RwLock;
 use stint_idgen::allocator::NamespaceName;
 
-use super::{Family, Registry};
+use super::Registry;
 
 /// Metrics of API keys.
 #[derive(Clone, Debug)]
@@ -13,7 +15,8 @@ pub struct KeyMetrics {
     /// `stint_keys_file_broken`
     pub file_broken: Gauge,
     registry: Registry,
-    issued: Arc<Family<(NamespaceName, String), Counter>>,
+    /// By namespace, and then by key. With a pair as the index, each request would have to copy both names.
+    issued: Arc<RwLock<BTreeMap<NamespaceName, BTreeMap<String, Counter>>>>,
 }
 
 impl KeyMetrics {
@@ -27,8 +30,12 @@ impl KeyMetrics {
 
     /// `stint_ids_issued_by_key_total{namespace, key}`
     pub fn count_issued(&self, namespace: &NamespaceName, key: &str, count: u64) {
+        if let Some(counter) = self.issued.read().get(namespace).and_then(|keys| keys.get(key)) {
+            return counter.increment(count);
+        }
         let labels = [("namespace", namespace.as_str()), ("key", key)];
-        let register = |_: &_| self.registry.counter("stint_ids_issued_by_key_total", &labels);
-        self.issued.get((namespace.clone(), key.to_owned()), register).increment(count);
+        let counter = self.registry.counter("stint_ids_issued_by_key_total", &labels);
+        counter.increment(count);
+        self.issued.write().entry(namespace.clone()).or_default().insert(key.to_owned(), counter);
     }
 }

@@ -86,13 +86,18 @@ impl IdentifyCallers {
     /// # Errors
     /// [`StoreError`] if the key is neither configured nor cached, and the store doesn't respond.
     pub async fn identify(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
-        if self.configured.admin.is_some_and(|admin| admin.0.ct_eq(&hash.0).into()) {
-            return Ok(Some(Arc::clone(&self.admin)));
-        }
-        match (self.configured.file.as_ref().and_then(|file| file.find(hash)), &self.keys) {
+        match (self.in_memory(hash), &self.keys) {
             (None, Some(keys)) => keys.find(hash).await,
             (found, _) => Ok(found),
         }
+    }
+
+    /// Finds the sender of this API key if that doesn't need the database.
+    pub fn in_memory(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
+        if self.configured.admin.is_some_and(|admin| admin.0.ct_eq(&hash.0).into()) {
+            return Some(Arc::clone(&self.admin));
+        }
+        self.configured.file.as_ref().and_then(|file| file.find(hash)).or_else(|| self.keys.as_ref()?.cached(hash))
     }
 }
 
@@ -103,15 +108,17 @@ impl ManageKeys {
         Self { store, known: Cache::new(MAX_CACHED), unknown_lookups, used: Mutex::default(), audit, clock, entropy }
     }
 
+    fn cached(&self, hash: ApiKeyHash) -> Option<Arc<Identity>> {
+        let (identity, until) = self.known.get(&hash)?;
+        (self.clock.monotonic() < until).then_some(identity)
+    }
+
     async fn find(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
-        let (_turn, known) = match self.known.get(&hash) {
-            None => (self.unknown_lookups.acquire().await.ok(), self.known.get(&hash)),
-            known => (None, known),
-        };
-        let now = self.clock.monotonic();
-        if let Some((identity, _)) = known.filter(|(_, until)| now < *until) {
+        let _turn = if self.known.contains_key(&hash) { None } else { self.unknown_lookups.acquire().await.ok() };
+        if let Some(identity) = self.cached(hash) {
             return Ok(Some(identity));
         }
+        let now = self.clock.monotonic();
         let at = self.now();
         let record =
             self.store.find_key(hash).await?.filter(|record| record.expires_at.is_none_or(|expiry| at < expiry));

@@ -34,6 +34,7 @@ mod my_links;
 mod names;
 mod namespaces;
 mod neighbours;
+mod next_id;
 mod operation;
 mod operator_pages;
 mod options;

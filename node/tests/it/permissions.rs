@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 38] = [
+const OPERATIONS: [(&str, &str, &str); 42] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -40,6 +40,7 @@ const OPERATIONS: [(&str, &str, &str); 38] = [
     ("GET /pools", "ids", ""),
     ("POST /pools", "admin", r#"{"name": "billing", "size": 32}"#),
     ("PATCH /pools/{name}", "admin", "{}"),
+    ("POST /namespaces/{name}/next", "ids", ""),
     ("GET /reports", "admin", ""),
     ("POST /links/{code}/reports", "", r#"{"reason": "spam"}"#),
     ("DELETE /links/{code}/reports", "admin", ""),
@@ -106,6 +107,7 @@ async fn check_limited(admin: &Client, key: &str) {
         );
         assert_eq!(client.get(&format!("/api/v1/ids/1?namespace={name}")).await.status, expected, "{name}");
         assert_eq!(client.get(&format!("/api/v1/namespaces/{name}")).await.status, expected, "{name}");
+        assert_eq!(status(&client, &format!("POST /namespaces/{name}/next"), "").await, expected, "{name}");
     }
     let listed = client.get("/api/v1/namespaces").await.json();
     let names: Vec<_> = listed["namespaces"].as_array().unwrap().iter().map(|it| &it["name"]).collect();
@@ -149,7 +151,7 @@ async fn keys_in_a_file_need_no_database_and_survive_a_broken_file() {
     let node = cluster.serve(1, &setting).await;
     check_limited(&node.client(), &first).await;
     let sample = async |name| node.admin_client().sample::<u64>(name).await;
-    assert_eq!(sample("stint_ids_issued_by_key_total{namespace=\"orders\",key=\"shop\"}").await, Some(3));
+    assert_eq!(sample("stint_ids_issued_by_key_total{namespace=\"orders\",key=\"shop\"}").await, Some(4));
     let works = async |key: &str| node.client().with_key(Some(key)).try_get("/api/v1/namespaces").await;
 
     std::fs::write(&file, "{broken").unwrap();

@@ -27,11 +27,19 @@ where
     type Rejection = Problem;
 
     async fn from_request(request: Request, api: &Arc<A>) -> Result<Self, Problem> {
-        let api: &IdApi = A::as_ref(api);
-        check_content_type(request.headers())?;
-        let body = read_body(api, request.into_body(), api.settings.max_body_size).await?;
-        parse_object(&body).map(Self)
+        let (head, body) = request.into_parts();
+        read_json(A::as_ref(api), &head.headers, body).await.map(Self)
     }
+}
+
+/// Reads and parses the JSON body of a request with these headers.
+pub(in crate::http) async fn read_json<T: DeserializeOwned>(
+    api: &IdApi,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<T, Problem> {
+    check_content_type(headers)?;
+    parse_object(&read_body(api, body, api.settings.max_body_size).await?)
 }
 
 /// Reads a whole body of at most `limit` bytes, within the time and memory limits.

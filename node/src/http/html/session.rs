@@ -52,7 +52,7 @@ pub(in crate::http) struct KnownSession(Arc<OnceLock<Session>>);
 
 impl KnownSession {
     /// Attaches itself to a request for a page under `/ui/`. The error pages of all others have no menu.
-    pub(in crate::http) fn attach(request: &mut Request) -> Option<Self> {
+    pub(in crate::http) fn attach<B>(request: &mut Request<B>) -> Option<Self> {
         let known = request.uri().path().starts_with("/ui/").then(Self::default)?;
         request.extensions_mut().insert(known.clone());
         Some(known)

@@ -2,17 +2,18 @@
 
 pub(in crate::http) mod audit;
 pub(in crate::http) mod decode;
+pub(in crate::http) mod next;
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse as _, Response};
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use stint_idgen::base62;
 use utoipa::ToSchema;
 
-use crate::domain::permit::UseIds;
+use crate::domain::permit::{Permit, UseIds};
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, namespace_name};
@@ -21,6 +22,7 @@ use crate::ports::id_source::IdRun;
 
 /// Writing more IDs than this takes milliseconds.
 const SHORT_LIST: u64 = 10_000;
+const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
 /// The format of IDs:
 /// - `number`: JSON numbers. JavaScript and other readers that use doubles lose digits above 2^53
@@ -145,10 +147,33 @@ pub(in crate::http) async fn issue_ids(
     authenticated: Authenticated,
     JsonBody(request): JsonBody<IssueIdsRequest>,
 ) -> Result<Response, Problem> {
-    let sender = authenticated.permit::<UseIds>()?;
+    answer(&api, &authenticated.permit()?, request, HeaderMap::new()).await
+}
+
+/// Issues the IDs of a request. The response reuses the memory of `spare`.
+pub(in crate::http) async fn answer(
+    api: &IdApi,
+    sender: &Permit<UseIds>,
+    request: IssueIdsRequest,
+    spare: HeaderMap,
+) -> Result<Response, Problem> {
     let namespace = namespace_name("namespace", request.namespace)?;
     let as_ranges = matches!(request.format, IdFormat::Ranges);
-    let runs = api.ids.issue(&sender, &namespace, request.count, as_ranges).await?;
-    let answer = move || Json(IssueIdsResponse::new(namespace.into(), runs, request.format)).into_response();
-    Ok(if as_ranges || request.count <= SHORT_LIST { answer() } else { Box::pin(api.capacity.compute(answer)).await? })
+    let runs = api.ids.issue(sender, &namespace, request.count, as_ranges).await?;
+    let write = move || {
+        let ids = IssueIdsResponse::new(namespace.into(), runs, request.format);
+        serde_json::to_vec(&ids).expect("texts, numbers and lists are JSON")
+    };
+    let is_quick = as_ranges || request.count <= SHORT_LIST;
+    Ok(respond(JSON, if is_quick { write() } else { Box::pin(api.capacity.compute(write)).await? }, spare))
+}
+
+/// hyper reuses the response's table of headers for the next request. So with the request's table as `spare`, no new
+/// one is allocated.
+fn respond(content_type: HeaderValue, body: Vec<u8>, mut spare: HeaderMap) -> Response {
+    spare.clear();
+    spare.insert(header::CONTENT_TYPE, content_type);
+    let mut response = Response::new(body.into());
+    *response.headers_mut() = spare;
+    response
 }

@@ -278,7 +278,7 @@ pub(in crate::http) async fn update_namespace(
 }
 
 /// The namespace in a path. If the text can't be a name, there is no such namespace.
-fn named(name: Result<Path<String>, PathRejection>) -> Result<NamespaceName, Problem> {
+pub(super) fn named(name: Result<Path<String>, PathRejection>) -> Result<NamespaceName, Problem> {
     name.ok().and_then(|Path(name)| name.parse().ok()).ok_or_else(|| {
         let detail =
             "no namespace has this name; names have 1 to 64 of a-z, 0-9, `.`, `_` and `-`, and begin with a letter";

@@ -1,0 +1,76 @@
+//! `POST /api/v1/namespaces/{name}/next`: issues one ID as plain text.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, HeaderValue, Uri, header};
+use axum::response::Response;
+use stint_idgen::allocator::NamespaceName;
+
+use super::respond;
+use crate::domain::permit::{Permit, UseIds};
+use crate::http::error::documented::{AccessProblems, ServerProblems};
+use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::extract::{Authenticated, read_body};
+use crate::http::routes::namespaces::named;
+use crate::http::state::IdApi;
+
+const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
+/// Whoever sends a body or a query probably wants more than one ID, and must not think that they have received more.
+const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /api/v1/ids";
+
+/// Get one ID as text
+///
+/// The fastest way to get a single ID over HTTP. The request has no body. The answer is the ID in decimal, without a
+/// line break. It comes from the same sequence as those of `POST /api/v1/ids`.
+#[utoipa::path(
+    post,
+    path = "/api/v1/namespaces/{name}/next",
+    tag = "Ids",
+    params(("name" = String, Path, description = "The namespace's name, or `snowflake`", example = "orders")),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The ID, such as `4711`", body = String, content_type = "text/plain",
+         headers(("Cache-Control" = String, description = "`no-store`"))),
+        (status = 400, description = "`invalid-query`: the request has a query", body = ProblemBody,
+         content_type = "application/problem+json"),
+        (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 413, description = "`body-too-large`: the request has a body", body = ProblemBody,
+         content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn next_id(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+    name: Result<Path<String>, PathRejection>,
+    uri: Uri,
+    body: Body,
+) -> Result<Response, Problem> {
+    let (sender, name) = (authenticated.permit()?, named(name)?);
+    if uri.query().is_some_and(|query| !query.is_empty()) {
+        return Err(Problem::new(ProblemKind::InvalidQuery, format!("send no query; {USE_THE_OTHER_ROUTE}")));
+    }
+    read_body(&api, body, 0).await.map_err(|problem| match problem.kind() {
+        kind @ ProblemKind::BodyTooLarge => Problem::new(kind, format!("send no body; {USE_THE_OTHER_ROUTE}")),
+        _ => problem,
+    })?;
+    answer(&api, &sender, &name, HeaderMap::new()).await
+}
+
+/// Issues the ID. The response reuses the memory of `spare`.
+pub(in crate::http) async fn answer(
+    api: &IdApi,
+    sender: &Permit<UseIds>,
+    namespace: &NamespaceName,
+    spare: HeaderMap,
+) -> Result<Response, Problem> {
+    let id = api.ids.increment(sender, namespace, 1).await?;
+    let mut response = respond(TEXT, id.to_string().into_bytes(), spare);
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
