@@ -6,6 +6,7 @@ mod allocator;
 mod client;
 mod cluster;
 mod dev;
+mod ids;
 mod links;
 mod serve;
 
@@ -21,6 +22,7 @@ pub use allocator::AllocatorArgs;
 pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKeyArgs, Target};
 pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
+pub use ids::{CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
 pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, ImportFormat, LinksCommand, ListLinksArgs, ShowLinkArgs,
     StdioPath,
@@ -33,6 +35,8 @@ Examples:
   stint --listen 0.0.0.0:80 --public-url https://sho.rt
   stint links create https://example.com/    shorten a URL
   stint links import urls.txt                shorten all URLs in a file, one per line
+  stint namespaces create orders             create a sequence of unique IDs
+  stint ids orders --count 3                 get three of them
   stint config show                          show all settings, and where changed ones come from
 
 All settings: docs/configuration.md. Exit codes: 0 success, 1 failure, 64 wrong arguments or configuration.";
@@ -75,6 +79,12 @@ pub enum Command {
     /// Create, show, list, delete, import and export links
     #[command(subcommand)]
     Links(LinksCommand),
+    /// Create, list, show and change namespaces of IDs
+    #[command(subcommand)]
+    Namespaces(NamespacesCommand),
+    /// Get new IDs, and print one on each line
+    #[command(after_help = ids::IDS_EXAMPLES)]
+    Ids(IdsArgs),
     /// Show the allocators' group, and add or remove members
     #[command(subcommand)]
     Cluster(ClusterCommand),

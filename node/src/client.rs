@@ -1,4 +1,4 @@
-//! Commands that talk to a server over HTTP: for links, API keys, the cluster and the health check.
+//! Commands that talk to a server over HTTP: for links, IDs, API keys, the cluster and the health check.
 //!
 //! They use only the public HTTP API and none of the server's types. (The cluster commands can also ask the allocators
 //! directly.) If a command fails, it prints one line with the cause and, where possible, what to do.
@@ -9,9 +9,11 @@ mod error;
 mod export;
 mod healthcheck;
 mod http;
+mod ids;
 mod import;
 mod keys;
 mod links;
+mod namespaces;
 mod record;
 mod table;
 
@@ -24,7 +26,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use crate::cli::{ClusterCommand, KeysCommand, LinksCommand};
+use crate::cli::{ClusterCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand};
 use crate::config::{Secret, WebUrl};
 use crate::ports::coordination::Allocator;
 
@@ -130,6 +132,26 @@ pub async fn run_keys(
     console: &mut Console<'_>,
 ) -> anyhow::Result<ExitCode> {
     finish(keys::run(command, connection, console).await)
+}
+
+/// Runs `stint namespaces …`.
+///
+/// # Errors
+/// Why the command failed. With its causes, it is a single line.
+pub async fn run_namespaces(
+    command: &NamespacesCommand,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<ExitCode> {
+    finish(namespaces::run(command, connection, console).await.map_err(namespaces::in_terms_of_commands))
+}
+
+/// Runs `stint ids`.
+///
+/// # Errors
+/// Why the command failed. With its causes, it is a single line.
+pub async fn run_ids(args: &IdsArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
+    finish(ids::run(args, connection, console).await.map_err(namespaces::in_terms_of_commands))
 }
 
 /// Runs `stint cluster …`.

@@ -13,7 +13,9 @@ use crate::cli::{
     AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
     ServeArgs, Target,
 };
-use crate::client::{Connection, Console, GroupAccess, run_cluster, run_healthcheck, run_keys, run_links};
+use crate::client::{
+    Connection, Console, GroupAccess, run_cluster, run_healthcheck, run_ids, run_keys, run_links, run_namespaces,
+};
 use crate::config::{
     ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
     unicode_variables,
@@ -83,6 +85,12 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         }
         Command::Keys(command) => run_client_command(config, command.client(), async |connection| {
             run_keys(&command, connection, &mut console()).await
+        }),
+        Command::Namespaces(command) => run_client_command(config, command.client(), async |connection| {
+            run_namespaces(&command, connection, &mut console()).await
+        }),
+        Command::Ids(args) => run_client_command(config, &args.client, async |connection| {
+            run_ids(&args, connection, &mut console()).await
         }),
         Command::Cluster(command) => cluster(config, &command),
     }

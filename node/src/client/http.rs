@@ -62,6 +62,8 @@ pub(super) struct Call {
     body: Bytes,
     content_type: &'static str,
     idempotency_key: Option<String>,
+    /// Whether it does no harm if the server carries the request out twice.
+    is_repeatable: bool,
 }
 
 /// A complete response.
@@ -186,7 +188,14 @@ impl ApiClient {
 impl Call {
     pub(super) fn get(path: impl Into<String>) -> Self {
         let content_type = "application/json";
-        Self { method: Method::GET, path: path.into(), body: Bytes::new(), content_type, idempotency_key: None }
+        Self {
+            method: Method::GET,
+            path: path.into(),
+            body: Bytes::new(),
+            content_type,
+            idempotency_key: None,
+            is_repeatable: true,
+        }
     }
 
     pub(super) fn delete(path: impl Into<String>) -> Self {
@@ -196,25 +205,34 @@ impl Call {
     /// A POST request with JSON. Without an idempotency key, it is only repeated if the server can't have processed it.
     pub(super) fn post(path: &str, json: &(impl Serialize + ?Sized), idempotency_key: Option<String>) -> Self {
         let body = serde_json::to_vec(json).expect("texts, numbers and lists are JSON");
-        Self { method: Method::POST, body: body.into(), idempotency_key, ..Self::get(path) }
+        let is_repeatable = idempotency_key.is_some();
+        Self { method: Method::POST, body: body.into(), idempotency_key, is_repeatable, ..Self::get(path) }
+    }
+
+    /// A POST request with JSON that the server may carry out twice.
+    pub(super) fn repeatable_post(path: &str, json: &serde_json::Value) -> Self {
+        Self { is_repeatable: true, ..Self::post(path, json, None) }
+    }
+
+    /// A PATCH request with JSON.
+    pub(super) fn patch(path: String, json: &serde_json::Value) -> Self {
+        Self { method: Method::PATCH, body: json.to_string().into(), ..Self::get(path) }
     }
 
     /// A server-side apply of Kubernetes, which creates the object or changes it to this one.
     pub(super) fn apply(path: String, object: &serde_json::Value) -> Self {
-        let content_type = "application/apply-patch+yaml";
-        Self { method: Method::PATCH, body: object.to_string().into(), content_type, ..Self::get(path) }
+        Self { content_type: "application/apply-patch+yaml", ..Self::patch(path, object) }
     }
 
     /// Whether to repeat the request: another attempt can succeed, and can't carry the request out twice.
     fn may_repeat_after(&self, error: &ClientError) -> bool {
-        let idempotent = self.method != Method::POST || self.idempotency_key.is_some();
         match error {
             ClientError::Unreachable { .. } => true,
-            ClientError::Broken { .. } | ClientError::TimedOut { .. } => idempotent,
+            ClientError::Broken { .. } | ClientError::TimedOut { .. } => self.is_repeatable,
             error => match error.status() {
                 Some(429) => true,
                 // 502 and 504 come from a proxy whose server is restarting.
-                Some(408 | 502 | 503 | 504) => idempotent,
+                Some(408 | 502 | 503 | 504) => self.is_repeatable,
                 _ => false,
             },
         }

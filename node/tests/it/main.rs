@@ -23,6 +23,7 @@ mod domains;
 mod fences;
 mod follow;
 mod id_clients;
+mod id_commands;
 mod id_faults;
 mod ids;
 mod import_csv;

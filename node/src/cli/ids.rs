@@ -1,0 +1,133 @@
+//! Arguments of `stint namespaces …` and `stint ids`.
+
+use clap::{ArgGroup, Args, Subcommand, value_parser};
+use stint_idgen::allocator::NamespaceName;
+
+use super::client::ClientArgs;
+
+const CREATE_EXAMPLES: &str = "\
+A namespace can't be deleted, and only its quota and its floor can be changed later. Examples:
+  stint namespaces create orders
+  stint namespaces create invoices --start 1005000001 --ordered
+  stint namespaces create users --stride 8 --offset 1 --int53";
+
+const SET_EXAMPLES: &str = "\
+Nodes and clients still issue the IDs that they have reserved. Examples:
+  stint namespaces set orders --quota 1000000
+  stint namespaces set orders --no-quota --floor 9000001";
+
+pub(super) const IDS_EXAMPLES: &str = "\
+Examples:
+  stint ids orders
+  stint ids orders --count 1000000 > ids.txt";
+
+/// `stint namespaces …`
+#[derive(Debug, Subcommand)]
+pub enum NamespacesCommand {
+    /// Create a namespace, unless it exists with the same settings
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(CreateNamespaceArgs),
+    /// List the namespaces that the API key may use
+    List(ListNamespacesArgs),
+    /// Show the settings of a namespace, and how its IDs were used
+    Show(NamespaceArgs),
+    /// Change the quota of a namespace, or raise its floor
+    #[command(after_help = SET_EXAMPLES)]
+    Set(SetNamespaceArgs),
+}
+
+/// What all commands for one namespace have.
+#[derive(Debug, Args)]
+pub struct NamespaceArgs {
+    /// The namespace: 1 to 64 of a-z, 0-9, `.`, `_` and `-`, beginning with a letter
+    pub name: NamespaceName,
+    /// Print the namespace as JSON
+    #[arg(long)]
+    pub json: bool,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint namespaces create`
+#[derive(Debug, Args)]
+pub struct CreateNamespaceArgs {
+    /// The first ID, before the offset is added [default: 1]
+    #[arg(long, value_name = "ID")]
+    pub start: Option<u64>,
+    /// The distance between neighbouring IDs, for clusters that share the namespace [default: 1]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    pub stride: Option<u64>,
+    /// This cluster's own number, below the stride [default: 0]
+    #[arg(long, value_name = "N")]
+    pub offset: Option<u64>,
+    /// How many IDs nodes can receive in total [default: no limit]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    pub quota: Option<u64>,
+    /// The highest ID, such as 2147483647 for an INT column [default: 2^63 - 1]
+    #[arg(long, value_name = "ID")]
+    pub max: Option<u64>,
+    /// Keep all IDs below 2^53, so that JavaScript can represent them exactly
+    #[arg(long)]
+    pub int53: bool,
+    /// Let IDs rise in the order of the requests, on all nodes; each request then waits for the allocators
+    #[arg(long)]
+    pub ordered: bool,
+    /// The namespace.
+    #[command(flatten)]
+    pub namespace: NamespaceArgs,
+}
+
+/// `stint namespaces list`
+#[derive(Debug, Args)]
+pub struct ListNamespacesArgs {
+    /// Print each namespace as a line of JSON
+    #[arg(long)]
+    pub json: bool,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint namespaces set`
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("change").args(["quota", "no_quota", "floor"]).required(true).multiple(true)))]
+pub struct SetNamespaceArgs {
+    /// How many IDs nodes can receive in total, including those that they have already received
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    pub quota: Option<u64>,
+    /// Remove the quota
+    #[arg(long, conflicts_with = "quota")]
+    pub no_quota: bool,
+    /// The lowest ID that nodes can receive from now on; this can't be undone, and a lower number changes nothing
+    #[arg(long, value_name = "ID")]
+    pub floor: Option<u64>,
+    /// The namespace.
+    #[command(flatten)]
+    pub namespace: NamespaceArgs,
+}
+
+/// `stint ids`
+#[derive(Debug, Args)]
+pub struct IdsArgs {
+    /// The namespace of the IDs, or `snowflake`
+    pub namespace: NamespaceName,
+    /// How many IDs
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
+    pub count: u64,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+impl NamespacesCommand {
+    /// The arguments for the connection.
+    pub const fn client(&self) -> &ClientArgs {
+        match self {
+            Self::Create(args) => &args.namespace.client,
+            Self::List(args) => &args.client,
+            Self::Show(args) => &args.client,
+            Self::Set(args) => &args.namespace.client,
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! `stint namespaces`: creates, lists, shows and changes namespaces. Numbers stay integers, so none is rounded.
+
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::error::ClientError;
+use super::http::{Answer, ApiClient, BRIEF, Call};
+use super::record::Record;
+use super::table::{Align, Table};
+use super::{Connection, Console};
+use crate::cli::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
+
+const PATH: &str = "/api/v1/namespaces";
+/// The fields of requests that have a flag of the same name.
+const FLAGS: [&str; 8] = ["start", "stride", "offset", "quota", "max", "int53", "ordered", "floor"];
+
+#[derive(Debug, Deserialize)]
+struct NamespacePage {
+    namespaces: Vec<Record>,
+    next_after: Option<String>,
+}
+
+pub(super) async fn run(
+    command: &NamespacesCommand,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let client = connection.client(BRIEF)?;
+    match command {
+        NamespacesCommand::Create(args) => create(args, &client, console).await,
+        NamespacesCommand::List(args) => {
+            let namespaces = list(&client).await?;
+            if args.json { console.print_lines(&namespaces) } else { console.print_lines(table(&namespaces).lines()) }
+        }
+        NamespacesCommand::Show(args) => {
+            print(&client.json::<Record>(&Call::get(format!("{PATH}/{}", args.name))).await?, args, console)
+        }
+        NamespacesCommand::Set(args) => set(args, &client, console).await,
+    }
+}
+
+async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let CreateNamespaceArgs { start, stride, offset, quota, max, int53, ordered, namespace } = args;
+    let name = &namespace.name;
+    let request = json!({
+        "name": name, "start": start, "stride": stride, "offset": offset, "quota": quota, "max": max, "int53": int53,
+        "ordered": ordered,
+    });
+    let read = |answer: Answer| Ok((answer.status == StatusCode::CREATED, answer.success()?.json::<Record>()?));
+    let (is_new, settings) = client.send(&Call::repeatable_post(PATH, &request), read).await?;
+    if is_new {
+        console.note(format_args!("created the namespace `{name}`"));
+    } else {
+        console.note(format_args!("the namespace `{name}` already exists with these settings"));
+    }
+    if namespace.json { console.print(settings) } else { Ok(()) }
+}
+
+async fn list(client: &ApiClient) -> Result<Vec<Record>, ClientError> {
+    let (mut namespaces, mut after) = (Vec::new(), Some(String::new()));
+    while let Some(last) = after {
+        let page: NamespacePage = client.json(&Call::get(format!("{PATH}?limit=1000&after={last}"))).await?;
+        namespaces.extend(page.namespaces);
+        after = page.next_after.filter(|next| *next > last);
+    }
+    Ok(namespaces)
+}
+
+async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let mut request = json!({ "floor": args.floor });
+    if args.no_quota || args.quota.is_some() {
+        request["quota"] = args.quota.into();
+    }
+    let namespace: Record = client.json(&Call::patch(format!("{PATH}/{}", args.namespace.name), &request)).await?;
+    if args.floor.is_some() {
+        console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
+    }
+    print(&namespace, &args.namespace, console)
+}
+
+fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) -> anyhow::Result<()> {
+    if args.json {
+        return console.print(namespace);
+    }
+    let names = namespace.names().map(|name| if name == "limit" { "max" } else { name });
+    console.print_lines(names.map(|name| format!("{name:<8}  {}", text(namespace, name))))
+}
+
+fn table(namespaces: &[Record]) -> Table {
+    let numbers = ["START", "MAX", "STRIDE", "OFFSET", "QUOTA", "FLOOR", "LEFT"];
+    let [start, max, stride, offset, quota, floor, left] = numbers.map(|name| (name, Align::Right));
+    let columns = [("NAME", Align::Left), ("ORDERED", Align::Left), start, max, stride, offset, quota, floor, left];
+    let mut table = Table::new(columns);
+    for namespace in namespaces {
+        table.row(&columns.map(|(heading, _)| text(namespace, &heading.to_lowercase())));
+    }
+    table
+}
+
+/// A field for people. They get `max`, as in the flag, where the API has `limit`, which is one more.
+fn text(namespace: &Record, name: &str) -> String {
+    match namespace.get("limit").and_then(Value::as_u64) {
+        Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
+        _ => namespace.text(name),
+    }
+}
+
+/// Makes a refusal name flags and commands, where the server names fields and routes.
+pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
+    if let Some(ClientError::Refused(problem)) = error.downcast_mut() {
+        let mut detail = problem.detail.replace("POST /api/v1/namespaces", "`stint namespaces create`");
+        if let Some((before, name)) = detail.split_once("PATCH /api/v1/namespaces/") {
+            detail = format!("{before}`stint namespaces set {name} --quota N`");
+        }
+        if let Some(field) = problem.field.as_deref().filter(|field| FLAGS.contains(field)) {
+            // Other details quote the namespace, which may have the name of a flag.
+            if problem.kind.ends_with("/invalid-field") {
+                detail =
+                    FLAGS.iter().fold(detail, |text, flag| text.replace(&format!("`{flag}`"), &format!("--{flag}")));
+            }
+            detail = format!("--{field}: {detail}");
+        }
+        problem.detail = detail;
+    }
+    error
+}
