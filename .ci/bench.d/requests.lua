@@ -70,6 +70,8 @@ elseif kind == "in-order" then
 elseif kind == "id" then
   wrk.method, wrk.body = "POST", '{"namespace":"bench"}'
   wrk.headers["Content-Type"], wrk.headers["X-Api-Key"] = "application/json", key
+elseif kind == "next" then
+  wrk.method, wrk.headers["X-Api-Key"] = "POST", key
 end
 
 function done(summary)
