@@ -8,6 +8,7 @@ mod cluster;
 mod dev;
 mod ids;
 mod links;
+mod pools;
 mod serve;
 
 use std::ffi::OsString;
@@ -27,6 +28,7 @@ pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, ImportFormat, LinksCommand, ListLinksArgs, ShowLinkArgs,
     StdioPath,
 };
+pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use serve::ServeArgs;
 
 const EXAMPLES: &str = "\
@@ -85,6 +87,9 @@ pub enum Command {
     /// Get new IDs, and print one on each line
     #[command(after_help = ids::IDS_EXAMPLES)]
     Ids(IdsArgs),
+    /// Create, list and change pools of worker IDs for Snowflake IDs
+    #[command(subcommand)]
+    Pools(PoolsCommand),
     /// Show the allocators' group, and add or remove members
     #[command(subcommand)]
     Cluster(ClusterCommand),

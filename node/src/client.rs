@@ -14,6 +14,7 @@ mod import;
 mod keys;
 mod links;
 mod namespaces;
+mod pools;
 mod record;
 mod table;
 
@@ -26,7 +27,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use crate::cli::{ClusterCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand};
+use crate::cli::{ClusterCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PoolsCommand};
 use crate::config::{Secret, WebUrl};
 use crate::ports::coordination::Allocator;
 
@@ -152,6 +153,18 @@ pub async fn run_namespaces(
 /// Why the command failed. With its causes, it is a single line.
 pub async fn run_ids(args: &IdsArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
     finish(ids::run(args, connection, console).await.map_err(namespaces::in_terms_of_commands))
+}
+
+/// Runs `stint pools …`.
+///
+/// # Errors
+/// Why the command failed. With its causes, it is a single line.
+pub async fn run_pools(
+    command: &PoolsCommand,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<ExitCode> {
+    finish(pools::run(command, connection, console).await)
 }
 
 /// Runs `stint cluster …`.

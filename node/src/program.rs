@@ -15,6 +15,7 @@ use crate::cli::{
 };
 use crate::client::{
     Connection, Console, GroupAccess, run_cluster, run_healthcheck, run_ids, run_keys, run_links, run_namespaces,
+    run_pools,
 };
 use crate::config::{
     ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
@@ -91,6 +92,9 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         }),
         Command::Ids(args) => run_client_command(config, &args.client, async |connection| {
             run_ids(&args, connection, &mut console()).await
+        }),
+        Command::Pools(command) => run_client_command(config, &command.output().client, async |connection| {
+            run_pools(&command, connection, &mut console()).await
         }),
         Command::Cluster(command) => cluster(config, &command),
     }

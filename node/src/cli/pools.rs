@@ -78,9 +78,9 @@ impl PoolsCommand {
     /// The arguments that all commands have.
     pub const fn output(&self) -> &PoolOutputArgs {
         match self {
-            Self::Create(CreatePoolArgs { output, .. }) | Self::List(output) | Self::Set(SetPoolArgs { output, .. }) => {
-                output
-            }
+            Self::Create(CreatePoolArgs { output, .. })
+            | Self::List(output)
+            | Self::Set(SetPoolArgs { output, .. }) => output,
         }
     }
 }
