@@ -48,7 +48,7 @@ pub(super) struct ApiProblem {
     pub(super) title: String,
     pub(super) status: u16,
     pub(super) detail: String,
-    pub(super) field: Option<String>,
+    pub(super) field: Option<Box<str>>,
     pub(super) request_id: Option<String>,
 }
 

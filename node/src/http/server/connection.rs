@@ -88,14 +88,13 @@ impl Connections {
         stream.set_write_timeout(Some(self.write_timeout));
         let own_wakes = OwnWakes::default();
         let service = service_fn(|mut request: Request<Incoming>| {
-            let response = match self.routes.redirect(&mut request, peer) {
-                Some(response) => Either::Left(ready(response)),
-                None => {
-                    if !request.body().is_end_stream() {
-                        own_wakes.start_catching();
-                    }
-                    Either::Right(self.routes.answer(request, peer))
+            let response = if let Some(response) = self.routes.redirect(&mut request, peer) {
+                Either::Left(ready(response))
+            } else {
+                if !request.body().is_end_stream() {
+                    own_wakes.start_catching();
                 }
+                Either::Right(self.routes.answer(request, peer))
             };
             response.map(|response| Ok::<_, Infallible>(self.finish(response)))
         });
