@@ -148,7 +148,20 @@ fn only_commands_that_exist_are_offered() {
     let names: Vec<_> = Cli::command().get_subcommands().map(|command| command.get_name().to_owned()).collect();
     assert_eq!(
         names,
-        ["dev", "serve", "allocator", "migrate", "keys", "links", "cluster", "config", "healthcheck", "openapi"]
+        [
+            "dev",
+            "serve",
+            "allocator",
+            "migrate",
+            "keys",
+            "links",
+            "namespaces",
+            "ids",
+            "cluster",
+            "config",
+            "healthcheck",
+            "openapi"
+        ]
     );
 }
 
