@@ -157,6 +157,7 @@ fn only_commands_that_exist_are_offered() {
             "links",
             "namespaces",
             "ids",
+            "pools",
             "cluster",
             "config",
             "healthcheck",
