@@ -18,6 +18,7 @@ It reads commands from stdin and answers each with a line:
 
 KEY is percent-encoded. If there is no ID, the answer is `refused STATUS TYPE`, `unavailable`, `closed` or `forked`.
 """
+import asyncio
 import concurrent.futures
 import os
 import pickle
@@ -30,6 +31,18 @@ import stint_ids
 
 def draw(count):
     return [ids.next() for _ in range(count)]
+
+
+async def draw_async(count):
+    return [await ids.next_async() for _ in range(count)]
+
+
+def draw_in_threads(count):
+    """Two threads use the blocking call and two the async one, so that each rule is tested with both."""
+    ways = [draw, lambda share: asyncio.run(draw_async(share))] * 2
+    parts = [threads.submit(way, count // 4) for way in ways]
+    concurrent.futures.wait(parts)  # After an error, no call may go on into the next command.
+    return [number for part in parts for number in part.result()]
 
 
 def runs(count):
@@ -80,8 +93,7 @@ for line in sys.stdin:
                 servers.split(","), key, namespace, reserve=reserve, timeout=timeout, patience=patience
             )
         elif command == "next":
-            parts = threads.map(draw, [int(arguments[0]) // 4] * 4)
-            answer = [number for part in parts for number in part]
+            answer = draw_in_threads(int(arguments[0]))
         elif command == "runs":
             answer = runs(int(arguments[0]))
         elif command == "text":
