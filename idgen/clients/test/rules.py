@@ -365,12 +365,16 @@ class Rust(Rules, SharingThreads, unittest.TestCase):
         self.assertEqual(self.ask(f"trust {urllib.parse.quote(str(trusted.authority))}"), "ok")
         self.open(server, **options)
 
-    def test_a_private_authority_is_trusted_besides_those_of_the_system(self):
+    def test_a_private_authority_is_trusted_instead_of_those_of_the_system(self):
         public, private = self.tls_server(), self.tls_server()
         with self.another_program(SSL_CERT_FILE=str(public.authority)):
-            for server in (public, private):
-                self.open_trusting(private, server)
-                self.assertEqual(self.ask("runs 1"), "1-1")
+            self.open_trusting(private, private)
+            self.assertEqual(self.ask("runs 1"), "1-1")
+            self.open_trusting(private, public, patience=0.05)
+            self.unavailable_because("invalid peer certificate")
+            self.assertEqual(public.times, [])
+            self.open(public)
+            self.assertEqual(self.ask("runs 1"), "1-1")
 
     def test_a_server_with_another_authority_or_name_does_not_get_the_key(self):
         unknown, misnamed = self.tls_server(), self.tls_server(name="127.0.0.2")

@@ -163,14 +163,14 @@ fn url(server: &str) -> Option<String> {
     (!authority.host().is_empty()).then(|| format!("{scheme}://{authority}{}", uri.path().trim_end_matches('/')))
 }
 
-/// Trusts the certificates in these PEM texts and the system's. If there are none at all, as in a container without
-/// files, it trusts Mozilla's list, which ureq contains.
+/// Trusts only the certificates in these PEM texts, or the system's if there are no texts. If the system has none
+/// either, as in a container without files, it trusts Mozilla's list, which ureq contains.
 pub(crate) fn tls(urls: &[String], authorities: &[Vec<u8>]) -> Result<TlsConfig, Error> {
     let mut roots = Vec::new();
     for pem in authorities {
         roots.extend(certificates(pem)?);
     }
-    if urls.iter().any(|url| url.starts_with("https:")) {
+    if authorities.is_empty() && urls.iter().any(|url| url.starts_with("https:")) {
         let system = rustls_native_certs::load_native_certs().certs;
         roots.extend(system.iter().map(|der| Certificate::from_der(der).to_owned()));
     }

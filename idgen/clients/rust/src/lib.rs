@@ -160,7 +160,7 @@ impl Builder {
         self
     }
 
-    /// Trusts the certificates in this PEM text, besides the system's. You can call this several times.
+    /// Trusts the certificates in this PEM text, instead of the system's. Further calls add more.
     pub fn certificate_authority(mut self, pem: impl Into<Vec<u8>>) -> Self {
         self.authorities.push(pem.into());
         self
