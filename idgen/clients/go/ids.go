@@ -37,9 +37,11 @@ const (
 	// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 	finalRefusals = 16
 	// The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
-	maxCount      = 100_000
-	foreignAnswer = "the answer isn't Stint's: check the address and the proxy"
-	invalidKey    = "the API key contains a line break or another character that isn't printable ASCII"
+	maxCount = 100_000
+	// Enough for that many IDs, even if each has its own range.
+	maxAnswerBytes = 8 << 20
+	foreignAnswer  = "the answer isn't Stint's: check the address and the proxy"
+	invalidKey     = "the API key contains a line break or another character that isn't printable ASCII"
 )
 
 // ErrClosed means that Close was called.
@@ -384,13 +386,16 @@ func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 	var text []byte
 	if err == nil {
 		defer response.Body.Close()
-		text, err = io.ReadAll(response.Body)
+		text, err = io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
 	}
 	if err != nil {
 		if masked := ids.withoutKey(err.Error()); masked != err.Error() {
 			err = errors.New(masked) // It quotes an answer that isn't HTTP.
 		}
 		return nil, 0, err
+	}
+	if len(text) > maxAnswerBytes {
+		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
 	}
 	status := response.StatusCode
 	if ranges := rangesOf(text); status == http.StatusOK && len(ranges) > 0 {

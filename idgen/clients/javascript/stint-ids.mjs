@@ -11,13 +11,13 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
-import { text as readText } from 'node:stream/consumers';
 
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
+const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -228,7 +228,7 @@ export class Ids {
   }
 
   #finish(ranges, refusal, count) {
-    if (!this.#isClosed) this.#ranges.push(...ranges);
+    if (!this.#isClosed) this.#ranges = this.#ranges.concat(ranges);
     for (const { next, end, step } of ranges) this.#left += Number((end - next) / step);
     this.#refusal = refusal;
     this.#refusedUntil = refusal ? performance.now() + 1_000 : 0;
@@ -251,7 +251,7 @@ export class Ids {
       if (error.cause?.message === 'invalid connection header') delete this.#headers.Connection;
       throw error;
     });
-    const text = await answer.text();
+    const text = await readText(answer.body ?? []);
     let body;
     try {
       // As JSON numbers, large IDs would lose digits.
@@ -308,9 +308,22 @@ function fetchTrusting(ca) {
     return {
       status: answer.statusCode,
       headers: { get: (name) => answer.headers[name.toLowerCase()] },
-      text: () => readText(answer),
+      body: answer,
     };
   };
+}
+
+/** Reads the body of an answer. Leaving the loop early closes the connection. */
+async function readText(body) {
+  const decoder = new TextDecoder();
+  let text = '';
+  let size = 0;
+  for await (const bytes of body) {
+    size += bytes.length;
+    if (size > MAX_ANSWER_BYTES) throw new Error('the answer is larger than 8 MiB');
+    text += decoder.decode(bytes, { stream: true });
+  }
+  return text + decoder.decode();
 }
 
 /** Returns the ranges of an answer, or none unless all are valid. */

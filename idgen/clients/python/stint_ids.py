@@ -30,6 +30,7 @@ _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o a
 _REFUSALS = 16
 # The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 _MAX_COUNT = 100_000
+_MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
 _FOREIGN = "the answer isn't Stint's: check the address and the proxy"
 _INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII"
 
@@ -318,8 +319,8 @@ class _Reserved:
             body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": "ranges"})
             headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
             connection.request("POST", server.path.rstrip("/") + "/api/v1/ids", body, headers)
-            answer = connection.getresponse()
-            text = answer.read()
+            with connection.getresponse() as answer:
+                text = _read(answer)
         finally:
             deadline.cancel()
             connection.close()
@@ -330,6 +331,15 @@ class _Reserved:
             return answer.status, retry_after, {**json.loads(text)}
         except (ValueError, TypeError):  # The answer of a proxy.
             return answer.status, retry_after, {}
+
+
+def _read(answer: http.client.HTTPResponse) -> bytes:
+    body = answer.read(_MAX_ANSWER_BYTES + 1)
+    if len(body) > _MAX_ANSWER_BYTES:
+        raise http.client.HTTPException("the answer is larger than 8 MiB")
+    if answer.length:  # With a limit, `read` doesn't report that the answer was cut off.
+        raise http.client.IncompleteRead(body, answer.length)
+    return body
 
 
 def _text(prefix: str, number: int) -> str:

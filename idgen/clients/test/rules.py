@@ -215,6 +215,31 @@ class Rules:
         self.wait_for(lambda: len(self.server.counts) >= 5)
         self.assertEqual(self.server.counts[3:5], [100_000, 100_000])
 
+    def test_the_largest_answer_of_stint_is_accepted(self):
+        def answer(count):  # Each ID has its own range.
+            self.server.next += count
+            starts = range(2**62 + 1_024 * (self.server.next - count), 2**62 + 1_024 * self.server.next, 1_024)
+            return 200, {"ranges": [{"start": start, "end": start + 1_024, "step": 1_024} for start in starts]}
+
+        self.server.answer = answer
+        self.open(reserve=10**6, timeout=20, patience=20)
+        self.assertEqual(len(self.ask("runs 12000").split()), 12_000)
+        self.assertEqual(self.server.counts, [100, 1_000, 10_000, 100_000])
+
+    def test_an_answer_above_8_mib_counts_as_a_failed_server(self):
+        def padded(size):
+            return lambda _: (200, '{"ranges": [{"start": 1, "end": 101}]}'.rjust(size))
+
+        def endless(status):
+            return lambda _: (status, iter(lambda: " " * 2**16, None))
+
+        for answer in (padded(2**23 + 1), endless(200), endless(401)):
+            self.open(Server(answer=answer), patience=0.05)
+            self.unavailable_because("larger than")
+            self.ask("close")
+        self.open(Server(answer=padded(2**23)))
+        self.assertEqual(self.ask("runs 1"), "1-1")
+
     def test_a_key_from_a_file_works(self):
         for key in (KEY + "\n", KEY + "\r\n", f" {KEY} \n\n"):
             self.open(key=key, patience=5)
@@ -406,29 +431,19 @@ class Rust(Rules, SharingThreads, unittest.TestCase):
             self.assertEqual(self.ask("drop"), "ok")
             self.wait_for(lambda: len(os.listdir(f"/proc/{self.program.pid}/task")) == 1)
 
-    def test_answers_that_are_too_large_are_failures(self):
-        for body, reason in [
-            (lambda: iter(lambda: " " * 2**16, None), "larger than"),
-            (lambda: {"ranges": [{"start": 1, "end": 102}]}, "isn't Stint's"),
-            (lambda: {"ranges": [{"start": 2**63 - 1, "end": 2**63 + 1}]}, "isn't Stint's"),
-            (lambda: {"ranges": [{"start": 0, "end": 2**63}] * 2}, "isn't Stint's"),
+    def test_too_many_or_too_large_ids_are_failures(self):
+        for ranges in [
+            [{"start": 1, "end": 102}],
+            [{"start": 2**63 - 1, "end": 2**63 + 1}],
+            [{"start": 0, "end": 2**63}] * 2,
         ]:
-            self.open(Server(answer=lambda _, body=body: (200, body())), patience=0.05)
-            self.unavailable_because(reason)
+            self.open(Server(answer=lambda _, ranges=ranges: (200, {"ranges": ranges})), patience=0.05)
+            self.unavailable_because("isn't Stint's")
+
+    def test_a_long_detail_is_cut_after_the_key_is_masked(self):
         self.open(Server(answer=problem(403, "forbidden", "a" * 995 + KEY * 1_000)))
         self.assertEqual(self.ask("next 4"), "refused 403 forbidden")
         self.assertIn("a***** Refused", self.ask("why"))
-
-    def test_the_largest_answer_of_stint_is_accepted(self):
-        def answer(count):  # Each ID has its own range.
-            self.server.next += count
-            starts = range(2**62 + 1_024 * (self.server.next - count), 2**62 + 1_024 * self.server.next, 1_024)
-            return 200, {"ranges": [{"start": start, "end": start + 1_024, "step": 1_024} for start in starts]}
-
-        self.server.answer = answer
-        self.open(reserve=10**6, timeout=20, patience=20)
-        self.assertEqual(len(self.ask("runs 12000").split()), 12_000)
-        self.assertEqual(self.server.counts, [100, 1_000, 10_000, 100_000])
 
 
 if __name__ == "__main__":

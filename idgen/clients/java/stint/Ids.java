@@ -128,6 +128,8 @@ public final class Ids implements AutoCloseable {
     private final CompletableFuture<Answer> answer;
     private Flow.Subscription subscription;
     private boolean hasIds;
+    private int first; // the first byte that isn't white space, or 0
+    private int last;
 
     private Reader(HttpResponse.ResponseInfo head, CompletableFuture<Answer> answer) {
       this.head = head;
@@ -143,12 +145,22 @@ public final class Ids implements AutoCloseable {
 
     @Override
     public void onNext(List<ByteBuffer> buffers) {
-      for (ByteBuffer buffer : buffers) while (buffer.hasRemaining()) bytes.write(buffer.get());
-      if (hasIds) return;
-      String text = bytes.toString(StandardCharsets.UTF_8).strip();
-      hasIds = head.statusCode() == 200 && text.contains("\"ranges\"");
-      boolean isUnfinished = text.isEmpty() || text.startsWith("{") && !text.endsWith("}");
-      if (!hasIds && !isUnfinished) hangUp();
+      if (bytes.size() + buffers.stream().mapToLong(ByteBuffer::remaining).sum() > MAX_ANSWER_BYTES) {
+        onError(new IOException("the answer is larger than 8 MiB"));
+        subscription.cancel();
+        return;
+      }
+      for (ByteBuffer buffer : buffers) while (buffer.hasRemaining()) add(buffer.get() & 0xff);
+      boolean isUnfinished = first == 0 || first == '{' && last != '}';
+      if (hasIds || isUnfinished) return;
+      hasIds = head.statusCode() == 200 && bytes.toString(StandardCharsets.UTF_8).contains("\"ranges\"");
+      if (!hasIds) hangUp();
+    }
+
+    private void add(int next) {
+      bytes.write(next);
+      if (next > ' ') last = next;
+      if (first == 0) first = last;
     }
 
     private void hangUp() {
@@ -175,6 +187,7 @@ public final class Ids implements AutoCloseable {
   private static final int REFUSALS = 16;
   // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
   private static final int MAX_COUNT = 100_000;
+  private static final int MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
   private static final double NEVER = Double.POSITIVE_INFINITY;
   private static final String FOREIGN = "the answer isn't Stint's: check the address and the proxy";
   private static final String INVALID_KEY =
