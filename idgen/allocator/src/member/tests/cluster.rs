@@ -1,8 +1,10 @@
 //! A cluster in one process, with real sockets and logs. Tests can stop and start each node.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -221,7 +223,9 @@ impl TestNode {
     }
 }
 
+/// A free port on a loopback address of its own. On 127.0.0.1, any connection could take the port while it is unused.
 fn free_address() -> String {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().to_string()
+    static NEXT: AtomicU8 = AtomicU8::new(1);
+    let host = Ipv4Addr::new(127, 26, 1, NEXT.fetch_add(1, Ordering::Relaxed));
+    std::net::TcpListener::bind((host, 0)).unwrap().local_addr().unwrap().to_string()
 }
