@@ -133,10 +133,12 @@ async fn the_key_of_a_link_is_found_by_number_and_by_code() {
     }
     assert_eq!(*allocator.asked.lock(), [5, 5], "the allocator knows it by its counter");
     let other_lane = Lane::Postgres.key(5).unwrap().to_string();
-    for foreign in [other_lane.as_str(), "1", "summer", "0000000000A"] {
+    for foreign in [other_lane.as_str(), "1", "summer"] {
         let refused = decode.decode(&name, foreign, false).await;
         assert!(matches!(refused, Err(DecodeError::Foreign { .. })), "{foreign}: {refused:?}");
     }
+    let from_the_clock = decode.decode(&name, "0000000000A", false).await.unwrap().trace;
+    assert!(matches!(from_the_clock, Trace::Snowflake(Snowflake { sequence: 10, .. })), "{from_the_clock:?}");
     assert!(matches!(decode.decode(&name, "0", false).await, Err(DecodeError::Malformed)));
     assert!(matches!(decode.decode(&name, "a-b", false).await, Err(DecodeError::Malformed)));
 }
