@@ -166,7 +166,7 @@ pub struct Activity {
     /// For each member that doesn't answer the leader, the time since its last answer in milliseconds. Only the leader
     /// knows this.
     pub silence_ms: BTreeMap<u64, u64>,
-    /// The IDs that each namespace has granted on the last day.
+    /// For each namespace, the IDs that were issued from its grants of the last day.
     pub granted: BTreeMap<NamespaceName, RecentGrants>,
     /// The processes that hold IDs, at most 100. The one that was seen last comes first.
     pub holders: Vec<HolderStatus>,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stint_idgen::allocator::{NamespaceName, NamespaceTotals, RecentGrants};
+use stint_idgen::allocator::{NamespaceName, RecentGrants};
 
 use crate::ports::coordination::NamespaceStatus;
 
@@ -33,11 +33,11 @@ impl Supply {
         self.used_percent >= 80.0
     }
 
-    /// The supply of a namespace that has granted these IDs lately.
+    /// The supply of a namespace that has issued these IDs lately.
     pub(super) fn new(status: &NamespaceStatus, recent: Option<RecentGrants>, now_ms: u64) -> Self {
-        let rate = recent.and_then(|recent| {
+        let rate = recent.filter(|recent| recent.ids > 0).map(|recent| {
             let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);
-            Some((u128::from(issued(recent, &status.totals)?), u128::from(span_ms)))
+            (u128::from(recent.ids), u128::from(span_ms))
         });
         let left = status.left();
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
@@ -52,21 +52,13 @@ impl Supply {
     }
 }
 
-/// How many of the IDs that were granted lately are known to be issued. Nodes reserve a block before anybody asks for
-/// an ID, and another one at each start, so grants alone say nothing about use. `None` if more than a quarter of them
-/// may be unused, because the number could then be far too low.
-fn issued(recent: RecentGrants, totals: &NamespaceTotals) -> Option<u64> {
-    let maybe_unused = totals.granted.saturating_sub(totals.used);
-    (recent.ids > 0 && maybe_unused <= recent.ids / 4).then(|| recent.ids - maybe_unused)
-}
-
 fn clamp(number: u128) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
-    use stint_idgen::allocator::NamespaceSpec;
+    use stint_idgen::allocator::{NamespaceSpec, NamespaceTotals};
 
     use super::*;
 
@@ -89,17 +81,9 @@ mod tests {
     }
 
     #[test]
-    fn only_ids_that_were_reported_as_issued_count_for_the_rate() {
-        let per_day = |live, used, returned, after_ms| {
-            let granted = live + used + returned;
-            let totals = NamespaceTotals { granted, live, used, returned, lost: 0 };
-            let recent = Some(RecentGrants { ids: granted, since_ms: 0 });
-            Supply::new(&NamespaceStatus { totals, ..status(None, granted) }, recent, after_ms).per_day
-        };
-        assert_eq!(per_day(60_000, 0, 0, 1), None, "a first block");
-        assert_eq!(per_day(60_000, 4, 59_996, 24 * HOUR_MS), None, "a restart after four links");
-        assert_eq!(per_day(1_500, 48_000, 500, 24 * HOUR_MS), Some(48_000));
-        assert_eq!(per_day(0, 1_000, 0, 1), Some(24_000), "one request counts for an hour");
+    fn one_large_request_counts_for_an_hour() {
+        let recent = Some(RecentGrants { ids: 1_000, since_ms: 0 });
+        assert_eq!(Supply::new(&status(None, 1_000), recent, 1).per_day, Some(24_000));
     }
 
     #[test]

@@ -3,14 +3,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::State;
-use crate::allocator::NamespaceName;
+use crate::allocator::{GrantFate, NamespaceName};
 
 /// The time over which the rate of a namespace is measured.
 const MEASURED_MS: u64 = 24 * 3_600_000;
 /// The maximum number of grants from which the rate is measured, so that reading it never takes long.
 const MEASURED_GRANTS: usize = 1_000;
 
-/// The IDs that a namespace has granted lately.
+/// The IDs that were issued from the latest grants of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecentGrants {
     /// The number of IDs.
@@ -31,15 +31,21 @@ pub struct HolderStatus {
 }
 
 impl State {
-    /// The IDs that a namespace granted on the last day before the latest log entry. Of more than 1,000 grants, only
-    /// the latest count. `None` if there were none.
+    /// The IDs that holders have reported as issued, from the grants on the last day before the latest log entry. Of
+    /// more than 1,000 grants, only the latest count. `None` if there are no such IDs.
+    ///
+    /// A grant alone says nothing about use: nodes reserve a block at each start, before anybody asks for an ID.
     pub fn recent_grants(&self, name: &NamespaceName) -> Option<RecentGrants> {
         let from_ms = self.clock_ms.saturating_sub(MEASURED_MS);
         let latest = self.records.of_namespace(name)?.latest().take(MEASURED_GRANTS);
-        latest.take_while(|grant| grant.granted_at_ms >= from_ms).fold(None, |sum: Option<RecentGrants>, grant| {
-            let ids = sum.map_or(0, |sum| sum.ids) + grant.range.len();
-            Some(RecentGrants { ids, since_ms: grant.granted_at_ms })
-        })
+        let mut recent = RecentGrants { ids: 0, since_ms: self.clock_ms };
+        for (grant, fate) in latest.take_while(|(grant, _)| grant.granted_at_ms >= from_ms) {
+            recent.since_ms = grant.granted_at_ms;
+            if let GrantFate::Returned { used_to } = fate {
+                recent.ids += used_to - grant.range.start();
+            }
+        }
+        (recent.ids > 0).then_some(recent)
     }
 
     /// The processes that hold IDs, at most `most`. The one that was seen last comes first.
@@ -82,12 +88,15 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_counts_the_grants_of_the_last_day() {
+    fn the_rate_counts_what_was_issued_from_the_grants_of_the_last_day() {
         let mut state = state();
-        assert_eq!(state.recent_grants(&orders()), None);
-        grant(&mut state, HOUR_MS, (1, 1), 10);
-        grant(&mut state, 30 * HOUR_MS, (1, 2), 20);
-        grant(&mut state, 40 * HOUR_MS, (2, 1), 30);
+        let grants = [(HOUR_MS, 1), (30 * HOUR_MS, 2), (40 * HOUR_MS, 3), (41 * HOUR_MS, 4)]
+            .map(|(at_ms, request)| grant(&mut state, at_ms, (1, request), 100));
+        assert_eq!(state.recent_grants(&orders()), None, "a reserved block is no rate");
+        for (grant, used) in grants.iter().zip([100, 46, 4]) {
+            let command = Command::Return { holder: HolderId(1), grant: grant.id, used_to: grant.range.start() + used };
+            state.apply(&Stamped { at_ms: 41 * HOUR_MS, command });
+        }
         let recent = RecentGrants { ids: 50, since_ms: 30 * HOUR_MS };
         assert_eq!(state.recent_grants(&orders()), Some(recent));
         assert_eq!(state.recent_grants(&NamespaceName::links()), None, "there is no such namespace");

@@ -158,8 +158,8 @@ impl NamespaceRecords {
     }
 
     /// The remembered grants, the latest first.
-    pub(super) fn latest(&self) -> impl Iterator<Item = &RecordedGrant> {
-        self.by_start.values().rev().filter_map(|&place| self.at(place)).map(|(_, grant, _)| grant)
+    pub(super) fn latest(&self) -> impl Iterator<Item = (&RecordedGrant, GrantFate)> {
+        self.by_start.values().rev().filter_map(|&place| self.at(place)).map(|(_, grant, fate)| (grant, fate))
     }
 
     /// The time of the first remembered grant above a counter. Everything below was granted or skipped by then.
