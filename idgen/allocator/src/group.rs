@@ -9,6 +9,7 @@ mod proposer;
 mod quorum;
 mod reporting;
 mod status;
+mod versions;
 
 #[cfg(test)]
 mod tests;
@@ -249,6 +250,9 @@ impl Group {
 
     /// Commits a command as the leader.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, CoordinationError> {
+        if let Some(refusal) = self.unreadable_for_a_member(&command).await {
+            return Ok(Reply::Refused(refusal));
+        }
         Ok(self.proposer.propose(command).await?)
     }
 

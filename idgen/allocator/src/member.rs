@@ -133,6 +133,7 @@ impl AllocatorMember {
             cluster_id: cluster.map(|cluster| cluster.id.to_string()),
             founders: cluster.and_then(|cluster| cluster.founders.clone()),
             bootstrapping,
+            has_pools: true,
         }
     }
 

@@ -232,7 +232,8 @@ impl Allocator for RemoteAllocator {
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
         let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
-        serde_json::from_slice(&answer).map(|StatusOfPools { worker_pools }| worker_pools).map_err(unreadable)
+        let StatusOfPools { worker_pools } = serde_json::from_slice(&answer).map_err(unreadable)?;
+        Ok(worker_pools.unwrap_or_default())
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

@@ -51,14 +51,16 @@ pub(crate) struct Hello {
     pub(crate) founders: Option<BTreeMap<NodeId, Member>>,
     /// The peers with which the node was told to found a cluster, if it was.
     pub(crate) bootstrapping: Option<BTreeMap<NodeId, String>>,
+    /// Whether its version can read the commands for pools of worker IDs.
+    #[serde(default)]
+    pub(crate) has_pools: bool,
 }
 
 /// What the answer to [`path::STATUS`] has besides the fields of `ClusterStatus`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StatusOfPools {
     /// Members of older versions have none.
-    #[serde(default)]
-    pub(crate) worker_pools: WorkerPools,
+    pub(crate) worker_pools: Option<WorkerPools>,
 }
 
 /// Asks an empty node to join a cluster.

@@ -34,6 +34,7 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
         }
         Refusal::EpochIsEarlier(_) => Problem::field(ProblemKind::PoolDiffers, "epoch_ms", refusal.to_string()),
         Refusal::TooManyPools(_) => Problem::new(ProblemKind::TooManyPools, format!("{refusal}; use an existing one")),
+        Refusal::MemberLacksPools(_) => Problem::new(ProblemKind::Unavailable, refusal.to_string()),
         _ => return None,
     })
 }
@@ -56,6 +57,7 @@ impl From<PoolError> for Problem {
             PoolError::Epoch(_) | PoolError::NoEpoch => {
                 Self::field(ProblemKind::InvalidField, "epoch_ms", error.to_string())
             }
+            PoolError::OldAllocators => Self::new(ProblemKind::Unavailable, error.to_string()),
             PoolError::Source(error) => error.into(),
         }
     }

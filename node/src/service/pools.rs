@@ -26,6 +26,9 @@ pub enum PoolError {
     /// An epoch was given for another pool than `snowflake`.
     #[error("only the pool `snowflake` has an epoch; services that use another pool choose their own")]
     NoEpoch,
+    /// The allocators have no pools yet.
+    #[error("the allocators run a version without pools; upgrade all of them first")]
+    OldAllocators,
     /// The allocators refused, or didn't respond.
     #[error(transparent)]
     Source(#[from] IdError),
@@ -75,6 +78,8 @@ impl ManagePools {
         (first, size): (u16, u16),
     ) -> Result<(Pool, bool), PoolError> {
         let range = WorkerRange::new(first, size)?;
+        // Older allocators would only seem to be down.
+        self.list(by).await?;
         let command = Command::for_pool(name.clone(), PoolAction::Create(range));
         let reply = self.submit(by, "pool.create", format!("`{name}`: {range}"), command).await?;
         Ok((self.get(by, name).await?, reply == Reply::Pool { created: true }))
@@ -122,6 +127,9 @@ impl ManagePools {
     /// [`PoolError`]
     pub async fn list(&self, sender: &Identity) -> Result<Vec<Pool>, PoolError> {
         let all = self.allocator.worker_pools().await.map_err(IdError::from)?;
+        if all.pools.is_empty() {
+            return Err(PoolError::OldAllocators);
+        }
         let epoch = all.epochs.current();
         let allowed = all.pools.into_iter().filter(|pool| sender.may_use(pool.name.as_str()));
         Ok(allowed.map(|status| Pool { epoch: status.name.is_snowflake().then_some(epoch), status }).collect())

@@ -22,7 +22,14 @@ fn founders() -> BTreeMap<NodeId, Member> {
 
 fn empty(node_id: NodeId) -> Hello {
     let bootstrapping = Some(peers());
-    Hello { node_id, incarnation: incarnation(node_id), cluster_id: None, founders: None, bootstrapping }
+    Hello {
+        node_id,
+        incarnation: incarnation(node_id),
+        cluster_id: None,
+        founders: None,
+        bootstrapping,
+        has_pools: true,
+    }
 }
 
 fn member(node_id: NodeId, founders: Option<BTreeMap<NodeId, Member>>) -> Hello {

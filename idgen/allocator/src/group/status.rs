@@ -63,7 +63,7 @@ impl Group {
             sleep_until(*began + STATUS_INTERVAL).await;
         }
         let began = Instant::now();
-        let answer = Answer { cluster: self.full_status(), pools: StatusOfPools { worker_pools: self.pools() } };
+        let answer = Answer { cluster: self.full_status(), pools: StatusOfPools { worker_pools: Some(self.pools()) } };
         let status = serde_json::to_vec(&answer).expect("a value in memory always has a JSON form");
         let status = Bytes::from(status);
         *last = Some((began, status.clone()));

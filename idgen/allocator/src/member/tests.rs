@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::ChangeMembers;
-use stint_idgen::allocator::Command;
+use stint_idgen::allocator::{Command, Refusal, Reply};
+use stint_idgen::snowflake::Epoch;
 
 use self::cluster::{TestCluster, eventually};
 use super::super::testing::{create_links, grant, granted};
@@ -122,6 +123,24 @@ async fn without_a_quorum_commands_fail_and_after_its_return_they_succeed() {
     cluster.start_node(1, false);
     let first = eventually("a grant", async || holder.submit(grant(1, 1)).await.ok()).await;
     assert_eq!(granted(first).range.start(), 1);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn only_the_first_command_for_pools_needs_every_member() {
+    let mut cluster = TestCluster::found(3).await;
+    let holder = cluster.holder();
+    let epoch = |unix_ms| Command::MoveEpoch { epoch: Epoch::new(unix_ms).unwrap() };
+    let answer =
+        async |command: Command| eventually("a reply", async || holder.submit(command.clone()).await.ok()).await;
+    cluster.stop_node(3).await;
+    cluster.wait_for_leader().await;
+    assert_eq!(answer(epoch(1_420_070_400_000)).await, Reply::Refused(Refusal::MemberLacksPools(3)));
+    cluster.start_node(3, false);
+    eventually("the move", async || (answer(epoch(1_420_070_400_000)).await == Reply::EpochMoved).then_some(())).await;
+    let follower = cluster.leader().await % 3 + 1;
+    cluster.stop_node(follower).await;
+    assert_eq!(answer(epoch(1_288_834_974_657)).await, Reply::EpochMoved);
     cluster.stop().await;
 }
 

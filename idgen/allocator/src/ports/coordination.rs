@@ -38,8 +38,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn status(&self) -> Result<ClusterStatus, CoordinationError>;
 
-    /// The pools of worker IDs and the epoch, as known to the member that responds. An allocator that has no pools
-    /// answers like a new cluster.
+    /// The pools of worker IDs and the epoch, as known to the member that responds. A version without pools lists
+    /// none, not even `snowflake`.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.

@@ -239,6 +239,9 @@ pub enum Refusal {
     /// The requested epoch is later than the current one, so IDs would fall.
     #[error("the epoch is {} and can only move earlier, because IDs would fall and repeat", .0.unix_ms())]
     EpochIsEarlier(Epoch),
+    /// The leader didn't add the first command for pools to the log, because this member may be unable to read it.
+    #[error("pools need all allocators to run a version that has them, but allocator {0} is older or doesn't answer")]
+    MemberLacksPools(u64),
 }
 
 impl Reply {

@@ -33,7 +33,7 @@ fn reserved(namespace: &str, lasts: Duration) -> ReservedIds {
 }
 
 fn pool(blocked: u16) -> PoolStatus {
-    let mut pool = stint_idgen::allocator::WorkerPools::default().pools.remove(0);
+    let mut pool = stint_idgen::allocator::State::default().worker_pools(0).pools.remove(0);
     pool.blocked = blocked;
     pool
 }

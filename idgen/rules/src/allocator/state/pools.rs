@@ -22,7 +22,7 @@ pub const MAX_POOLS: u32 = 256;
 const MAX_POOL_HOLDERS: usize = 256;
 
 /// All pools and the epoch, for display.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WorkerPools {
     /// `snowflake`, and then the others by name.
@@ -62,6 +62,11 @@ impl State {
         let now_ms = now_ms.max(self.clock_ms);
         let pools = self.all_pools().map(|(name, range, workers)| PoolStatus::new(name, range, workers, now_ms));
         WorkerPools { pools: pools.collect(), epochs: self.pools.epochs.clone() }
+    }
+
+    /// Whether `command` may be the first in the log that versions without pools can't read.
+    pub fn is_first_for_pools(&self, command: &Command) -> bool {
+        matches!(command, Command::Pool { .. } | Command::MoveEpoch { .. }) && self.pools == Pools::default()
     }
 
     /// The name, worker IDs and leases of each pool.
@@ -155,13 +160,6 @@ impl PoolStatus {
     /// Whether the pool may soon have no worker ID left.
     pub fn is_nearly_blocked(&self) -> bool {
         u32::from(self.blocked) * 100 > u32::from(self.workers.size()) * Self::NEARLY_BLOCKED
-    }
-}
-
-/// The pools of a new cluster.
-impl Default for WorkerPools {
-    fn default() -> Self {
-        State::default().worker_pools(0)
     }
 }
 

@@ -176,7 +176,7 @@ mod tests {
             Finding::ReplicasUnused(names.clone()),
             Finding::ReplicasBehind(names),
             Finding::RedisDown,
-            Finding::FewWorkerIds(stint_idgen::allocator::WorkerPools::default().pools.remove(0)),
+            Finding::FewWorkerIds(stint_idgen::allocator::State::default().worker_pools(0).pools.remove(0)),
         ];
         let runbook = std::fs::read_to_string("../docs/runbook.md").unwrap().to_lowercase();
         for finding in findings {
