@@ -85,7 +85,7 @@ impl ApiClient {
     pub(super) fn new(url: &str, key: Option<&Secret>, patience: Duration) -> Result<Self, ClientError> {
         let authorization = key.map(|key| {
             let mut value =
-                HeaderValue::from_str(&format!("Bearer {}", key.expose())).map_err(|_| ClientError::BadKey)?;
+                HeaderValue::from_str(&format!("Bearer {}", key.expose().trim())).map_err(|_| ClientError::BadKey)?;
             value.set_sensitive(true);
             Ok::<_, ClientError>(value)
         });

@@ -73,8 +73,12 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         request["quota"] = args.quota.into();
     }
     let namespace: Record = client.json(&Call::patch(format!("{PATH}/{}", args.namespace.name), &request)).await?;
-    if args.floor.is_some() {
-        console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
+    if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
+        if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
+            console.note("the floor was already higher, and never goes down");
+        } else {
+            console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
+        }
     }
     print(&namespace, &args.namespace, console)
 }

@@ -39,7 +39,9 @@ pub(super) async fn run(
     };
     for pool in pools.iter().filter(|pool| pool.get("former_workers_until").is_some_and(|until| !until.is_null())) {
         let (name, until) = (pool.text("name"), pool.text("former_workers_until"));
-        console.note(format_args!("`{name}` may use its former worker IDs until {until}; no other cluster may before"));
+        console.note(format_args!(
+            "former worker IDs of `{name}` are in use until {until}; don't use them elsewhere before then"
+        ));
     }
     if command.output().json { console.print_lines(&pools) } else { console.print_lines(table(&pools).lines()) }
 }

@@ -43,7 +43,7 @@ pub enum NamespacesError {
 /// A key may not use a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the API key may not use the namespace `{0}`; it needs the scope `ids`, and its `namespaces` must match")]
-pub struct ForeignNamespace(NamespaceName);
+pub struct ForeignNamespace(pub NamespaceName);
 
 impl Identity {
     /// The sender of the admin key.

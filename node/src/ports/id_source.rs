@@ -8,6 +8,7 @@ use stint_idgen::{IdRange, Key};
 
 use super::coordination::CoordinationError;
 use super::link_store::StoreError;
+use crate::domain::timestamp::UnixMs;
 
 /// The largest block that a namespace grants at once. Each node's settings limit its blocks further.
 pub const MAX_BLOCK: u64 = 1 << 30;
@@ -222,7 +223,7 @@ pub enum SnowflakeError {
     #[error("the worker lease has ended, and the allocator hasn't granted a new one")]
     LeaseOver,
     /// Every worker ID of the pool `snowflake` is leased, or blocked by a released lease.
-    #[error("every worker ID is leased or blocked; the first one may become free at {free_at_ms} (Unix time in ms)")]
+    #[error("every worker ID is leased or blocked; none is free before {}", UnixMs::from_clock(*.free_at_ms))]
     NoWorkerFree {
         /// When one may become free, by the allocator's clock, in Unix milliseconds.
         free_at_ms: u64,

@@ -81,6 +81,11 @@ impl From<BatchError> for Problem {
 impl From<IdError> for Problem {
     fn from(error: IdError) -> Self {
         match error {
+            IdError::Refused(Refusal::UnknownNamespace(name)) if name.is_snowflake() => Self::field(
+                ProblemKind::NamespaceNotFound,
+                "namespace",
+                "Snowflake IDs have no namespace to show; `stint pools list` has their settings",
+            ),
             IdError::Refused(Refusal::UnknownNamespace(name)) => Self::field(
                 ProblemKind::NamespaceNotFound,
                 "namespace",
@@ -93,13 +98,15 @@ impl From<IdError> for Problem {
             IdError::Refused(Refusal::QuotaReached { namespace, quota }) => Self::new(
                 ProblemKind::QuotaReached,
                 format!(
-                    "nodes have received all {quota} IDs in the quota of `{namespace}`; raise it with \
+                    "this node has too few IDs, and nodes have received all {quota} IDs in the quota of `{namespace}`; \
+                     raise it with \
                      PATCH /api/v1/namespaces/{namespace}"
                 ),
             ),
-            IdError::Refused(Refusal::Exhausted(_)) | IdError::Exhausted => {
-                Self::new(ProblemKind::IdsExhausted, "the namespace has no IDs left; create another one")
-            }
+            IdError::Refused(Refusal::Exhausted(_)) | IdError::Exhausted => Self::new(
+                ProblemKind::IdsExhausted,
+                "the namespace has too few IDs left; request fewer, or create another one",
+            ),
             IdError::Refused(Refusal::BadSpec) => {
                 Self::field(ProblemKind::InvalidField, "start", "use a `start` below the namespace's limit")
             }

@@ -3,6 +3,7 @@
 use stint_idgen::allocator::Refusal;
 
 use super::{Problem, ProblemKind};
+use crate::domain::identity::ForeignNamespace;
 use crate::domain::timestamp::UnixMs;
 use crate::service::pools::PoolError;
 use crate::service::workers::LeaseError;
@@ -17,8 +18,8 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
         Refusal::NoWorkerFree { free_at_ms } => {
             let until = UnixMs::from_clock(*free_at_ms);
             let detail = format!(
-                "all worker IDs of the pool are leased, or were released before the end of their lease; the first lease \
-                 ends at {until}"
+                "all worker IDs of the pool are leased, or were released before the end of their lease; none is free \
+                 before {until}"
             );
             Problem::new(ProblemKind::Unavailable, detail)
         }
@@ -39,10 +40,15 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
     })
 }
 
+fn foreign(ForeignNamespace(pool): &ForeignNamespace) -> Problem {
+    let detail = format!("the API key may not use the pool `{pool}`; its `namespaces` must match this name");
+    Problem::field(ProblemKind::Forbidden, "pool", detail)
+}
+
 impl From<LeaseError> for Problem {
     fn from(error: LeaseError) -> Self {
         match error {
-            LeaseError::Foreign(error) => error.into(),
+            LeaseError::Foreign(error) => foreign(&error),
             LeaseError::BadName => Self::new(ProblemKind::LeaseNotFound, error.to_string()),
             LeaseError::Source(error) => error.into(),
         }
@@ -52,7 +58,7 @@ impl From<LeaseError> for Problem {
 impl From<PoolError> for Problem {
     fn from(error: PoolError) -> Self {
         match error {
-            PoolError::Foreign(error) => error.into(),
+            PoolError::Foreign(error) => foreign(&error),
             PoolError::Range(_) => Self::field(ProblemKind::InvalidField, "size", error.to_string()),
             PoolError::Epoch(_) | PoolError::NoEpoch => {
                 Self::field(ProblemKind::InvalidField, "epoch_ms", error.to_string())

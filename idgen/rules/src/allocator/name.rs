@@ -18,16 +18,16 @@ pub struct NamespaceName(String);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NamespaceNameError {
     /// The text is empty, or longer than 64 bytes.
-    #[error("a namespace's name has 1 to 64 characters, not {found}")]
+    #[error("a name has 1 to 64 characters, not {found}")]
     Length {
         /// Its length in bytes.
         found: usize,
     },
     /// The first character is not a letter.
-    #[error("a namespace's name begins with a letter, a to z")]
+    #[error("a name begins with a letter, a to z")]
     FirstCharacter,
     /// It contains a character that is not allowed.
-    #[error("a namespace's name is made of a-z, 0-9, `.`, `_` and `-`, without `{0}`", found.escape_default())]
+    #[error("a name is made of a-z, 0-9, `.`, `_` and `-`, without `{0}`", found.escape_default())]
     Character {
         /// The first such character.
         found: char,
