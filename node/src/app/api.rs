@@ -51,6 +51,7 @@ use crate::service::domains::ManageDomains;
 use crate::service::edits::{Edited, make_edits};
 use crate::service::health::{Health, Optional};
 use crate::service::issue_ids::IssueIds;
+use crate::service::keys::tokens::Tokens;
 use crate::service::keys::{ConfiguredKeys, IdentifyCallers, ManageKeys};
 use crate::service::links::ManageLinks;
 use crate::service::lists::{ListLinks, ReadLists};
@@ -241,6 +242,7 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
     let domains = ManageDomains::new(store(), Arc::clone(&settings.targets), audit.clone());
     let reads = Arc::new(LongReads::new(links.connections));
     Api {
+        tokens: Tokens::new(code_key, common.callers.clone(), Arc::clone(&keys)),
         common: Arc::new(common),
         links: ManageLinks { create: Arc::clone(&create), audit: audit.clone() },
         resolve: Arc::clone(&create.resolve),

@@ -57,6 +57,8 @@ pub enum KeysCommand {
     Rotate(RotateKeyArgs),
     /// Revoke an API key permanently
     Revoke(RevokeKeyArgs),
+    /// Print the token of your API key, for programs that were written for YOURLS or Shlink
+    Token(ClientArgs),
 }
 
 /// `stint keys create`
@@ -138,7 +140,7 @@ impl KeysCommand {
     pub const fn client(&self) -> &ClientArgs {
         match self {
             Self::Create(args) => &args.client,
-            Self::List(client) => client,
+            Self::List(client) | Self::Token(client) => client,
             Self::Rotate(args) => &args.client,
             Self::Revoke(args) => &args.client,
         }

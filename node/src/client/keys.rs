@@ -1,4 +1,4 @@
-//! `stint keys`: creates, lists, rotates and revokes API keys.
+//! `stint keys`: creates, lists, rotates and revokes API keys, and prints their tokens.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -66,6 +66,10 @@ pub(super) async fn run(
             client.send(&Call::delete(format!("/api/v1/keys/{}", args.id)), Answer::success).await?;
             console.note(format_args!("key {} is revoked", args.id));
             Ok(())
+        }
+        KeysCommand::Token(_) => {
+            let answer: Record = client.json(&Call::get("/api/v1/token".to_owned())).await?;
+            console.print(answer.text("token"))
         }
     }
 }

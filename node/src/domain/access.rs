@@ -23,7 +23,7 @@ pub enum Scope {
     LinksRead,
     /// Create, change and delete the owner's links.
     LinksWrite,
-    /// Only shorten URLs with `GET /api/v1/shorten`.
+    /// Only shorten URLs, without an alias or options, as with `GET /api/v1/shorten`.
     LinksShorten,
     /// Draw IDs.
     Ids,

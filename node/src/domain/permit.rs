@@ -59,6 +59,9 @@ pub enum Denied {
     /// Its owner has the links of all visitors.
     #[error("the links of the owner `anonymous` belong to visitors; only an API key with the scope `admin` sees them")]
     Anonymous,
+    /// It has sent a token, and not the key itself.
+    #[error("a token can only create and read links; send the API key itself")]
+    Token,
 }
 
 impl Right for ReadLinks {

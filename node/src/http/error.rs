@@ -5,6 +5,8 @@ pub(super) mod documented;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
@@ -16,6 +18,13 @@ pub use crate::problem::{Problem, ProblemKind};
 
 /// The media type of problems.
 pub const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
+
+/// How the API of another shortener writes a problem. Its handler adds this to the response. If it returns `None`, the
+/// problem keeps Stint's own words.
+#[derive(Clone)]
+pub(super) struct Wording(pub(super) Arc<WriteProblem>);
+
+type WriteProblem = dyn Fn(&Problem) -> Option<Response> + Send + Sync;
 
 /// An error, in the format of RFC 9457 (problem details).
 #[derive(Debug, Serialize, ToSchema)]

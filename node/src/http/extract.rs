@@ -105,6 +105,11 @@ impl Authenticated {
         Some(Self { identity: api.callers.in_memory(key)?, key })
     }
 
+    /// The token of the sender's API key.
+    pub(super) async fn token(&self, api: &Api) -> Result<String, Problem> {
+        Ok(api.tokens.of(&self.identity, self.key).await?)
+    }
+
     /// The sender, if it has the right that a use case asks for.
     pub(super) fn permit<R: Right>(self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(self.identity)?)

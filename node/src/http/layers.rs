@@ -11,10 +11,11 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use super::account;
-use super::error::{PROBLEM_JSON, Problem, ProblemKind};
+use super::error::{PROBLEM_JSON, Problem, ProblemKind, Wording};
 use super::html::message;
 use super::html::session::KnownSession;
 use super::limits::Sender;
+use super::routes::compat::yourls;
 use super::state::{IdApi, RequestId};
 use super::visitors::{wants_html, wants_json};
 use crate::domain::alias::is_reserved;
@@ -36,6 +37,8 @@ pub(super) const FOLLOW_SLASH: &str = "/{code}/";
 pub(super) const FOLLOW_LONGER: &str = "/{code}/{*path}";
 /// Errors under this path are never HTML: many HTTP libraries accept HTML by default, but programs can't use it.
 const API: &str = "/api/";
+/// The same for the API of Shlink.
+const SHLINK: &str = "/rest/";
 /// The route for creating a link.
 pub(super) const LINKS: &str = "/api/v1/links";
 /// The route for issuing IDs.
@@ -98,6 +101,7 @@ pub(super) async fn handle_request(State(api): State<Arc<IdApi>>, request: Reque
     let route = match matched.as_ref().map_or("", MatchedPath::as_str) {
         FOLLOW_LONGER if is_own_path(request.uri()) => "",
         FOLLOW_SLASH | FOLLOW_LONGER => FOLLOW,
+        yourls::PATH if request.method().is_safe() && !yourls::is_call(request.uri()) => FOLLOW,
         route => route,
     };
     handle_route(&api, route, request, |request| next.run(request)).await
@@ -168,6 +172,7 @@ impl<'a> Layers<'a> {
             count_timeout(api, route, self.exchange.method);
             timed_out(limit).into_response()
         });
+        let wording = response.extensions_mut().remove::<Wording>();
         let mut share = None;
         if !is_file(route) {
             match account::charge_answer(&api.capacity.memory, party, &response) {
@@ -182,7 +187,7 @@ impl<'a> Layers<'a> {
             response = Problem::from(excess).into_response();
         }
         if let Some(problem) = response.extensions_mut().remove::<Problem>() {
-            self.report(&problem, &mut response);
+            self.report(&problem, wording.as_ref(), &mut response);
         }
         account::send_in_pieces(&mut response, share);
         self.exchange.end(&mut response);
@@ -190,7 +195,7 @@ impl<'a> Layers<'a> {
     }
 
     /// Counts and logs a problem, and writes it into the response.
-    fn report(&self, problem: &Problem, response: &mut Response) {
+    fn report(&self, problem: &Problem, wording: Option<&Wording>, response: &mut Response) {
         let Exchange { api, route, span, .. } = &self.exchange;
         if let Some(excess) = problem.excess() {
             api.clients.count(excess);
@@ -199,9 +204,16 @@ impl<'a> Layers<'a> {
         if another_node_may_help(route, problem.kind()) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
-        match elsewhere(api, problem.kind()).filter(|_| self.is_visit) {
-            Some(url) => *response = message::send_to(url),
-            None => write_body(response, problem, api, self.exchange.id(), self.page.as_ref(), self.session.as_ref()),
+        // A page can show its own address, which in the APIs of other shorteners can contain a token.
+        let page =
+            self.page.as_ref().filter(|uri| wording.is_none() && !route.starts_with(SHLINK) && !yourls::is_call(uri));
+        if let Some(url) = elsewhere(api, problem.kind()).filter(|_| self.is_visit) {
+            *response = message::send_to(url);
+        } else if let Some(written) = wording.and_then(|Wording(write)| write(problem)) {
+            *response.status_mut() = written.status();
+            replace_body(response, written);
+        } else {
+            write_body(response, problem, api, self.exchange.id(), page, self.session.as_ref());
         }
     }
 }
@@ -214,7 +226,7 @@ impl<'a> Layers<'a> {
 /// refused for overload if its list is long, which costs far more than a connection.
 fn another_node_may_help(route: &str, kind: ProblemKind) -> bool {
     kind.status() == StatusCode::SERVICE_UNAVAILABLE
-        && route.starts_with(API)
+        && (route.starts_with(API) || route.starts_with(SHLINK) || route == yourls::PATH)
         && (kind != ProblemKind::Overloaded || route == IDS)
 }
 
@@ -296,6 +308,10 @@ fn write_body(
         let body = problem.body(api.settings.base_path(), id);
         ([(header::CONTENT_TYPE, PROBLEM_JSON)], Json(body)).into_response()
     };
+    replace_body(response, written);
+}
+
+fn replace_body(response: &mut Response, written: Response) {
     let (parts, body) = written.into_parts();
     response.headers_mut().remove(header::CONTENT_LENGTH);
     response.headers_mut().extend(parts.headers);
@@ -313,6 +329,7 @@ mod tests {
             |route| [Unavailable, TimedOut, Overloaded, QuotaReached].map(|it| another_node_may_help(route, it));
         assert_eq!(closes(IDS), [true, true, true, false]);
         assert_eq!(closes(LINKS), [true, true, false, false]);
+        assert_eq!(closes(yourls::PATH), closes(LINKS));
         assert_eq!(closes(FOLLOW), [false; 4]);
     }
 }

@@ -19,7 +19,7 @@ use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
 use super::routes::{
-    audit, cluster, docs, domains, follow, health, ids, keys, links, namespaces, pools, reports, stats, workers,
+    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, pools, reports, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
@@ -60,6 +60,7 @@ fn link_routes() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(keys::create_key, keys::list_keys))
         .routes(routes!(keys::revoke_key))
         .routes(routes!(keys::rotate_key))
+        .routes(routes!(keys::show_token))
         .routes(routes!(links::shorten::shorten))
         .routes(routes!(domains::list_domains))
         .routes(routes!(domains::put_domain, domains::remove_domain))
@@ -93,6 +94,7 @@ pub fn router(api: Arc<Api>) -> Routes {
             layers::FOLLOW_LONGER,
             following.layer(middleware::from_fn_with_state(Arc::clone(&common), refuse_reserved)),
         )
+        .merge(compat::routes())
         .merge(ui::routes())
         .with_state(Arc::clone(&api));
     Routes { links: Some(api), ..complete(routes, common) }

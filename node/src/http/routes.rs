@@ -2,6 +2,7 @@
 
 pub(super) mod audit;
 pub(super) mod cluster;
+pub(super) mod compat;
 pub(super) mod docs;
 pub(super) mod domains;
 pub(super) mod follow;

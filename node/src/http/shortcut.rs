@@ -18,6 +18,7 @@ use tower::ServiceExt as _;
 use super::account;
 use super::extract::{Authenticated, read_json};
 use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route};
+use super::routes::compat::yourls;
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
 use crate::domain::alias::is_reserved;
@@ -51,7 +52,8 @@ impl Routes {
     /// Redirects if this needs nothing but the node's memory. Otherwise, the request stays unchanged and nothing is
     /// counted.
     pub(super) fn redirect(&self, request: &mut Request<Incoming>, peer: SocketAddr) -> Option<Response> {
-        let api = self.links.as_deref().filter(|_| request.method() == Method::GET)?;
+        let api =
+            self.links.as_deref().filter(|_| request.method() == Method::GET && !yourls::is_call(request.uri()))?;
         let started = api.clock.monotonic();
         let redirect = follow::from_memory(api, request.uri(), request.headers(), peer.ip())?;
         let exchange = Exchange::begin(api, FOLLOW, request, started);
@@ -75,7 +77,7 @@ impl Routes {
         if let Some(api) = self.links.as_ref().filter(|_| !needs_router) {
             match (request.method(), request.uri().path()) {
                 (&Method::POST, LINKS) => return call(links::create_link, LINKS, api, request),
-                (&Method::GET, path) if is_simple_name(path) => {
+                (&Method::GET, path) if is_simple_name(path) && path != yourls::PATH => {
                     return call(follow::follow, FOLLOW, api, request);
                 }
                 _ => {}

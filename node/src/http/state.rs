@@ -31,6 +31,7 @@ use crate::service::decode_ids::DecodeIds;
 use crate::service::domains::ManageDomains;
 use crate::service::health::Health;
 use crate::service::issue_ids::IssueIds;
+use crate::service::keys::tokens::Tokens;
 use crate::service::keys::{IdentifyCallers, ManageKeys};
 use crate::service::links::ManageLinks;
 use crate::service::lists::ReadLists;
@@ -118,6 +119,8 @@ pub struct Api {
     pub stats: LinkStats,
     /// API keys.
     pub keys: Arc<ManageKeys>,
+    /// The tokens of API keys.
+    pub tokens: Tokens,
     /// Converts link keys to codes and back.
     pub codec: Arc<KeyCodec>,
     /// Encrypts and decrypts pagination cursors.

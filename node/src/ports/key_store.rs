@@ -64,6 +64,14 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
     /// Finds the key with this hash. `None` if it is unknown or revoked.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
 
+    /// The hash of the key with this number, even if it is revoked.
+    async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError>;
+
+    /// The numbers and hashes of the keys that work at this time and have one of `scopes`: the `limit` that were used
+    /// or created last.
+    async fn latest_keys(&self, scopes: Scopes, at: UnixMs, limit: usize)
+    -> Result<Vec<(i64, ApiKeyHash)>, StoreError>;
+
     /// Stores a new key.
     async fn insert_key(&self, key: NewKey) -> Result<KeyRecord, StoreError>;
 

@@ -70,6 +70,9 @@ pub trait LinkSearch: Send + Sync + std::fmt::Debug + 'static {
     /// How long one such batch should take.
     fn batch_time(&self) -> Duration;
 
+    /// How many live links the owner has, or `most` if it has more.
+    async fn count_links(&self, owner: OwnerId, most: u32) -> Result<u64, StoreError>;
+
     /// A page of the live links that were followed at least once, most clicks first, and their clicks.
     async fn list_by_clicks(
         &self,

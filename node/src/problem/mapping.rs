@@ -15,6 +15,7 @@ use crate::ports::link_store::StoreError;
 use crate::service::create::CreateError;
 use crate::service::decode_ids::DecodeError;
 use crate::service::issue_ids::{IssueError, MAX_COUNT_IN_RANGES};
+use crate::service::keys::tokens::TokenError;
 use crate::service::limits::Excess;
 use crate::service::links::LinkError;
 use crate::service::long_reads::ReadError;
@@ -303,6 +304,18 @@ impl From<Busy> for Problem {
 impl From<Denied> for Problem {
     fn from(error: Denied) -> Self {
         Self::new(ProblemKind::Forbidden, error.to_string())
+    }
+}
+
+impl From<TokenError> for Problem {
+    fn from(error: TokenError) -> Self {
+        match error {
+            TokenError::Unknown => Self::new(ProblemKind::Unauthorized, error.to_string()).guessed(),
+            TokenError::TooPowerful | TokenError::Outdated | TokenError::NoToken => {
+                Self::new(ProblemKind::Forbidden, error.to_string())
+            }
+            TokenError::Store(error) => error.into(),
+        }
     }
 }
 

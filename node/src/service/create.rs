@@ -53,6 +53,8 @@ pub struct CreateRequest {
     /// Whether an existing link can be used instead. By default, this is allowed if the request contains nothing but a
     /// URL.
     pub reuse: Option<bool>,
+    /// Whether the title is only for a new link, so that an existing link with another one can be used instead.
+    pub any_title: bool,
     /// Recognises a repeated request.
     pub idempotency: Option<Idempotency>,
     /// Whether this is one of many requests. Their links aren't cached, because they would displace links that people
@@ -78,7 +80,17 @@ impl CreateRequest {
     /// A request for a name without content.
     fn for_name(owner: OwnerId, name: Alias, restored: Restored) -> Self {
         let (alias, restored) = (Some(name), Some(restored));
-        Self { owner, content: None, alias, password: None, restored, reuse: None, idempotency: None, is_bulk: false }
+        Self {
+            owner,
+            content: None,
+            alias,
+            password: None,
+            restored,
+            reuse: None,
+            any_title: false,
+            idempotency: None,
+            is_bulk: false,
+        }
     }
 
     /// The target, unless the request has tags. Only such a request can get a link that was found by its target alone.
@@ -88,11 +100,10 @@ impl CreateRequest {
 
     /// Whether an existing link can be used instead.
     fn allows_reuse(&self) -> Result<bool, CreateError> {
-        let Self { owner: _, content, alias, password, restored, reuse, idempotency: _, is_bulk: _ } = self;
-        let is_plain = content.as_ref().is_some_and(LinkContent::has_only_target_and_tags)
-            && alias.is_none()
-            && password.is_none()
-            && restored.is_none();
+        let Self { owner: _, content, alias, password, restored, reuse, any_title, idempotency: _, is_bulk: _ } = self;
+        let fits = if *any_title { LinkContent::is_plain } else { LinkContent::has_only_target_and_tags };
+        let is_plain =
+            content.as_ref().is_some_and(fits) && alias.is_none() && password.is_none() && restored.is_none();
         match reuse {
             Some(true) if !is_plain && alias.is_none() => Err(CreateError::ReuseNotPlain),
             reuse => Ok(is_plain && reuse.unwrap_or(self.untagged_target().is_some())),

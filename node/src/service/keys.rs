@@ -1,5 +1,7 @@
 //! Creates, lists, rotates and revokes API keys, and finds the caller with a key.
 
+pub mod tokens;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -23,6 +23,8 @@ use crate::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 
 /// After this time, a search starts no further statement.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
+/// Counting reads an entry of an index for each link, so it stops here.
+const MAX_COUNTED: u32 = 1_000_000;
 
 /// A request for a page of links, newest first.
 #[derive(Clone, Debug)]
@@ -100,6 +102,15 @@ impl ReadLists {
         let mut page = self.reads.run(by.caller.owner, read).await?;
         page.links.iter_mut().for_each(|link| hide_hash(link, by));
         Ok(page)
+    }
+
+    /// How many links the sender's owner has, up to a million.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn count(&self, by: &Permit<ReadLinks>) -> Result<u64, ReadError> {
+        let (owner, search) = (by.owner_of(Whose::Own)?.unwrap_or(by.caller.owner), Arc::clone(&self.lists.search));
+        self.reads.run(owner, async move { search.count_links(owner, MAX_COUNTED).await }).await
     }
 
     /// Returns a page of the links that were followed most.

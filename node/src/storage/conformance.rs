@@ -125,6 +125,7 @@ macro_rules! conforms {
             a_key_is_found_by_its_hash
             keys_of_one_owner_name_share_the_owner
             keys_are_listed_by_number_in_pages
+            the_keys_for_tokens_are_found_by_number_and_by_last_use
             a_revoked_key_is_not_accepted_but_still_listed
         }
     };

@@ -1,8 +1,9 @@
-//! The small tables, whose statements are the same in SQLite and Postgres: API keys, domains, reports and the audit
-//! log.
+//! The statements that are the same in SQLite and Postgres: those for API keys, domains, reports and the audit log, and
+//! counting links.
 
 mod abuse;
 mod audit;
+pub(super) mod counts;
 mod keys;
 
 use sqlx::FromRow;

@@ -12,6 +12,7 @@ mod bulk;
 mod clicks;
 mod cluster;
 mod command_line;
+mod compat;
 mod crash;
 mod create;
 mod dashboards;

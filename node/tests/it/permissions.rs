@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 42] = [
+const OPERATIONS: [(&str, &str, &str); 43] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -44,6 +44,7 @@ const OPERATIONS: [(&str, &str, &str); 42] = [
     ("GET /reports", "admin", ""),
     ("POST /links/{code}/reports", "", r#"{"reason": "spam"}"#),
     ("DELETE /links/{code}/reports", "admin", ""),
+    ("GET /token", "links:read links:write links:shorten", ""),
     ("GET /shorten", "links:shorten links:write", ""),
     ("GET /stats", "links:read", ""),
     ("GET /stats/live", "links:read", ""),

@@ -1,4 +1,4 @@
-//! `/api/v1/keys`: API keys.
+//! `/api/v1/keys` and `/api/v1/token`: API keys, and their tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -95,6 +96,14 @@ pub(in crate::http) struct CreateKeyResponse {
     key: String,
     #[serde(flatten)]
     record: KeyResponse,
+}
+
+/// The token of an API key.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http) struct TokenResponse {
+    /// The signature for the API of YOURLS, and an API key for that of Shlink.
+    #[schema(example = "00000002-5c3d-49a1-8f0e-7b64d2c81e95")]
+    token: String,
 }
 
 /// A page of API keys.
@@ -283,4 +292,27 @@ pub(in crate::http) async fn revoke_key(
     let Path(id) = id.map_err(|_| missing())?;
     api.keys.revoke(&admin, id).await?.ok_or_else(missing)?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Show the token of your API key
+///
+/// Programs for YOURLS and Shlink send the token instead of the key. It can at most create and read the links of the
+/// key's owner, so it may be in a URL. It never changes, and works for as long as the key does.
+#[utoipa::path(
+    get,
+    path = "/api/v1/token",
+    tag = "Keys",
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The token", body = TokenResponse),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(in crate::http) async fn show_token(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+) -> Result<Response, Problem> {
+    let token = authenticated.token(&api).await?;
+    Ok(([(header::CACHE_CONTROL, "no-store")], Json(TokenResponse { token })).into_response())
 }

@@ -101,6 +101,20 @@ pub(in crate::http) async fn create(
     outcome
 }
 
+/// The same for a client whose title is only for a new link: it can get an existing link with another one.
+pub(in crate::http) async fn create_or_reuse(
+    api: &Api,
+    author: Author,
+    body: CreateLinkRequest,
+) -> Result<CreatedLink, Problem> {
+    let outcome = match body.validate(author, None) {
+        Ok(request) => create_valid(api, author, CreateRequest { any_title: true, ..request }).await,
+        Err(problem) => Err(problem),
+    };
+    count(&api.link_metrics, &outcome);
+    outcome
+}
+
 /// Creates a link from a valid request.
 async fn create_valid(api: &Api, author: Author, request: CreateRequest) -> Result<CreatedLink, Problem> {
     let is_restored_as_deleted = request.content.is_none();

@@ -100,8 +100,17 @@ impl CreateLinks {
 
     /// The link with the content of the request. Only its visits, and a target that visitors can see, are its own.
     fn as_sent(&self, link: &Link, sent: CreateRequest) -> Arc<Link> {
-        let CreateRequest { owner: _, content, alias: _, password, restored: _, reuse: _, idempotency: _, is_bulk: _ } =
-            sent;
+        let CreateRequest {
+            owner: _,
+            content,
+            alias: _,
+            password,
+            restored: _,
+            reuse: _,
+            any_title: _,
+            idempotency: _,
+            is_bulk: _,
+        } = sent;
         let mut content = match link.state_at(self.now()) {
             LinkState::Live(url) if link.options().password_hash.is_none() => {
                 content.map(|content| LinkContent { url: url.clone(), ..content })

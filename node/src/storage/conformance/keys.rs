@@ -85,3 +85,17 @@ pub(in crate::storage) async fn a_revoked_key_is_not_accepted_but_still_listed(s
     let admin = NewKey { scopes: Scopes::only(Scope::Admin), ..new_key("three", "ann") };
     assert!(store.insert_key(admin).await.unwrap().scopes.allow(Scope::LinksWrite));
 }
+
+pub(in crate::storage) async fn the_keys_for_tokens_are_found_by_number_and_by_last_use(store: &dyn Store) {
+    let mut keys = Vec::new();
+    for text in ["used", "older", "newer", "revoked", "expired"] {
+        keys.push((inserted(store, text, "ann").await.id, ApiKeyHash::of(text)));
+    }
+    let other = store.insert_key(NewKey { scopes: Scopes::only(Scope::Ids), ..new_key("ids", "bob") }).await.unwrap();
+    store.note_key_use(keys[0].0, at(5)).await.unwrap();
+    store.revoke_key(keys[3].0, at(5)).await.unwrap();
+    store.expire_key(keys[4].0, at(9)).await.unwrap();
+    assert_eq!(store.latest_keys(Scopes::only(Scope::LinksRead), at(9), 2).await.unwrap(), [keys[0], keys[2]]);
+    assert_eq!(store.key_hash(keys[1].0).await.unwrap(), Some(keys[1].1));
+    assert_eq!(store.key_hash(other.id + 1).await.unwrap(), None);
+}

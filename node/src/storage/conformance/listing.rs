@@ -41,6 +41,8 @@ fn many() -> Vec<NewLink> {
 
 pub(in crate::storage) async fn links_are_listed_newest_first_whatever_the_page_size(store: &dyn Store) {
     insert(store, many()).await;
+    assert_eq!(store.count_links(OwnerId(1), 100).await.unwrap(), 9);
+    assert_eq!(store.count_links(OwnerId(1), 4).await.unwrap(), 4);
     let mine = many().into_iter().filter(|link| link.owner == OwnerId(1)).collect();
     let expected = sorted_by(mine, |link| (link.created_at, link.key));
     assert_eq!(expected.len(), 9);

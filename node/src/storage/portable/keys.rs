@@ -50,12 +50,36 @@ fn record(row: KeyRow) -> Result<KeyRecord, StoreError> {
     })
 }
 
+fn hash(stored: Vec<u8>) -> Result<ApiKeyHash, StoreError> {
+    stored.try_into().map(ApiKeyHash).map_err(|_| StoreError::Corrupt { what: "api_keys.hash" })
+}
+
 #[async_trait]
 impl<S: Statements> KeyStore for S {
     /// While the primary is down, a key that was revoked in the last seconds before may still work.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1 AND revoked_at IS NULL");
         self.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+    }
+
+    async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError> {
+        let find = "SELECT hash FROM api_keys WHERE id = $1";
+        let mut rows: Vec<(Vec<u8>,)> = self.read("find the API key of a token", find, &[number(id)]).await?;
+        rows.pop().map(|(stored,)| hash(stored)).transpose()
+    }
+
+    async fn latest_keys(
+        &self,
+        scopes: Scopes,
+        at: UnixMs,
+        limit: usize,
+    ) -> Result<Vec<(i64, ApiKeyHash)>, StoreError> {
+        let list = "SELECT id, hash FROM api_keys
+                    WHERE revoked_at IS NULL AND (scopes & $1) <> 0 AND (expires_at IS NULL OR expires_at > $2)
+                    ORDER BY coalesce(last_used_at, created_at) DESC, id DESC LIMIT $3";
+        let values = [number(scopes.bits()), number(at.get()), number(limit)];
+        let rows: Vec<(i64, Vec<u8>)> = self.read("list the API keys that were used last", list, &values).await?;
+        rows.into_iter().map(|(id, stored)| Ok((id, hash(stored)?))).collect()
     }
 
     async fn insert_key(&self, key: NewKey) -> Result<KeyRecord, StoreError> {

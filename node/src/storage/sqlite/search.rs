@@ -23,6 +23,7 @@ use crate::ports::link_search::{
 use crate::ports::link_store::{ListQuery, StoreError};
 use crate::storage::letters::to_letters;
 use crate::storage::page::{read_links, read_page};
+use crate::storage::portable::counts::count_links;
 
 /// After this time, SQLite gives up a search.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
@@ -147,6 +148,10 @@ impl LinkSearch for SqliteStore {
     /// A batch blocks all other writes.
     fn batch_time(&self) -> Duration {
         Duration::from_millis(100)
+    }
+
+    async fn count_links(&self, owner: OwnerId, most: u32) -> Result<u64, StoreError> {
+        count_links(self, owner, most).await
     }
 
     async fn list_by_clicks(

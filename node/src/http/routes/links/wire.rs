@@ -267,7 +267,17 @@ impl CreateLinkRequest {
             url.map(|url| LinkContent { url, expires_at, limit, title, tags, disabled, options: options.into() });
         let password = parse_optional("password", self.password)?;
         let (owner, reuse) = (author.owner(), self.reuse);
-        Ok(CreateRequest { owner, content, alias, password, restored, reuse, idempotency, is_bulk: false })
+        Ok(CreateRequest {
+            owner,
+            content,
+            alias,
+            password,
+            restored,
+            reuse,
+            any_title: false,
+            idempotency,
+            is_bulk: false,
+        })
     }
 
     /// Refuses a `restore` that is contradictory.

@@ -1,0 +1,112 @@
+//! The APIs of YOURLS and Shlink, for programs that were written for them. They only translate: the rules and limits
+//! are those of Stint's own routes, and errors are [`Problem`]s until the outermost layer has counted and logged them.
+//!
+//! They aren't in the OpenAPI document, because other projects define them. Neither a session nor
+//! `auth.anonymous_create` is enough for them, because any site can make a browser send a GET.
+
+mod shlink;
+pub(in crate::http) mod yourls;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+
+use super::links;
+use crate::domain::access::Scope;
+use crate::domain::label::MAX_TITLE_LENGTH;
+use crate::domain::link::Link;
+use crate::http::account;
+use crate::http::error::{Problem, ProblemKind, Wording};
+use crate::http::extract::Creator;
+use crate::http::limits::{Sender, add_allowance_headers};
+use crate::http::state::Api;
+use crate::service::create::Author;
+use crate::service::keys::tokens::{Holder, TokenError};
+use crate::service::limits::Allowance;
+
+/// The routes of both APIs.
+pub(in crate::http) fn routes() -> Router<Arc<Api>> {
+    shlink::routes().route(yourls::PATH, get(yourls::answer).post(yourls::answer))
+}
+
+/// Charges the request to its sender, now that this is known.
+fn accept(found: Result<Holder, TokenError>) -> Result<Holder, Problem> {
+    let holder = found?;
+    account::identify(holder.caller().owner);
+    Ok(holder)
+}
+
+/// Refuses an address that has guessed too often.
+fn admit(api: &Api, request: &Parts) -> Result<(), Problem> {
+    request.extensions.get::<Sender>().map_or(Ok(()), |Sender(sender)| Ok(api.clients.limits.admit(*sender)?))
+}
+
+/// The same before a request whose answer reveals whether a link exists. Admins needn't guess.
+fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Problem> {
+    if holder.caller().scopes.allow(Scope::Admin) { Ok(()) } else { admit(api, request) }
+}
+
+/// The link with this name, if the holder may read it.
+async fn find(api: &Api, request: &Parts, holder: &Holder, name: &str) -> Result<Link, Problem> {
+    admit_guess(api, request, holder)?;
+    links::find(api, name, &holder.reader()?).await
+}
+
+/// Both APIs have only one error for a link that is unknown, deleted, or another owner's.
+fn is_not_found(problem: &Problem) -> bool {
+    match problem.kind() {
+        ProblemKind::LinkNotFound | ProblemKind::LinkDeleted => true,
+        kind => kind == ProblemKind::Forbidden && problem.is_guess(),
+    }
+}
+
+/// How often people have followed the link. 0 if the holder may not read that.
+async fn clicks(api: &Api, holder: &Holder, link: &Link) -> Result<u64, Problem> {
+    let Ok(reader) = holder.reader() else { return Ok(0) };
+    Ok(api.stats.totals(&reader, std::slice::from_ref(link)).await?.into_values().sum())
+}
+
+/// Takes one link from the allowance of the holder's key.
+async fn take_one(api: &Api, holder: &Holder, author: Author) -> Result<Option<Allowance>, Problem> {
+    Ok(Creator::with_key(api, author, holder.key()).take_one(api).await?)
+}
+
+fn with_allowance(mut response: Response, allowance: Option<&Allowance>) -> Response {
+    if let Some(allowance) = allowance {
+        add_allowance_headers(response.headers_mut(), allowance);
+    }
+    response
+}
+
+/// Makes a title fit. Programs send that of a web page, which their user can't change, so it must not cost the link.
+fn fit_title(text: &str) -> Option<String> {
+    let spaced = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
+    let title: String = spaced.take(MAX_TITLE_LENGTH).collect();
+    Some(title).filter(|title| !title.trim().is_empty())
+}
+
+/// Completes an answer. If it is or becomes a problem, `wording` writes it.
+fn finish(
+    outcome: Result<Response, Problem>,
+    wording: impl Fn(&Problem) -> Option<Response> + Send + Sync + 'static,
+) -> Response {
+    let mut response = protect(outcome.into_response());
+    response.extensions_mut().insert(Wording(Arc::new(move |problem| wording(problem).map(protect))));
+    response
+}
+
+/// The URL of the request can contain a token, and the answer users' text.
+fn protect(mut response: Response) -> Response {
+    for (name, value) in [
+        (header::CACHE_CONTROL, "no-store"),
+        (header::REFERRER_POLICY, "no-referrer"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ] {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    response
+}
