@@ -13,6 +13,7 @@ mod frontend;
 mod limits;
 mod link_settings;
 mod migrate;
+mod moving;
 mod own_worker;
 mod serve;
 
@@ -30,6 +31,7 @@ pub use check::check_start;
 pub use coordination::allocators_client;
 pub use dev::{DevNode, start_dev};
 pub use migrate::migrate_database;
+pub(crate) use moving::Move;
 pub use serve::{ServeNode, start_serve};
 
 pub use crate::storage::postgres::MigrateReport;

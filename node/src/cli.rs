@@ -8,6 +8,7 @@ mod cluster;
 mod dev;
 mod ids;
 mod links;
+mod moving;
 mod pools;
 mod serve;
 
@@ -28,6 +29,7 @@ pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, ImportFormat, LinksCommand, ListLinksArgs, ShowLinkArgs,
     StdioPath,
 };
+pub use moving::MoveArgs;
 pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use serve::ServeArgs;
 
@@ -75,6 +77,8 @@ pub enum Command {
     /// Create or update the schema of the Postgres database (DATABASE_URL)
     #[command(after_help = MIGRATE_EXAMPLES)]
     Migrate,
+    /// Move the data of a stopped `stint dev` to Postgres and allocators
+    Move(MoveArgs),
     /// Create, list, rotate and revoke API keys
     #[command(subcommand)]
     Keys(KeysCommand),

@@ -10,7 +10,10 @@
 //! admin.key  the bootstrap API key
 //! stint.db   links (SQLite, with its -wal and -shm files)
 //! raft/      the allocator's log and snapshots
+//! MOVED      where `stint move` has taken the data
 //! ```
+
+mod moved;
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
@@ -19,6 +22,7 @@ use std::path::{Path, PathBuf};
 
 use stint_idgen::CodeKey;
 
+pub(crate) use self::moved::{Destination, MovingDir};
 use crate::domain::access::ApiKey;
 use crate::ports::entropy::{Entropy, random_128};
 use crate::ports::file_lock::FileLock;
@@ -71,6 +75,25 @@ pub enum DataDirError {
         path: PathBuf,
         /// Its format.
         found: u32,
+    },
+    /// `stint move` has taken the data to a fleet.
+    #[error(
+        "the data directory {path} was moved to the database {database}, and would issue the same IDs as that fleet; \
+         use `stint serve`, or run `stint move` again if it was interrupted (see docs/move-to-fleet.md)"
+    )]
+    Moved {
+        /// The directory.
+        path: PathBuf,
+        /// The database, as `host:port/name`.
+        database: String,
+    },
+    /// `stint move` was given another directory than that of `stint dev`.
+    #[error("{path} is not a data directory of `stint dev`, because it has no {missing}; name one with --data-dir")]
+    NothingToMove {
+        /// The directory.
+        path: PathBuf,
+        /// The file that it lacks.
+        missing: &'static str,
     },
     /// The directory contains other files.
     #[error("{path} is not a data directory of Stint, and not empty; choose another with --data-dir")]
@@ -218,6 +241,7 @@ fn remove_unfinished(path: &Path) -> Result<(), DataDirError> {
 
 fn check_format(path: &Path, file: &Path, text: &str) -> Result<(), DataDirError> {
     match text.trim().parse() {
+        Ok(moved::MOVED_FORMAT) => Err(moved::refusal(path)),
         Ok(found) if found > FORMAT => Err(DataDirError::Newer { path: path.to_owned(), found }),
         Ok(_) => Ok(()),
         Err(_) => Err(DataDirError::Unreadable { path: file.to_owned() }),

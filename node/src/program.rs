@@ -6,12 +6,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use crate::app::{
-    DevNode, MigrateReport, Runtime, allocators_client, check_start, migrate_database, start_allocator, start_dev,
-    start_serve,
+    DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_allocator,
+    start_dev, start_serve,
 };
 use crate::cli::{
     AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
-    ServeArgs, Target,
+    MoveArgs, ServeArgs, Target,
 };
 use crate::client::{
     Connection, Console, GroupAccess, run_cluster, run_healthcheck, run_ids, run_keys, run_links, run_namespaces,
@@ -72,6 +72,9 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         },
         Command::Openapi => print_output(&http::document()),
         Command::Migrate => start(configuration(config, Role::Serve, &[]), migrate),
+        Command::Move(args) => {
+            start(configuration(config, Role::Serve, &args.flags()), async |loaded| move_to_fleet(loaded, &args).await)
+        }
         Command::Healthcheck(args) => Ok(tokio_runtime()?.block_on(run_healthcheck(&args, &mut console()))),
         Command::Links(command) => run_client_command(config, command.client(), async |connection| {
             run_links(&command, connection, &mut console()).await
@@ -288,6 +291,16 @@ async fn migrate(loaded: &Loaded) -> anyhow::Result<ExitCode> {
         Some(before) => format!("{server}: upgraded the schema from version {before} to {now}\n"),
         None => format!("{server}: created the schema (version {now})\n"),
     })
+}
+
+async fn move_to_fleet(loaded: &Loaded, args: &MoveArgs) -> anyhow::Result<ExitCode> {
+    if let Err(problems) = loaded.check_allocators_client() {
+        return Ok(report_problems(&problems));
+    }
+    let (config, secrets_dir) = (&loaded.config, args.secrets_dir.as_deref());
+    let job =
+        Move { config, secrets_dir, clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), say: &print_error };
+    print_output(&Box::pin(job.run()).await?)
 }
 
 async fn allocator(loaded: &Loaded, args: &AllocatorArgs) -> anyhow::Result<ExitCode> {

@@ -16,3 +16,4 @@ pub mod sqlite;
 #[path = "../tests/it/support/postgres.rs"]
 #[expect(dead_code, reason = "only the tests of whole nodes upgrade and move servers")]
 pub(crate) mod test_postgres;
+pub(crate) mod transfer;

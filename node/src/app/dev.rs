@@ -3,7 +3,7 @@
 mod health;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -180,7 +180,7 @@ async fn open_store_or_stop(
     group: &Group,
     repair_ids: bool,
 ) -> anyhow::Result<Arc<SqliteStore>> {
-    let store = open_store(dir, code_key, group, repair_ids).await;
+    let store = open_store(&dir.database(), code_key, group, repair_ids).await;
     if store.is_err() {
         group.stop().await;
     }
@@ -188,13 +188,13 @@ async fn open_store_or_stop(
 }
 
 /// Opens the database, and checks that it belongs to this code key and this allocator.
-async fn open_store(
-    dir: &DataDir,
+pub(super) async fn open_store(
+    file: &Path,
     code_key: &CodeKey,
     allocator: &dyn Allocator,
     repair_ids: bool,
 ) -> anyhow::Result<Arc<SqliteStore>> {
-    let store = Arc::new(SqliteStore::open(&dir.database()).await?);
+    let store = Arc::new(SqliteStore::open(file).await?);
     let check = async {
         check_code_key(&*store, code_key).await?;
         check_raft_lane(allocator, &*store, links_spec(), repair_ids).await

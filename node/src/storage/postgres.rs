@@ -10,6 +10,7 @@ pub mod clicks;
 mod connection;
 mod create;
 mod fence;
+mod intake;
 mod links;
 mod portable;
 mod refusal;
@@ -29,6 +30,7 @@ use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
 
+pub(crate) use self::intake::{Intake, Record};
 pub use self::schema::{MigrateReport, SchemaError, check_schema, migrate, migrate_primary};
 
 use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back};

@@ -23,6 +23,7 @@ mod documents;
 mod domains;
 mod fences;
 mod follow;
+mod growing;
 mod id_clients;
 mod id_commands;
 mod id_faults;

@@ -13,7 +13,7 @@ mod page;
 mod patroni;
 mod pgbouncer;
 #[expect(dead_code, reason = "templates are for the stores' own tests")]
-mod postgres;
+pub(crate) mod postgres;
 mod process;
 mod prometheus;
 mod redis;

@@ -49,7 +49,7 @@ pub(super) use check::Commits;
 pub use check::StuckCommits;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
-pub(super) use record::JUMP;
+pub(super) use record::{JUMP, MOVING};
 pub use status::{NoPrimary, ReplicaStatus, ServersStatus};
 pub use succession::Adopts;
 pub(super) use writable::{Writable, connect_writable};

@@ -13,7 +13,7 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 
 use super::RECORDED;
 use crate::support::fleet::ready;
-use crate::support::{Client, Cluster, Redis, TestNode, countries, fresh_database, open, run};
+use crate::support::{Client, Cluster, Redis, SECRET, TestNode, countries, fresh_database, open, run, shell};
 
 /// `record.py` uses the same values.
 const ADMIN_KEY: &str = "the-admin-key-of-the-tests";
@@ -55,6 +55,36 @@ async fn the_dev_directory_of_each_release_opens_whole() {
         check_next_ids(&client, &answers).await;
         check_new_link(&client, "dev").await;
         assert!(node.stop().await);
+    }
+}
+
+#[tokio::test]
+async fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
+    for release in releases() {
+        let cluster = Cluster::of(1).start_all().await;
+        let database = tokio::task::spawn_blocking(fresh_database).await.unwrap();
+        unpack(&release.join("dev.tar.gz"), cluster.dir.path());
+        let (allocators, code_key) = (cluster.allocators(), cluster.dir.path().join("stint-secrets/code_key"));
+        let command = format!(
+            "cp -a data before; stint move --data-dir data --allocators {allocators}; diff -r -x FORMAT -x MOVED before data"
+        );
+        shell(&command, cluster.dir.path(), &[("DATABASE_URL", &database), ("STINT_CLUSTER_SECRET", SECRET)]).await;
+        let settings = [
+            ("DATABASE_URL", database.as_str()),
+            ("STINT_CODE_KEY_FILE", code_key.to_str().unwrap()),
+            ("STINT_HTTP__PUBLIC_URL", PUBLIC_URL),
+            ("STINT_CLICKS__KEEP_DAYS", KEEP_DAYS),
+        ];
+        let node = cluster.serve_links(1, &settings).await;
+        ready(&node).await;
+        let mut answers = answers(&release.join("dev.json.gz"));
+        // The new allocators have another identity, and don't know who got the old IDs.
+        answers
+            .exchanges
+            .retain(|it| !["/api/v1/cluster", "/api/v1/ids/"].iter().any(|path| it.request.contains(path)));
+        replay(&node.client(), &answers.exchanges).await;
+        check_next_ids(&node.client(), &answers).await;
+        check_new_link(&node.client(), "moved").await;
     }
 }
 

@@ -3,8 +3,8 @@
 
 use std::sync::atomic::Ordering;
 
-use super::Servers;
 use super::status::NoPrimary;
+use super::{MOVING, Servers};
 use crate::storage::postgres::schema::{SchemaError, check_schema};
 
 /// Why the database can't be used, or can't be used yet.
@@ -19,6 +19,9 @@ pub enum CheckError {
     /// A statement failed.
     #[error("the code key's fingerprint can't be read from the database")]
     Read(#[source] sqlx::Error),
+    /// The database has only a part of its data so far.
+    #[error("`stint move` has not finished: wait for it, or run it again")]
+    Moving,
 }
 
 /// Reads and writes are not allowed yet.
@@ -30,7 +33,7 @@ impl CheckError {
     /// Whether a server answered and rejected the node, so that waiting won't help.
     pub const fn is_refusal(&self) -> bool {
         match self {
-            Self::NoServer(_) | Self::Read(_) => false,
+            Self::NoServer(_) | Self::Read(_) | Self::Moving => false,
             Self::Schema(error) => !error.is_unreachable(),
         }
     }
@@ -48,7 +51,8 @@ impl Servers {
         let pool = pool.ok_or_else(|| CheckError::NoServer(self.no_primary()))?;
         check_schema(&pool).await?;
         let stored = sqlx::query_scalar("SELECT value FROM settings WHERE name = 'code_key'");
-        stored.fetch_optional(&pool).await.map_err(CheckError::Read)
+        let stored: Option<String> = stored.fetch_optional(&pool).await.map_err(CheckError::Read)?;
+        if stored.as_deref() == Some(MOVING) { Err(CheckError::Moving) } else { Ok(stored) }
     }
 
     /// Allows reads and writes from now on.

@@ -45,6 +45,8 @@ enum Refusal {
     Changed,
     #[error("it has no schema yet: run `stint migrate`")]
     NoSchema,
+    #[error("`stint move` has not finished: wait for it, or run it again")]
+    Moving,
     #[error("its database was used with another code key")]
     OtherCodeKey,
     #[error(
@@ -170,6 +172,9 @@ impl Chooser<'_> {
         let role = check_primary(transaction, lineage).await?.map(|check| check.role);
         let Some(Role::Primary { position, .. }) = role else { return Err(Refusal::Changed) };
         let record = Record::read(transaction).await?.ok_or(Refusal::NoSchema)?;
+        if record.code_key.as_deref() == Some(super::MOVING) {
+            return Err(Refusal::Moving);
+        }
         if record.code_key.as_ref().zip(self.deployment.code_key.as_ref()).is_some_and(|(its, ours)| its != ours) {
             return Err(Refusal::OtherCodeKey);
         }
@@ -283,7 +288,10 @@ impl Chooser<'_> {
                 state.note_foreign(candidate.1.system);
             }
             Refusal::Diverged => self.diverged = Some(candidate),
-            Refusal::Changed | Refusal::OtherSystem { .. } | Refusal::Outdated(Outdated::Old { .. }) => {}
+            Refusal::Changed
+            | Refusal::Moving
+            | Refusal::OtherSystem { .. }
+            | Refusal::Outdated(Outdated::Old { .. }) => {}
         }
         self.tracker.refuse(&mut state, candidate.0, Chain(refusal).to_string());
     }

@@ -1,0 +1,126 @@
+//! Creates the namespaces of the source in the fleet's allocators, with their ordinary commands.
+//!
+//! **Invariant: a namespace grants nothing below the source's floor**, not even to a node that runs during the move or
+//! after it was killed. It is created with a quota of 0, and gets its real one only after its floor was raised.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{bail, ensure};
+use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Reply};
+
+use super::submit;
+use crate::ids::raft::links_spec;
+use crate::ports::coordination::{Allocator, NamespaceStatus};
+
+/// The most granted IDs that are counted again. The allocators need a second for every [`MAX_IDS_AT_ONCE`].
+const MOST_COUNTED: u64 = 20 * MAX_IDS_AT_ONCE;
+
+/// How often, and at what intervals, a member is asked that may lag behind the leader.
+const ASKS: u32 = 100;
+const BETWEEN_ASKS: Duration = Duration::from_millis(100);
+
+/// Refuses allocators that have data. `knows_database` says that nodes have used them with the target database.
+pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: bool) -> anyhow::Result<()> {
+    for NamespaceStatus { name, totals, .. } in allocators.status().await?.namespaces {
+        ensure!(name.is_links(), "the allocators have other data (the namespace `{name}`): use a new group");
+        ensure!(
+            totals.granted == 0 || knows_database,
+            "the allocators have issued link keys for another database: use a new group"
+        );
+    }
+    Ok(())
+}
+
+/// Moves the namespaces and checks the result. Returns what the operator should know.
+pub(super) async fn transfer(source: &[NamespaceStatus], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
+    for namespace in source {
+        submit(allocators, create(namespace)).await?;
+    }
+    let before = raise_floors(source, allocators).await?;
+    let mut specs = Vec::new();
+    for namespace in source {
+        specs.push(open(namespace, &before[&namespace.name], allocators).await?);
+    }
+    let (after, mut notes) = (raise_floors(source, allocators).await?, Vec::new());
+    for (namespace, (spec, uncounted)) in source.iter().zip(specs) {
+        let (name, moved) = (&namespace.name, &after[&namespace.name]);
+        ensure!(
+            moved.floor >= namespace.floor && moved.ordered == namespace.ordered,
+            "the namespace `{name}` in the allocators differs from that in the directory"
+        );
+        if uncounted > 0 && !name.is_links() {
+            let quota = spec.quota.map(|quota| format!(", so its quota is now {quota}")).unwrap_or_default();
+            notes.push(format!("The totals of `{name}` leave out the {uncounted} IDs that it had granted{quota}."));
+        }
+        if moved.floor >= spec.counter_limit() {
+            notes.push(format!("`{name}` has no IDs left."));
+        }
+    }
+    Ok(notes)
+}
+
+fn create(namespace: &NamespaceStatus) -> Command {
+    let name = namespace.name.clone();
+    // Nodes create `links` at each start, with these settings. They get none of its keys while the database is closed.
+    let spec = if name.is_links() { links_spec() } else { NamespaceSpec { quota: Some(0), ..namespace.spec } };
+    if namespace.ordered {
+        Command::CreateOrderedNamespace { name, spec }
+    } else {
+        Command::CreateNamespace { name, spec }
+    }
+}
+
+/// Raises all floors to those of the source. Returns the namespaces from a member that has applied all earlier takes.
+async fn raise_floors(
+    source: &[NamespaceStatus],
+    allocators: &dyn Allocator,
+) -> anyhow::Result<BTreeMap<NamespaceName, NamespaceStatus>> {
+    let mut floors = Vec::new();
+    for NamespaceStatus { name, floor, .. } in source {
+        let reply = submit(allocators, Command::RaiseFloor { namespace: name.clone(), floor: *floor }).await?;
+        let Reply::Floor(floor) = reply else { bail!("the allocators answered a floor with {reply:?}") };
+        floors.push((name, floor));
+    }
+    for _ in 0..ASKS {
+        let found = allocators.status().await?.namespaces.into_iter();
+        let found: BTreeMap<_, _> = found.map(|namespace| (namespace.name.clone(), namespace)).collect();
+        if floors.iter().all(|(name, floor)| found.get(*name).is_some_and(|found| found.floor >= *floor)) {
+            return Ok(found);
+        }
+        tokio::time::sleep(BETWEEN_ASKS).await;
+    }
+    bail!("an allocator lags behind the others: see `stint cluster status`")
+}
+
+/// Counts the source's grants against the quota, and sets the quota. Returns the settings, and how many granted IDs
+/// weren't counted.
+///
+/// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
+/// still issue, or take long, its quota is lowered instead.
+async fn open(
+    source: &NamespaceStatus,
+    target: &NamespaceStatus,
+    allocators: &dyn Allocator,
+) -> anyhow::Result<(NamespaceSpec, u64)> {
+    let NamespaceStatus { name, spec, totals, .. } = source;
+    let update = |quota| Command::UpdateNamespace { name: name.clone(), quota, max_block: spec.max_block };
+    let mut uncounted = totals.granted.saturating_sub(target.totals.granted);
+    let left = spec.counter_limit().saturating_sub(target.floor);
+    let has_room = uncounted <= left / 1_024 || spec.quota.is_some_and(|quota| quota.max(uncounted) <= left);
+    if has_room && (1..=MOST_COUNTED).contains(&uncounted) {
+        submit(allocators, update(None)).await?;
+        while uncounted > 0 {
+            let count = uncounted.min(MAX_IDS_AT_ONCE);
+            submit(allocators, Command::Take { namespace: name.clone(), count }).await?;
+            uncounted -= count;
+        }
+    }
+    let wanted = NamespaceSpec { quota: spec.quota.map(|quota| quota.saturating_sub(uncounted)), ..*spec };
+    let reply = submit(allocators, update(wanted.quota)).await?;
+    ensure!(
+        matches!(reply, Reply::Namespace { spec, .. } if spec == wanted),
+        "the namespace `{name}` has other settings in the allocators than in the directory"
+    );
+    Ok((wanted, uncounted))
+}

@@ -1,0 +1,127 @@
+//! Carries the tables of `stint dev` from SQLite to Postgres, for `stint move`.
+//!
+//! **Invariant: no table or column is left behind in silence.** A column moves if both databases have it, with a type
+//! that [`text`] can write. Every table, and every other column, must be named here. Otherwise the move is refused, and
+//! its tests fail.
+
+mod source;
+mod text;
+
+use std::collections::BTreeMap;
+
+pub(crate) use self::source::Source;
+pub(in crate::storage) use self::text::Digest;
+use self::text::Kind;
+use super::postgres::SchemaError;
+
+/// What it means if a table of the target has rows before the move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::storage) enum Rows {
+    /// Somebody uses the database.
+    Data,
+    /// Nothing: nodes write them without any links, for example for a request of an unknown code.
+    Leftovers,
+}
+
+/// The tables that are copied. Each comes after those that it refers to.
+pub(in crate::storage) const COPIED: [(&str, Rows); 16] = [
+    ("owners", Rows::Data),
+    ("api_keys", Rows::Data),
+    ("links", Rows::Data),
+    ("aliases", Rows::Data),
+    ("targets", Rows::Data),
+    ("link_tags", Rows::Data),
+    ("idempotency", Rows::Data),
+    ("click_totals", Rows::Leftovers),
+    ("click_days", Rows::Leftovers),
+    ("click_quarters", Rows::Leftovers),
+    ("click_chunks", Rows::Leftovers),
+    ("visitor_salts", Rows::Leftovers),
+    ("domains", Rows::Data),
+    ("reports", Rows::Data),
+    ("audit_events", Rows::Data),
+    ("audit_outcomes", Rows::Data),
+];
+
+/// The tables that describe one database, and that the move writes anew for the other.
+const WRITTEN_ANEW: [&str; 3] = ["_sqlx_migrations", "lanes", "settings"];
+
+/// The beginnings of the names of SQLite's own tables, and of the search index. In Postgres, a trigger queues the
+/// copied links, and nodes index them.
+const DERIVED: [&str; 3] = ["sqlite_", "link_search", "search_queue"];
+
+/// The settings of the source. The first is written anew, and the others mean nothing elsewhere.
+const SETTINGS: [&str; 3] = ["code_key", "domains_version", "write_probe"];
+
+/// Columns that only Postgres has. A nonce matters only while its request runs.
+const LEFT_EMPTY: [(&str, &str); 1] = [("links", "nonce")];
+
+/// The names and types of each table's columns in Postgres.
+pub(crate) type Schema = BTreeMap<String, Vec<(String, String)>>;
+
+/// A table that was read once, and is ready to be copied.
+#[derive(Debug)]
+pub(crate) struct Table {
+    pub(crate) name: &'static str,
+    columns: Vec<(String, Kind)>,
+    /// The rows that Postgres must have afterwards.
+    pub(in crate::storage) digest: Digest,
+    /// For each column with text that Postgres can't store, in how many rows.
+    pub(crate) repaired: BTreeMap<String, u64>,
+}
+
+/// Why the tables can't be moved.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TransferError {
+    #[error("stint.db can't be read")]
+    Source(#[source] sqlx::Error),
+    #[error("a statement in the Postgres database failed")]
+    Target(#[source] sqlx::Error),
+    #[error(transparent)]
+    Schema(#[from] SchemaError),
+    #[error("this version of `stint move` doesn't know {0}, and would lose it")]
+    Unknown(String),
+    #[error("stint.db is damaged: the column {table}.{column} has a value that Stint never writes")]
+    Damaged { table: &'static str, column: String },
+    #[error("the database {database} {why}")]
+    Refused { database: String, why: String },
+    #[error("the table {table} in Postgres differs from that in stint.db (it has {found} rows, of {expected})")]
+    Differs { table: &'static str, found: u64, expected: u64 },
+}
+
+impl Table {
+    /// Matches the columns of both databases.
+    fn plan(name: &'static str, in_source: &[String], schema: &Schema) -> Result<Self, TransferError> {
+        let unknown = |column: &str| TransferError::Unknown(format!("the column {name}.{column}"));
+        let in_target = schema.get(name).map_or(&[][..], Vec::as_slice);
+        if let Some(lost) = in_source.iter().find(|column| in_target.iter().all(|(other, _)| other != *column)) {
+            return Err(unknown(lost));
+        }
+        let mut columns = Vec::new();
+        for (column, kind) in in_target.iter().filter(|(column, _)| !LEFT_EMPTY.contains(&(name, column.as_str()))) {
+            let kind = Kind::of(kind).filter(|_| in_source.contains(column)).ok_or_else(|| unknown(column))?;
+            columns.push((column.clone(), kind));
+        }
+        Ok(Self { name, columns, digest: Digest::default(), repaired: BTreeMap::new() })
+    }
+
+    pub(crate) const fn rows(&self) -> u64 {
+        self.digest.rows
+    }
+
+    /// The names of the columns, for a statement.
+    pub(in crate::storage) fn column_list(&self) -> String {
+        self.columns.iter().map(|(name, _)| format!("\"{name}\"")).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// The rows of a table that its migration hasn't created, as the end of a query.
+pub(in crate::storage) fn own_rows(table: &str) -> String {
+    if table == "owners" { "FROM owners WHERE id > 1".to_owned() } else { format!("FROM {table}") }
+}
+
+fn is_known_table(name: &str) -> bool {
+    COPIED.iter().any(|(copied, _)| *copied == name)
+        || WRITTEN_ANEW.contains(&name)
+        || DERIVED.iter().any(|start| name.starts_with(start))
+}
