@@ -1,5 +1,8 @@
 """Fills `stint dev` with links, and moves it to a fleet of its own."""
 
+# The other modules of the benchmark have no annotations.
+# mypy: allow-untyped-calls
+
 import json
 import os
 import re

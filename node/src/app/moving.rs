@@ -128,9 +128,6 @@ impl Move<'_> {
         let bar = progress_bar(ProgressBar::new_spinner(), "{spinner} checking: {human_pos} rows");
         let tables = source.read(&fleet.database.schema().await?, &|rows| bar.inc(rows)).await?;
         bar.finish_and_clear();
-        if !is_claimed {
-            fleet.database.check_no_nodes().await?;
-        }
         let secrets = Secrets::save(self.config, dir, &code_key, self.secrets_dir)?;
         Ok((Cargo { copy, source, tables }, secrets))
     }
@@ -203,7 +200,8 @@ impl Fleet {
         let Some(allocators) = &self.allocators else {
             ensure!(
                 copy.namespaces.iter().all(|namespace| namespace.name.is_links()) && copy.pools.are_unused(),
-                "the directory has namespaces or worker IDs, which only allocators can keep: name them with --allocators"
+                "the directory has namespaces or worker IDs, which only allocators can keep: name them with \
+                 --allocators"
             );
             return Ok(());
         };

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 pub(crate) use self::source::Source;
 pub(in crate::storage) use self::text::Digest;
 use self::text::Kind;
-use super::postgres::SchemaError;
 
 /// What it means if a table of the target has rows before the move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,8 +76,6 @@ pub(crate) enum TransferError {
     Source(#[source] sqlx::Error),
     #[error("a statement in the Postgres database failed")]
     Target(#[source] sqlx::Error),
-    #[error(transparent)]
-    Schema(#[from] SchemaError),
     #[error("this version of `stint move` doesn't know {0}, and would lose it")]
     Unknown(String),
     #[error("stint.db is damaged: the column {table}.{column} has a value that Stint never writes")]

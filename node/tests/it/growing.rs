@@ -143,8 +143,9 @@ async fn lasting(client: &Client) -> Value {
         assert_eq!(answer.status, 200, "{path}: {}", answer.text());
         answers[path] = answer.json();
     }
-    for link in answers.as_object_mut().unwrap().values_mut().filter_map(|it| it.get_mut("links")?.as_array_mut()) {
-        link.iter_mut().for_each(|link| link["short_url"] = Value::Null);
+    let lists = answers.as_object_mut().unwrap().values_mut().filter_map(|it| it.get_mut("links")?.as_array_mut());
+    for link in lists.flatten() {
+        link["short_url"] = Value::Null;
     }
     for name in ["orders", "tickets", "unused"] {
         let namespace = client.get(&format!("/api/v1/namespaces/{name}")).await.json();
@@ -185,6 +186,8 @@ async fn the_page_moves_everything_and_nothing_is_issued_twice() {
     let highest = draw(&dev.client(), 5).await[4];
     let lease = json!({ "pool": "billing", "duration_s": 600 });
     let leased = created(&dev.client(), "workers", lease.clone()).await;
+    created(&dev.client(), "namespaces", json!({ "name": "seats", "ordered": true, "max": 10, "quota": 9 })).await;
+    created(&dev.client(), "ids", json!({ "namespace": "seats", "count": 6 })).await;
     let before = lasting(&dev.client()).await;
     // The last changes are only in the write-ahead log.
     dev.kill().await;
@@ -217,6 +220,8 @@ async fn the_page_moves_everything_and_nothing_is_issued_twice() {
     assert!(next > highest && next % 4 == highest % 4, "{next} after {highest}");
     assert_eq!(created(&client, "ids", json!({ "namespace": "unused" })).await["ids"], json!([7]));
     assert!(created(&client, "ids", json!({ "namespace": "tickets", "count": 3 })).await["ids"][0].as_u64() > Some(7));
+    assert!(printed.contains("its quota is now 3"), "{printed}");
+    assert_eq!(created(&client, "ids", json!({ "namespace": "seats", "count": 3 })).await["ids"], json!([7, 8, 9]));
     let over_quota = client.post("/api/v1/ids", &json!({ "namespace": "tickets" })).await;
     assert!(over_quota.text().contains("quota"), "{}", over_quota.text());
 
@@ -257,7 +262,8 @@ async fn odd_text_moves_through_a_pooler_to_a_fleet_without_allocators_and_the_p
         "INSERT INTO audit_events (at, key_name, action, details) VALUES
          (1, 'a', 'exact', char(8, 9, 10, 11, 12, 13, 92, 46, 1)), (1, 'a', 'nul', 'a' || char(0) || 'b'),
          (1, 'a', 'invalid', CAST(x'61ff62' AS TEXT));
-         INSERT INTO targets SELECT owner_id, unhex(substr(hex(url_hash), 1, 16) || 'ffffffffffffffff'), key FROM targets",
+         INSERT INTO targets
+         SELECT owner_id, unhex(substr(hex(url_hash), 1, 16) || 'ffffffffffffffff'), key FROM targets",
     )
     .await;
     let pooler = PgBouncer::start(shared(), "transaction").await;

@@ -1,7 +1,7 @@
 //! A throwaway copy of the data directory, which is started as `stint dev` would start the directory itself.
 //!
-//! A start migrates the schema, applies both logs, and skips the IDs that a rollback or a restore may have forgotten. So
-//! the floors of the copy are above everything that was issued, and the directory stays as it was.
+//! A start migrates the schema, applies both logs, and skips the IDs that a rollback or a restore may have forgotten.
+//! So the floors of the copy are above everything that was issued, and the directory stays as it was.
 
 use std::fs::{self, Permissions};
 use std::io;

@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The pools of the source.
 pub(super) struct Pools {
-    pools: Vec<Pool>,
+    all: Vec<Pool>,
     epoch: Epoch,
     /// The source's time, in Unix milliseconds.
     now_ms: u64,
@@ -47,14 +47,14 @@ impl Pools {
             let running = if has_leases { running(&mut scratch, &status.name) } else { Vec::new() };
             Pool { name: status.name, workers: status.workers, running }
         };
-        Self { pools: pools.into_iter().map(pool).collect(), epoch: epochs.current(), now_ms }
+        Self { all: pools.into_iter().map(pool).collect(), epoch: epochs.current(), now_ms }
     }
 
     /// Whether they are those of a new cluster.
     pub(super) fn are_unused(&self) -> bool {
         let is_unused =
             |pool: &Pool| pool.name.is_snowflake() && pool.workers == WorkerRange::default() && pool.running.is_empty();
-        self.epoch == Epoch::default() && self.pools.iter().all(is_unused)
+        self.epoch == Epoch::default() && self.all.iter().all(is_unused)
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) async fn check_unused(source: &Pools, allocators: &dyn Allocator) -> 
     for PoolStatus { name, workers, .. } in pools {
         let is_default = name.is_snowflake() && workers == WorkerRange::default();
         ensure!(
-            is_default || source.pools.iter().any(|pool| pool.name == name && pool.workers == workers),
+            is_default || source.all.iter().any(|pool| pool.name == name && pool.workers == workers),
             "the allocators have other data (the pool `{name}` with the worker IDs {workers}): use a new group"
         );
     }
@@ -102,7 +102,7 @@ pub(super) async fn transfer(
         submit(allocators, Command::MoveEpoch { epoch: source.epoch }).await?;
     }
     let existing = allocators.worker_pools().await?.pools;
-    for Pool { name, workers, running } in &source.pools {
+    for Pool { name, workers, running } in &source.all {
         let command = |action| Command::for_pool(name.clone(), action);
         let found = existing.iter().find(|pool| pool.name == *name).map(|pool| pool.workers);
         if found.is_none() {
@@ -116,7 +116,7 @@ pub(super) async fn transfer(
             submit(allocators, command(PoolAction::Resize(*workers))).await?;
         }
     }
-    let ends = || source.pools.iter().flat_map(|pool| &pool.running).map(|(_, until_ms)| *until_ms);
+    let ends = || source.all.iter().flat_map(|pool| &pool.running).map(|(_, until_ms)| *until_ms);
     Ok(ends().max().map(|last_ms| {
         format!(
             "Worker IDs that are still leased: {}. The fleet leases them to nobody else for up to {} minutes. Their \

@@ -48,7 +48,8 @@ fn differences(cargo: &Cargo, secrets: &Secrets) -> Vec<String> {
     for table in &cargo.tables {
         notes.extend(table.repaired.iter().map(|(column, rows)| {
             format!(
-                "Postgres can't store NUL characters or invalid UTF-8. They became U+FFFD in {}.{column} (rows: {rows}).",
+                "Postgres can't store NUL characters or invalid UTF-8. They became U+FFFD in {}.{column} \
+                 (rows: {rows}).",
                 table.name
             )
         }));

@@ -60,7 +60,7 @@ impl Record {
 }
 
 impl Intake {
-    pub(crate) async fn connect(urls: &[&str]) -> Result<Self, TransferError> {
+    pub(crate) async fn connect(urls: &[&str]) -> Result<Self, SchemaError> {
         let Writable { connection, database, warnings } =
             connect_writable(urls).await.map_err(SchemaError::NoPrimary)?;
         Ok(Self { connection, database, warnings })
@@ -98,7 +98,7 @@ impl Intake {
         Ok(self.value(&identify).await?.unwrap_or_default())
     }
 
-    /// Claims the database if it is still unused, in a transaction that [`Self::commit`] ends.
+    /// Claims the database if it has neither data nor running nodes, in a transaction that [`Self::commit`] ends.
     pub(crate) async fn begin_claim(&mut self, id: &str) -> Result<(), TransferError> {
         self.execute(BEGIN).await?;
         let record = self.record().await?;
@@ -110,6 +110,7 @@ impl Intake {
         let locked = locked.collect::<Vec<_>>().join(", ");
         self.execute(&format!("LOCK settings, lanes, {locked} IN EXCLUSIVE MODE")).await?;
         self.check_unused().await?;
+        self.check_no_nodes().await?;
         for (name, _) in COPIED.iter().filter(|(_, rows)| *rows == Rows::Leftovers) {
             self.execute(&format!("DELETE FROM {name}")).await?;
         }

@@ -66,7 +66,8 @@ async fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
         unpack(&release.join("dev.tar.gz"), cluster.dir.path());
         let (allocators, code_key) = (cluster.allocators(), cluster.dir.path().join("stint-secrets/code_key"));
         let command = format!(
-            "cp -a data before; stint move --data-dir data --allocators {allocators}; diff -r -x FORMAT -x MOVED before data"
+            "cp -a data before; stint move --data-dir data --allocators {allocators}
+             diff -r -x FORMAT -x MOVED before data"
         );
         shell(&command, cluster.dir.path(), &[("DATABASE_URL", &database), ("STINT_CLUSTER_SECRET", SECRET)]).await;
         let settings = [
@@ -82,6 +83,12 @@ async fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
         answers
             .exchanges
             .retain(|it| !["/api/v1/cluster", "/api/v1/ids/"].iter().any(|path| it.request.contains(path)));
+        for exchange in answers.exchanges.iter_mut().filter(|it| it.request.contains("/api/v1/namespaces/")) {
+            // All granted IDs count as used.
+            if let Some(Value::Object(totals)) = exchange.answer.get_mut("body") {
+                totals.retain(|name, _| !["live", "used", "returned", "lost"].contains(&name.as_str()));
+            }
+        }
         replay(&node.client(), &answers.exchanges).await;
         check_next_ids(&node.client(), &answers).await;
         check_new_link(&node.client(), "moved").await;

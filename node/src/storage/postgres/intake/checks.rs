@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
-use super::{BEGIN, Intake, copied_names, literal};
+use super::{Intake, copied_names, literal};
 use crate::storage::postgres::schema::lacking;
 use crate::storage::transfer::{COPIED, Rows, TransferError};
 
-/// Nodes read `changes` twice a second. So if nobody waits for it during these looks, no node is running.
+/// Nodes write `lanes` when they start, and then read `changes` twice a second. So if nobody waits for these tables
+/// during these looks, no node is running.
 const LOOKS: u32 = 15;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 
 /// Unlike `pg_stat_activity`, this shows all roles, and not the idle connections of a pooler.
 const WAITING: &str = "
-    SELECT '' FROM pg_locks WHERE NOT granted AND relation = 'changes'::regclass
+    SELECT '' FROM pg_locks WHERE NOT granted AND relation IN ('changes'::regclass, 'lanes'::regclass)
       AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
 impl Intake {
@@ -61,18 +62,20 @@ impl Intake {
     }
 
     /// Refuses a database that nodes are using. They have reserved link keys that the source has issued too.
-    pub(crate) async fn check_no_nodes(&mut self) -> Result<(), TransferError> {
+    ///
+    /// The transaction must have locked `settings` and `lanes`, so that no node can start unnoticed.
+    pub(super) async fn check_no_nodes(&mut self) -> Result<(), TransferError> {
         // Each node records its code key when it starts.
         if self.record().await?.code_key.is_none() {
             return Ok(());
         }
-        self.execute(&format!("{BEGIN}; LOCK changes")).await?;
+        self.execute("LOCK changes").await?;
         for _ in 0..LOOKS {
             tokio::time::sleep(BETWEEN_LOOKS).await;
             if self.value(WAITING).await?.is_some() {
                 return Err(self.refusal("is in use: stop every `stint serve` until the move has finished"));
             }
         }
-        self.commit().await
+        Ok(())
     }
 }
