@@ -153,6 +153,7 @@ fn only_commands_that_exist_are_offered() {
             "serve",
             "allocator",
             "migrate",
+            "move",
             "keys",
             "links",
             "namespaces",
