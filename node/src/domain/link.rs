@@ -19,8 +19,15 @@ pub const MAX_FORMER_CODES: usize = 10;
 /// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
 /// a restored link keeps its generated code as one.
 pub const MAX_RESTORED_CODES: usize = 100;
+/// The most clicks with which a restored link can start. No real link has as many, and no total can overflow.
+pub const MAX_RESTORED_CLICKS: u64 = 1_000_000_000_000;
 /// The [`Link::weight`] of a link without its texts. No link weighs less.
 pub const LEAST_WEIGHT: usize = 320;
+
+/// How many former names a link can get.
+pub const fn max_former_codes(is_restored_by_admin: bool) -> usize {
+    if is_restored_by_admin { MAX_RESTORED_CODES } else { MAX_FORMER_CODES }
+}
 
 /// A stored link. Every change increases `version`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +64,10 @@ pub struct Naming {
     /// For a deleted link: whether it passed on longer paths.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forwarded_paths: bool,
+    /// When the link got its first name, if its owner has stated an earlier creation time. The oldest name decides
+    /// whose path it is, so an owner's word isn't enough for that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub named_at: Option<UnixMs>,
 }
 
 /// The content of a link. Deleting the link erases all of it.
@@ -108,8 +119,13 @@ pub enum LinkState<'a> {
 }
 
 impl Fields for Naming {
-    const EMPTY: &'static Self =
-        &Self { former_codes: Vec::new(), points_to: None, reclaim_until: None, forwarded_paths: false };
+    const EMPTY: &'static Self = &Self {
+        former_codes: Vec::new(),
+        points_to: None,
+        reclaim_until: None,
+        forwarded_paths: false,
+        named_at: None,
+    };
 }
 
 impl Link {

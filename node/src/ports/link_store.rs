@@ -79,6 +79,8 @@ pub struct NewLink {
     pub content: Option<LinkContent>,
     /// When the link was created. For restored links, this is in the past.
     pub created_at: UnixMs,
+    /// The clicks with which its total starts. They belong to no day, and count only if this link is created.
+    pub clicks: u64,
     /// When the request to create it was made.
     pub requested_at: UnixMs,
     /// Whether the owner's existing link with the same target can be used instead. Only true if the request contains

@@ -18,9 +18,8 @@ use super::tiers::Tiers;
 use crate::batch::{BatchError, Batcher};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::{Alias, is_reserved};
-use crate::domain::link::{Link, LinkContent, MAX_RESTORED_CODES};
+use crate::domain::link::{Link, LinkContent, Naming, max_former_codes};
 use crate::domain::redirect::Rule;
-use crate::domain::sparse::Sparse;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::clock::Clock;
@@ -69,8 +68,10 @@ pub struct Restored {
     pub created_at: Option<UnixMs>,
     /// The code that was generated for it, if it also has an alias.
     pub drawn_code: Option<Alias>,
-    /// Its earlier names, if it was renamed.
-    pub former_codes: Vec<Alias>,
+    /// Its other names. If there is such a list, even an empty one, the generated code is never dropped.
+    pub former_codes: Option<Vec<Alias>>,
+    /// How often it was followed before.
+    pub clicks: u64,
     /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody
     /// could take the link's code. A link to a blocked domain still doesn't redirect.
     pub by_admin: bool,
@@ -299,9 +300,11 @@ impl CreateLinks {
         }
         let named_key = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
         let restored = request.restored.clone().unwrap_or_default();
-        if restored.former_codes.len() > MAX_RESTORED_CODES {
-            return Err(CreateError::TooManyNames(MAX_RESTORED_CODES));
+        let max_names = max_former_codes(restored.by_admin);
+        if restored.former_codes.as_ref().is_some_and(|names| names.len() > max_names) {
+            return Err(CreateError::TooManyNames(max_names));
         }
+        let named_at = restored.created_at.filter(|_| !restored.by_admin).map(|_| now);
         let (forms, parents) = self.claims(request.alias.as_ref(), &restored);
         // If a restored link has an alias, its generated code can be replaced, because users only know the alias. If
         // the code is taken, another key is drawn.
@@ -314,11 +317,12 @@ impl CreateLinks {
             nonce: request.alias.as_ref().map(|_| self.nonce()),
             forms,
             parents,
-            naming: Sparse::default(),
+            naming: Naming { named_at, ..Naming::default() }.into(),
             alias: request.alias.clone().filter(|_| named_key.is_none()),
             owner: request.owner,
             content,
             created_at: restored.created_at.unwrap_or(now).min(now),
+            clicks: restored.clicks,
             requested_at: now,
             reuse,
             idempotency: request.idempotency.clone(),

@@ -184,7 +184,7 @@ impl ResolveLinks {
     async fn find_named(&self, name: &Alias) -> Result<Option<Named>, StoreError> {
         let Some(key) = self.look_up(name).await? else { return Ok(None) };
         let Some((link, tier)) = self.find_key(key).await? else { return Ok(None) };
-        let since = link.created_at;
+        let since = link.naming.named_at.unwrap_or(link.created_at);
         let found = match link.naming.points_to {
             Some(key) => self.find_key(key).await?,
             None => Some((link, tier)),

@@ -56,6 +56,7 @@ macro_rules! conforms {
             aliases_are_case_sensitive
             a_restored_link_keeps_its_creation_time_and_visits
             a_deleted_link_can_be_restored_as_deleted
+            starting_clicks_count_once_and_only_for_a_link_that_is_created
         }
         $crate::storage::conformance::conforms! { $fresh, repeating:
             a_repeat_in_one_batch_is_answered_with_the_first_link
@@ -201,6 +202,7 @@ pub(super) fn new(number: i64) -> NewLink {
         owner: OwnerId(1),
         content: Some(LinkContent::new(url(&format!("https://example.com/{number}")))),
         created_at: at(number),
+        clicks: 0,
         requested_at: at(number),
         reuse: false,
         idempotency: None,

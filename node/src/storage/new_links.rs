@@ -6,6 +6,7 @@ use std::collections::HashMap;
 
 use stint_idgen::Key;
 
+use super::click_sums::stored;
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::link::Link;
@@ -214,6 +215,13 @@ fn parent_names(new: &NewLink) -> impl Iterator<Item = &Alias> {
         Parent::Key(_) => None,
         Parent::Name(name) => Some(name),
     })
+}
+
+/// The clicks with which a link's total starts. A link without clicks has no row among the totals.
+///
+/// The row can exist already, if a failover has lost an earlier link with this key but not its clicks.
+pub(super) fn starting_clicks(new: &NewLink) -> Option<i64> {
+    (new.clicks > 0).then(|| stored(new.clicks))
 }
 
 /// The [`target_hash`] of a link, if it can be reused.

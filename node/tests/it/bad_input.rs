@@ -123,6 +123,8 @@ async fn the_error_for_an_invalid_field_names_it() {
         (r#"{"url":"https://a.example","restore":{"visits":1}}"#, "restore.visits"),
         (r#"{"url":"https://a.example","restore":{"drawn_code":"4nBv2Kq"}}"#, "restore.drawn_code"),
         (r#"{"url":"https://a.example","restore":{"created_at":"yesterday"}}"#, "restore.created_at"),
+        (r#"{"url":"https://a.example","restore":{"clicks":-1}}"#, "restore.clicks"),
+        (r#"{"url":"https://a.example","restore":{"clicks":1000000000001}}"#, "restore.clicks"),
         (r#"{"url":7}"#, "url"),
         ("{}", "url"),
     ] {

@@ -174,6 +174,33 @@ async fn a_restored_link_lists_exactly_the_names_that_work() {
 }
 
 #[tokio::test]
+async fn an_owner_restores_names_date_and_clicks_but_gets_no_more_names_than_by_renaming() {
+    let node = TestNode::start().await;
+    let owner = node.client().of_owner("owner", &LINKS).await;
+    let restored = |alias: &str, restore: Value| json!({ "url": URL, "alias": alias, "restore": restore });
+    let history =
+        json!({ "drawn_code": "3xAb1Cd", "former_codes": [], "created_at": "2023-03-01T10:00:00Z", "clicks": 1520 });
+    for _ in 0..2 {
+        let link = owner.create(&restored("menu", history.clone())).await;
+        assert_eq!(link["former_codes"], json!(["3xAb1Cd"]));
+        assert!(link["created_at"].as_str().unwrap().starts_with("2023-03-01T10:00:00"), "{link}");
+    }
+    assert_eq!(owner.get("/api/v1/links?sort=clicks").await.json()["links"][0]["clicks"], 1520);
+    let stats = owner.get("/api/v1/links/menu/stats").await.json();
+    assert_eq!((&stats["clicks"], &stats["days"]), (&json!(1520), &json!([])), "{stats}");
+    assert_eq!(node.visitor().location("3xAb1Cd").await, URL);
+
+    node.client().create(&named("of-another", OTHER)).await;
+    let planted = restored("thief", json!({ "former_codes": ["of-another"] }));
+    owner.try_create(&planted).await.problem(409, "alias-taken");
+    assert_eq!(owner.get("/api/v1/links/thief").await.json().get("former_codes"), None);
+    let many: Vec<String> = (0..11).map(|number| format!("many-{number}")).collect();
+    owner.create(&restored("many", json!({ "former_codes": many[..10] }))).await;
+    owner.try_create(&restored("many", json!({ "former_codes": many[10..] }))).await.problem(422, "invalid-alias");
+    node.visitor().try_create(&restored("popular", json!({ "clicks": 1 }))).await.problem(403, "forbidden");
+}
+
+#[tokio::test]
 async fn tags_lose_their_spaces_and_stored_tags_with_spaces_are_still_found() {
     let fleet = Fleet::small(1).await;
     let client = fleet.client(0);

@@ -61,6 +61,15 @@ async fn a_new_name_in_another_case_takes_no_path_of_an_older_link() {
     assert_eq!(a.location("team/wiki/x").await, "https://b.example/x");
     assert_eq!(a.location("team/other").await, "https://a.example/other");
     fleet.client(0).get("/team/wiki/x").await.problem(404, "link-not-found");
+
+    // An owner's word for a link's age doesn't make it the older one, not even after a change.
+    b.create(&forwarding(1, Some("Shop/Cart"))).await;
+    let mut backdated = forwarding(0, Some("shop"));
+    backdated["restore"] = json!({ "created_at": "2001-01-01T00:00:00Z" });
+    a.create(&backdated).await;
+    assert_eq!(a.location("shop/cart/x").await, "https://b.example/x");
+    a.patch(&api_path("shop"), &json!({ "title": "Shop" })).await;
+    assert_eq!(a.location("shop/cart/x").await, "https://b.example/x");
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use super::{CreateOutcome, NewLink};
 use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, MAX_FORMER_CODES, MAX_RESTORED_CODES, VisitLimit};
+use crate::domain::link::{Link, LinkContent, VisitLimit, max_former_codes};
 use crate::domain::redirect::{RedirectOptions, Rule};
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
@@ -29,6 +29,8 @@ pub enum Edit {
         pointer: Box<NewLink>,
         /// The name, which isn't shown.
         rename: Rename,
+        /// Whether an admin restores it. Others get no more names than by renaming.
+        by_admin: bool,
     },
     /// Erases the content of a live link, and leaves its tombstone. It can also make an earlier deletion final.
     Delete {
@@ -111,7 +113,7 @@ impl Edit {
     pub fn apply(self, before: &Link) -> Result<Link, EditRefusal> {
         use EditRefusal::NotApplicable;
         let mut link = Link { version: before.version + 1, ..before.clone() };
-        let limit = if matches!(self, Self::RestoreName { .. }) { MAX_RESTORED_CODES } else { MAX_FORMER_CODES };
+        let limit = max_former_codes(matches!(self, Self::RestoreName { by_admin: true, .. }));
         match self {
             Self::Change(change) => change.apply(link.content.as_mut().ok_or(NotApplicable)?),
             Self::Rename { rename, change, .. } => {

@@ -17,6 +17,7 @@ pub struct Author {
     owner: OwnerId,
     is_admin: bool,
     may_read: bool,
+    may_write: bool,
 }
 
 /// How many requests of one owner can wait for the store.
@@ -39,7 +40,7 @@ impl Default for WriteShares {
 
 impl Author {
     /// A visitor without an API key.
-    pub const ANONYMOUS: Self = Self { owner: OwnerId::ANONYMOUS, is_admin: false, may_read: false };
+    pub const ANONYMOUS: Self = Self { owner: OwnerId::ANONYMOUS, is_admin: false, may_read: false, may_write: false };
 
     /// A sender that may write links.
     pub fn writing(by: &Permit<WriteLinks>) -> Self {
@@ -57,7 +58,8 @@ impl Author {
 
     fn of(Identity { caller, .. }: &Identity) -> Self {
         let may_read = caller.scopes.allow(Scope::LinksRead) && caller.may_touch(caller.owner);
-        Self { owner: caller.owner, is_admin: caller.scopes.allow(Scope::Admin), may_read }
+        let may_write = caller.scopes.allow(Scope::LinksWrite) && caller.may_touch(caller.owner);
+        Self { owner: caller.owner, is_admin: caller.scopes.allow(Scope::Admin), may_read, may_write }
     }
 
     /// The owner of the new links.
@@ -68,6 +70,12 @@ impl Author {
     /// Whether the author has the scope `admin`.
     pub const fn is_admin(self) -> bool {
         self.is_admin
+    }
+
+    /// Whether the author can give a link a history: a creation time, clicks and further names. These are the authors
+    /// who could also rename it.
+    pub const fn may_restore(self) -> bool {
+        self.may_write
     }
 }
 

@@ -23,12 +23,12 @@ impl CreateLinks {
             }
             (_, outcome) => outcome?,
         };
-        if let Some(restored) = request.restored.filter(|restored| !restored.former_codes.is_empty()) {
-            let drawn_code = restored.drawn_code.filter(|code| *code != self.code(created.link.key));
+        if let Some(Restored { former_codes: Some(former_codes), drawn_code, by_admin, .. }) = request.restored {
+            let drawn_code = drawn_code.filter(|code| *code != self.code(created.link.key));
             // If one name is taken, the others are still reserved.
             let mut outcome = Ok(());
-            for name in restored.former_codes.into_iter().chain(drawn_code) {
-                outcome = outcome.and(self.restore_name(&mut created.link, name, restored.by_admin).await);
+            for name in former_codes.into_iter().chain(drawn_code) {
+                outcome = outcome.and(self.restore_name(&mut created.link, name, by_admin).await);
             }
             outcome?;
         }
@@ -128,7 +128,7 @@ impl CreateLinks {
         {
             return Ok(());
         }
-        let edit = |pointer| Edit::RestoreName { pointer, rename: rename.clone() };
+        let edit = |pointer| Edit::RestoreName { pointer, rename: rename.clone(), by_admin };
         if let Some(edited) = self.add_name(link, name, by_admin, edit).await? {
             *link = edited;
         }

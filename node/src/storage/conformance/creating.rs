@@ -5,7 +5,7 @@ use super::{
     with_everything,
 };
 use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
+use crate::domain::link::{Link, MAX_RESTORED_CLICKS};
 use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 pub(in crate::storage) async fn a_created_link_is_found_as_it_was_given(store: &dyn Store) {
@@ -136,6 +136,22 @@ pub(in crate::storage) async fn a_restored_link_keeps_its_creation_time_and_visi
     let outcomes = store.count_visits([1, 1, 2, 3].map(key).to_vec()).await.unwrap();
     assert_eq!(outcomes, [VisitOutcome::Counted, VisitOutcome::UsedUp, VisitOutcome::UsedUp, VisitOutcome::UsedUp]);
     assert_eq!(store.forget_idempotency_before(at(0)).await.unwrap(), 0, "the request is not as old as the link");
+}
+
+pub(in crate::storage) async fn starting_clicks_count_once_and_only_for_a_link_that_is_created(store: &dyn Store) {
+    let clicked = |clicks, link| NewLink { clicks, ..link };
+    let first = clicked(17, repeatable(new(1), "again", 1));
+    let (most, deleted) = (clicked(MAX_RESTORED_CLICKS, new(2)), NewLink { content: None, ..clicked(9, new(3)) });
+    let foreign = NewLink { owner: OwnerId(0), ..clicked(20, new(5)) };
+    let batch = vec![first.clone(), first.clone(), most, deleted, new(4), foreign, clicked(100, new(4))];
+    store.create(batch).await.unwrap();
+    store.create(vec![first, clicked(100, new(2))]).await.unwrap();
+    let most = i64::try_from(MAX_RESTORED_CLICKS).unwrap();
+    for (owner, expected) in [(None, &[(2, most), (5, 20), (1, 17)][..]), (Some(OwnerId(1)), &[(2, most), (1, 17)])] {
+        let listed = store.list_by_clicks(owner, None, 10).await.unwrap();
+        let listed: Vec<_> = listed.iter().map(|(link, clicks)| (link.key.get(), *clicks)).collect();
+        assert_eq!(listed, expected);
+    }
 }
 
 pub(in crate::storage) async fn a_deleted_link_can_be_restored_as_deleted(store: &dyn Store) {

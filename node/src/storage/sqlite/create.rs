@@ -1,7 +1,7 @@
 //! Creates many links in one transaction.
 //!
 //! The transaction holds SQLite's write lock, so nothing that it has read can change before it commits. A batch of any
-//! size takes at most four reads and five inserts, because each set of rows is one JSON parameter.
+//! size takes at most four reads and six inserts, because each set of rows is one JSON parameter.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,9 @@ use crate::domain::alias::Alias;
 use crate::domain::link::Link;
 use crate::domain::target_url::UrlHash;
 use crate::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
-use crate::storage::new_links::{Existing, Inserts, earlier_request, keys_to_find, names_to_find, target_hash};
+use crate::storage::new_links::{
+    Existing, Inserts, earlier_request, keys_to_find, names_to_find, starting_clicks, target_hash,
+};
 use crate::storage::{columns, link_row};
 
 type Transact<'a> = Transaction<'a, Sqlite>;
@@ -144,7 +146,11 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
         let (hash, created, at) = (hex::encode(request.request_hash), i64::from(*created), new.requested_at.get());
         json!([new.owner.0, request.key, hash, link.get(), created, at])
     });
-    let statements: [(&'static str, Vec<Value>); 5] = [
+    let total = |new: &NewLink| {
+        let owner = new.content.as_ref().map(|_| new.owner.0);
+        starting_clicks(new).map(|clicks| json!([new.key.get(), clicks, owner]))
+    };
+    let statements: [(&'static str, Vec<Value>); 6] = [
         (
             "INSERT INTO targets (owner_id, url_hash, key)
              SELECT value ->> 0, unhex(value ->> 1), value ->> 2 FROM json_each(?)",
@@ -159,6 +165,12 @@ async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result
             "INSERT INTO link_tags (owner_id, tag, created_at, key)
              SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)",
             links().flat_map(tags).collect(),
+        ),
+        (
+            "INSERT INTO click_totals (key, clicks, owner_id)
+             SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each(?) WHERE true
+             ON CONFLICT (key) DO UPDATE SET clicks = clicks + excluded.clicks, owner_id = excluded.owner_id",
+            links().filter_map(total).collect(),
         ),
         (
             "INSERT INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)

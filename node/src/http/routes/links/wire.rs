@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::rules::{self, RuleBody};
 use crate::domain::disabled::Disabled;
 use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent, VisitLimit};
+use crate::domain::link::{Link, LinkContent, MAX_RESTORED_CLICKS, VisitLimit};
 use crate::domain::redirect::RedirectOptions;
 use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
@@ -94,7 +94,7 @@ pub(in crate::http) struct DisabledBody {
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct RestoreRequest {
-    /// When it was created, RFC 3339. Ignored unless the key has the scope `admin`.
+    /// When it was created, RFC 3339. Ignored unless the key has the scope `links:write`.
     #[schema(format = DateTime)]
     created_at: Option<String>,
     /// How often it was followed. Requires `max_visits`.
@@ -103,12 +103,16 @@ pub(in crate::http) struct RestoreRequest {
     deleted: Option<bool>,
     /// The generated code that it had in addition to its alias.
     drawn_code: Option<String>,
-    /// Its earlier names, if it was renamed. This needs the scope `admin`.
+    /// Its other names: at most 10, or 100 with the scope `admin`. This needs the scope `links:write`.
     #[serde(skip_serializing_if = "Option::is_none")]
     former_codes: Option<Vec<String>>,
     /// The hash of its password, from a list with `password_hashes=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     password_hash: Option<String>,
+    /// The clicks with which its total starts. They count for no day. This needs the scope `links:write`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(maximum = 1_000_000_000_000_u64)]
+    clicks: Option<u64>,
 }
 
 /// A change to a link. Fields left out stay as they are.
@@ -357,16 +361,24 @@ impl RestoreRequest {
     }
 
     fn validate(self, author: Author) -> Result<Restored, Problem> {
-        // Otherwise, a link could list the names of others, and get them at the next import.
-        if self.former_codes.is_some() && !author.is_admin() {
-            let detail = "only an API key with the scope `admin` can restore the former names of a link";
-            return Err(Problem::field(ProblemKind::Forbidden, "restore.former_codes", detail));
+        let given = [("restore.former_codes", self.former_codes.is_some()), ("restore.clicks", self.clicks.is_some())];
+        if let Some((field, _)) = given.into_iter().find(|(_, is_given)| *is_given && !author.may_restore()) {
+            let detail = "only an API key with the scope `links:write` can restore the names and clicks of a link";
+            return Err(Problem::field(ProblemKind::Forbidden, field, detail));
         }
-        let former_codes = self.former_codes.iter().flatten().map(|name| parse_field("restore.former_codes", name));
+        let clicks = self.clicks.unwrap_or(0);
+        if clicks > MAX_RESTORED_CLICKS {
+            let detail = format!("use a number from 0 to {MAX_RESTORED_CLICKS}");
+            return Err(Problem::field(ProblemKind::InvalidField, "restore.clicks", detail));
+        }
+        let parse_names = |names: Vec<String>| -> Result<Vec<_>, Problem> {
+            names.iter().map(|name| parse_field("restore.former_codes", name)).collect()
+        };
         Ok(Restored {
-            created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.is_admin()),
+            created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.may_restore()),
             drawn_code: parse_optional("restore.drawn_code", self.drawn_code)?,
-            former_codes: former_codes.collect::<Result<_, _>>()?,
+            former_codes: self.former_codes.map(parse_names).transpose()?,
+            clicks,
             by_admin: author.is_admin(),
         })
     }

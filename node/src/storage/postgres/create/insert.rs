@@ -3,11 +3,11 @@
 use sqlx::PgConnection;
 
 use crate::storage::link_row::{self, Cell, Cells};
-use crate::storage::new_links::Inserts;
+use crate::storage::new_links::{Inserts, starting_clicks};
 use crate::storage::postgres::row::{self, Statement, owner_id};
 
 /// The number of the parameter for the first of [`link_row::columns`].
-const FIRST_COLUMN: usize = 14;
+const FIRST_COLUMN: usize = 15;
 
 static INSERT: Statement = Statement::new(|| statement(""));
 /// If another owner has created `shop` since the read, `shop/login` must not be inserted. So the names in the last
@@ -34,8 +34,9 @@ fn statement(more_aliases: &str) -> String {
     format!(
         "
     WITH input AS MATERIALIZED (
-        SELECT * FROM unnest($9::bigint[], $10::bigint[], $11::integer[], $12::integer[], $13::bigint[], {arrays})
-             AS input (key, created_at, owner_id, nonce, hash, {names})
+        SELECT * FROM unnest($9::bigint[], $10::bigint[], $11::integer[], $12::integer[], $13::bigint[], $14::bigint[],
+                             {arrays})
+             AS input (key, created_at, owner_id, nonce, hash, clicks, {names})
     ), reusable AS (
         INSERT INTO targets (hash, key) SELECT hash, key FROM input WHERE hash IS NOT NULL ORDER BY hash
     ), named AS (
@@ -43,6 +44,10 @@ fn statement(more_aliases: &str) -> String {
     ), tagged AS (
         INSERT INTO link_tags (owner_id, tag, created_at, key)
         SELECT owner_id, tag, created_at, key FROM input, unnest(string_to_array(tags, ',')) AS tag
+    ), clicked AS (
+        INSERT INTO click_totals AS held (key, clicks, owner_id)
+        SELECT key, clicks, CASE WHEN url IS NOT NULL THEN owner_id END FROM input WHERE clicks IS NOT NULL ORDER BY key
+        ON CONFLICT (key) DO UPDATE SET clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id
     ), requested AS (
         INSERT INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)
         SELECT * FROM unnest($1::integer[], $2::text[], $3::bytea[], $4::bigint[], $5::boolean[], $6::bigint[])
@@ -75,7 +80,8 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
         .bind(links().map(|new| new.created_at.get()).collect::<Vec<i64>>())
         .bind(links().map(|new| owner_id(new.owner)).collect::<Vec<i32>>())
         .bind(column(links().map(|new| new.nonce)))
-        .bind(column(inserts.links.iter().map(|(_, hash)| *hash)));
+        .bind(column(inserts.links.iter().map(|(_, hash)| *hash)))
+        .bind(column(links().map(starting_clicks)));
     let rows: Vec<Cells<'_>> = links().map(link_row::of_new).collect();
     for (index, (_, kind)) in link_row::columns().iter().enumerate() {
         let cells = rows.iter().map(|row| &row[index].1);
