@@ -10,6 +10,7 @@ mod ids;
 mod links;
 mod moving;
 mod pools;
+mod reading;
 mod serve;
 
 use std::ffi::OsString;
@@ -31,6 +32,7 @@ pub use links::{
 };
 pub use moving::MoveArgs;
 pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
+pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
 
 const EXAMPLES: &str = "\

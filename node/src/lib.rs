@@ -13,6 +13,7 @@
 //!   [`redis_server`]
 //! - [`problem`]: the errors of the use cases, as clients receive them
 //! - [`http`], [`resp`], [`admin`], [`tasks`]: the entry points
+//! - [`import`]: reads people's files of links, for the command and the page
 //! - [`client`]: the commands that talk to a server over HTTP
 //! - [`config`], [`cli`], [`telemetry`], [`metrics`], [`lifecycle`], [`data_dir`], [`keys_file`], [`hosts_file`]:
 //!   configuration and operation of the process
@@ -32,6 +33,7 @@ pub mod domain;
 pub mod hosts_file;
 pub mod http;
 pub mod ids;
+pub mod import;
 pub mod keys_file;
 pub mod lifecycle;
 pub mod limits;

@@ -8,6 +8,7 @@ use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::client::ClientArgs;
+use super::reading::ReadingArgs;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -17,7 +18,8 @@ Examples:
 const IMPORT_EXAMPLES: &str = "\
 To continue an interrupted import, run the same command again. Examples:
   stint links import urls.txt --results codes.ndjson
-  stint links import bitly-export.csv
+  stint links import bitly-export.csv --dry-run
+  stint links import links.xlsx --dates day-first --column 'Poster code=alias'
   zcat links.ndjson.gz | stint links import - --format ndjson";
 
 const EXPORT_EXAMPLES: &str = "\
@@ -137,9 +139,15 @@ pub struct ImportArgs {
     /// The file for the progress, to continue an interrupted import [default: FILE.stint-import; none for -]
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Restore exported links with their codes, visit counts, expiry and creation times (CSV always keeps codes)
+    /// Restore exported links with their codes, visit counts, expiry and creation times (other files always keep codes)
     #[arg(long)]
     pub keep_codes: bool,
+    /// Show what each column becomes, what is dropped and which rows would be refused, and create nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// How to read the input.
+    #[command(flatten)]
+    pub reading: ReadingArgs,
     /// The server to connect to.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -167,6 +175,12 @@ pub enum ImportFormat {
     Csv,
     /// One JSON object per line, as `links export` writes.
     Ndjson,
+    /// A JSON array, or the pages of the API of Shlink, Kutt, Bitly or YOURLS.
+    Json,
+    /// An Excel workbook.
+    Xlsx,
+    /// A dump of MySQL or MariaDB with the table of YOURLS or Kutt.
+    Sql,
 }
 
 /// A file, or stdin or stdout.

@@ -4,22 +4,19 @@
 //! next request may have been sent. They are sent again with the same idempotency keys. This creates no second link, as
 //! long as the server remembers the keys.
 
+mod earlier;
 mod input;
-mod lines;
+mod plan;
 mod request;
 mod results;
-mod shape;
+mod rows;
 mod state;
-mod table;
 
-use std::io;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, ensure};
-use futures_util::FutureExt;
-use futures_util::stream::{Stream, StreamExt, try_unfold};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::error::ClientError;
@@ -27,18 +24,18 @@ use super::http::{ApiClient, PATIENT};
 use super::table::printable;
 use super::{Connection, Console};
 use crate::cli::ImportArgs;
+use crate::import::{Layout, Outcome, Reader, Record, Row, Summary};
 use crate::ports::clock::{Clock, SystemClock};
 use crate::ports::entropy::{OsEntropy, random_128};
 
-use input::Input;
-use lines::LineReader;
-use request::{Row, RowResult};
+use input::{Input, on_thread};
+use plan::Plan;
 use results::Results;
-use shape::Shape;
+use rows::Rows;
 use state::State;
 
-/// No further row is added to a request with so many bytes. By default, nginx accepts 1 MiB.
-const MAX_REQUEST: usize = 512 << 10;
+/// The width of the progress bar, in characters.
+const BAR: usize = 20;
 /// The usual exit code of a program that was stopped by SIGINT.
 const EXIT_INTERRUPTED: u8 = 130;
 
@@ -50,6 +47,11 @@ struct Import {
     results: Option<Results>,
     /// Whether an earlier run may have created links.
     resumed: bool,
+    /// Whether an earlier release began the import.
+    is_of_earlier_release: bool,
+    layout: Layout,
+    /// How many rows will get a result. `None` for a stream.
+    total: Option<u64>,
 }
 
 /// Returns when the process receives SIGINT or SIGTERM.
@@ -69,62 +71,83 @@ pub(super) async fn run(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<ExitCode> {
+    let mut interrupted = pin!(interrupted());
+    let begun = tokio::select! {
+        biased;
+        () = &mut interrupted => None,
+        begun = begin(args, connection, console) => Some(begun),
+    };
+    console.show_progress("");
+    let (mut import, mut rows) = match begun.transpose()? {
+        Some(Begun::Import(begun)) => *begun,
+        Some(Begun::DryRun(code)) => return Ok(code),
+        None => return Ok(ExitCode::from(EXIT_INTERRUPTED)),
+    };
+    let end = tokio::select! {
+        biased;
+        () = interrupted => None,
+        result = import.run(&mut rows, console) => Some(result),
+    };
+    console.show_progress("");
+    import.layout = rows.last_layout().unwrap_or(import.layout);
+    import.finish(end, console)
+}
+
+/// How a command goes on after it has looked at its input.
+enum Begun {
+    Import(Box<(Import, Rows)>),
+    DryRun(ExitCode),
+}
+
+/// Previews the input, and finds the progress of an earlier run. It creates nothing.
+async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<Begun> {
     let client = connection.client(PATIENT)?;
-    let input = Input::open(&args.input, args.state.is_some()).await?;
+    let mut input = Input::open(&args.input, args.state.is_some()).await?;
     // A pipe with a file name gets no state file, because it can't be read again.
     let state_path = args.state.clone().or_else(|| args.state_path().filter(|_| input.length.is_some()));
     input::check_outputs(&args.input, args.results.as_deref(), state_path.as_deref())?;
-    let mut lines = LineReader::new(input.reader);
-    let shape = Shape::find(args.format, &mut lines).await?;
-    ensure!(
-        shape.has_codes() || !args.keep_codes,
-        "--keep-codes only works with NDJSON and CSV, because other input has no codes: remove it, or set --format"
-    );
-    let new = State::new(random_128(&OsEntropy), &connection.place, input.identity, shape.name(), args);
+    let is_of_earlier_release = state_path.as_deref().is_some_and(State::is_of_earlier_release);
+    let plan = Plan::make(args, &mut input, &client, is_of_earlier_release, console).await?;
+    if args.dry_run {
+        return plan.show(&input, console).await.map(Begun::DryRun);
+    }
+    let (options, total) = plan.approve(console)?;
+    let all = input.take_all().context("cannot read the input")?;
+    let reader = on_thread(move || Reader::open(all, &options)).await??;
+    let layout = reader.layout();
+    if total != Some(0) {
+        plan::check_keep_codes(args, &layout)?;
+    }
+    let new = State::new(random_128(&OsEntropy), &connection.place, input.identity, layout.format.name(), args);
     let earlier = state_path.as_deref().map(|path| new.find_earlier(path)).transpose()?.flatten();
     let resumed = earlier.is_some();
     if let Some(earlier) = &earlier {
         if earlier.line > 0 {
-            console.note(format_args!("continuing after line {}", earlier.line));
+            console.note(format_args!("continuing after {} {}", layout.unit, earlier.line));
         }
         if let Some(warning) = earlier.warning(SystemClock.unix_ms()) {
             console.note(warning);
         }
     }
+    if is_of_earlier_release && !layout.columns.is_empty() {
+        console.note(earlier::WARNING);
+    }
     let kept = earlier.as_ref().and_then(|earlier| earlier.results_length);
     let results = args.results.as_deref().map(|path| Results::open(path, kept)).transpose()?;
-    if let Shape::Table(table) = &shape
-        && !table.ignored.is_empty()
-    {
-        console.note(format_args!("columns not imported: {}", printable(&table.ignored.join(", "))));
-    }
-    let mut import = Import { client, state: earlier.unwrap_or(new), state_path, results, resumed };
-    lines.skip(import.state.offset).await.context("cannot read the input")?;
-    let (shape, keep_codes) = (&shape, args.keep_codes);
-    let rows = pin!(try_unfold(lines, |mut lines| async move {
-        let line = shape.next_row(&mut lines).await?;
-        Ok::<_, io::Error>(line.map(|line| (Row::read(line, shape, keep_codes), lines)))
-    }));
-    let end = tokio::select! {
-        biased;
-        () = interrupted() => None,
-        result = import.run(rows, input.length, console) => Some(result),
-    };
-    console.show_progress("");
-    import.finish(end, console)
+    let state = earlier.unwrap_or(new);
+    let rows = Rows::read(reader, state.offset)?;
+    let import = Import { client, state, state_path, results, resumed, is_of_earlier_release, layout, total };
+    Ok(Begun::Import(Box::new((import, rows))))
 }
 
 impl Import {
-    async fn run(
-        &mut self,
-        mut rows: impl Stream<Item = io::Result<Row>> + Unpin,
-        length: Option<u64>,
-        console: &mut Console<'_>,
-    ) -> anyhow::Result<()> {
+    async fn run(&mut self, rows: &mut Rows, console: &mut Console<'_>) -> anyhow::Result<()> {
         // Save the state before the first request, so that a run after a crash uses the same idempotency keys.
         self.save()?;
         loop {
-            let request = self.next_rows(&mut rows).await.context("cannot read the input")?;
+            console.show_progress(progress(&self.state.tally, self.total));
+            // If the import can be resumed, the same lines must be in the same request each time.
+            let request = rows.next_request(self.state.jobs, self.state_path.is_some()).await?;
             if request.is_empty() {
                 return Ok(());
             }
@@ -132,52 +155,41 @@ impl Import {
             while !left.is_empty() {
                 left = &left[self.create(left).await?..];
                 self.save()?;
-                let State { tally, offset, .. } = &self.state;
-                let percent = length.map(|length| format!(" ({} %)", offset * 100 / length.max(1)));
-                console.show_progress(format_args!("{tally}{}", percent.unwrap_or_default()));
             }
         }
-    }
-
-    /// Reads the rows for one request. Returns none at the end of the input.
-    async fn next_rows(&self, rows: &mut (impl Stream<Item = io::Result<Row>> + Unpin)) -> io::Result<Vec<Row>> {
-        let (mut request, mut size) = (Vec::new(), 0);
-        while request.len() < self.state.jobs && size < MAX_REQUEST {
-            // The first lines of a slow stream don't wait for later ones. If the import can be resumed, the same lines
-            // must be in the same request each time.
-            let may_wait = request.is_empty() || self.state_path.is_some();
-            let next = if may_wait { rows.next().await } else { rows.next().now_or_never().flatten() };
-            let Some(row) = next.transpose()? else { break };
-            size += row.line.bytes.len();
-            request.push(row);
-        }
-        Ok(request)
     }
 
     /// Creates the links of these rows and records the results. Returns how many rows are finished. The others were not
     /// processed, and belong into the next request.
     async fn create(&mut self, rows: &[Row]) -> anyhow::Result<usize> {
-        let links: Vec<_> = rows.iter().filter_map(|row| row.link.as_ref().ok()?.as_ref()).collect();
-        let mut results = Vec::new().into_iter();
+        let nothing = Record::default();
+        let holds_place = |row: &Row| self.is_of_earlier_release && earlier::has_sent(row, &self.layout);
+        let sent: Vec<Option<&Record>> =
+            rows.iter().map(|row| row.link.iter().flatten().next().or(holds_place(row).then_some(&nothing))).collect();
+        let links: Vec<_> = sent.iter().copied().flatten().collect();
+        let mut results = Vec::new();
         if !links.is_empty() {
-            let idempotency_key = format!("import-{}-{}", self.state.import_id, rows[0].line.number);
-            results = request::create(&self.client, &idempotency_key, &links).await?.into_iter();
-        }
-        let mut finished = 0;
-        for row in rows {
-            let result = match &row.link {
-                Ok(None) => None,
-                Err(problem) => Some(RowResult::Failed { problem: problem.clone() }),
-                Ok(Some(_)) => match results.next() {
-                    None => break,
-                    result => result,
-                },
-            };
-            if let Some(result) = &result {
-                self.state.tally.add(row.line.number, result);
-                self.results.as_mut().map_or(Ok(()), |file| file.write(&row.entry(result)))?;
+            let idempotency_key = format!("import-{}-{}", self.state.import_id, rows[0].line);
+            results = request::create(&self.client, &idempotency_key, &links).await?;
+            if self.is_of_earlier_release {
+                earlier::find_created(&self.client, &idempotency_key, &links, &mut results).await?;
             }
-            (self.state.line, self.state.offset) = (row.line.number, row.line.end);
+        }
+        let (mut results, mut finished) = (results.into_iter(), 0);
+        for (row, sent) in rows.iter().zip(sent) {
+            let result = match sent.map(|_| results.next()) {
+                Some(None) => break,
+                result => result.flatten(),
+            };
+            let outcome = match &row.link {
+                Err(refusal) => Some(Outcome::Refused(refusal.clone())),
+                Ok(link) => result.filter(|_| link.is_some()).map(|result| result.into_outcome(row)),
+            };
+            self.state.tally.add(row, outcome.as_ref());
+            if let (Some(outcome), Some(file)) = (&outcome, &mut self.results) {
+                file.write(&row.entry(outcome))?;
+            }
+            (self.state.line, self.state.offset) = (row.line, row.end);
             finished += 1;
         }
         ensure!(finished > 0, "the server returned no results; is it a Stint server?");
@@ -193,9 +205,12 @@ impl Import {
 
     /// Reports the result. `end` is `None` if the import was interrupted.
     fn finish(self, end: Option<anyhow::Result<()>>, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
-        let Self { state: State { line, tally, .. }, state_path, resumed, .. } = self;
-        for (line, detail) in &tally.first_refusals {
-            console.note(format_args!("line {line}: {}", printable(detail)));
+        let Self { state: State { line, tally, .. }, state_path, resumed, layout, .. } = self;
+        if line > 0 {
+            tally.report(&layout).iter().for_each(|line| console.note(printable(line)));
+        }
+        if let more @ 1.. = tally.refused.saturating_sub(tally.first_refusals.len() as u64) {
+            console.note(format_args!("{more} more were refused; the file of --results has them all"));
         }
         let how_to_continue = how_to_continue(line, state_path.is_some());
         let remove_state = || match &state_path {
@@ -219,6 +234,15 @@ impl Import {
             Some(Err(cause)) => Err(anyhow!("{cause:#}; {how_to_continue}")),
         }
     }
+}
+
+/// A bar with the counts so far, short enough for a terminal of 80 columns.
+fn progress(summary: &Summary, total: Option<u64>) -> String {
+    let Some(total) = total else { return summary.to_string() };
+    let done = summary.created + summary.reused + summary.refused;
+    let percent = usize::try_from(done * 100 / total.max(1)).unwrap_or(100).min(100);
+    let bar = "#".repeat(percent * BAR / 100);
+    format!("[{bar:-<BAR$}] {percent:>3} %  {done} of {total}, {} refused", summary.refused)
 }
 
 /// Whether this error of the first request proves that no link was created.

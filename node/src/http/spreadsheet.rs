@@ -3,32 +3,28 @@
 //!
 //! In many countries, Excel separates cells by semicolons. It then begins a new cell even at a semicolon within a text.
 
+use crate::import::formula::{begins_formula, needs_quote};
+
 /// Puts a quote before what a spreadsheet would take for a formula.
 pub(super) fn safe(cell: &str) -> String {
-    let quote = if begins_formula(cell) { "'" } else { "" };
-    format!("{quote}{}", replace_separators(cell, ";'"))
+    let quote = if needs_quote(cell) { "'" } else { "" };
+    format!("{quote}{}", replace_separators(cell, ";'", needs_quote))
 }
 
 /// The same for a URL, which a quote would change. An encoded semicolon leads to the same page.
 pub(super) fn safe_url(url: &str) -> String {
-    replace_separators(url, "%3B")
+    replace_separators(url, "%3B", begins_formula)
 }
 
 /// Replaces each semicolon before a formula.
-fn replace_separators(cell: &str, replacement: &str) -> String {
+fn replace_separators(cell: &str, replacement: &str, is_formula: fn(&str) -> bool) -> String {
     let mut parts = cell.split(';');
     let mut replaced = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        replaced.push_str(if begins_formula(part) { replacement } else { ";" });
+        replaced.push_str(if is_formula(part) { replacement } else { ";" });
         replaced.push_str(part);
     }
     replaced
-}
-
-fn begins_formula(text: &str) -> bool {
-    // The last four are what Japanese and Chinese keyboards write.
-    const FORMULA: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
-    text.trim_start_matches(|c: char| c.is_whitespace() || c == '"').starts_with(FORMULA)
 }
 
 #[cfg(test)]

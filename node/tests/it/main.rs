@@ -29,6 +29,8 @@ mod id_commands;
 mod id_faults;
 mod ids;
 mod import_csv;
+mod import_products;
+mod import_reader;
 mod limits;
 mod links;
 mod migrations;

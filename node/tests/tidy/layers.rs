@@ -8,13 +8,14 @@ use crate::source::{Name, Source, crate_of};
 
 /// The modules of `node`, and which others each may use. If you add a module, add it here. `lib` and `app`, which
 /// connects the others, may use all of them.
-const LAYERS: [(&str, &[&str]); 27] = [
+const LAYERS: [(&str, &[&str]); 28] = [
     ("domain", &[]),
     ("ports", &["domain"]),
     ("batch", &["ports"]),
     ("shares", &["domain"]),
     ("service", &["domain", "ports", "batch", "shares", "cache::memory", "keys_file", "metrics::KeyMetrics"]),
     ("problem", &["domain", "ports", "batch", "shares", "service"]),
+    ("import", &["domain"]),
     ("keys_file", &["domain", "ports", "metrics"]),
     ("hosts_file", &["domain", "ports", "metrics"]),
     ("redis_server", &["config::RedisUrl", "ports"]),
@@ -39,6 +40,7 @@ const LAYERS: [(&str, &[&str]); 27] = [
             "clicks::Profile",
             "clicks::Target",
             "clicks::Visit",
+            "import",
             "metrics",
             "telemetry",
         ],
@@ -46,13 +48,13 @@ const LAYERS: [(&str, &[&str]); 27] = [
     ("resp", &["domain", "service", "problem", "metrics"]),
     ("admin", &["service", "metrics", "lifecycle", "telemetry"]),
     ("tasks", &["domain", "ports", "batch", "service", "metrics"]),
-    // A client depends only on the HTTP API, and not on the server's code. They share the list of shorteners.
-    ("client", &["cli", "config", "domain::hosts::is_shortener", "ports"]),
+    // A client depends only on the HTTP API, and not on the server's code. They share the reader for imports.
+    ("client", &["cli", "config", "import", "ports"]),
     ("metrics", &[]),
     ("lifecycle", &["ports"]),
     ("config", &["domain::target_url"]),
     ("telemetry", &["config", "ports"]),
-    ("cli", &["config"]),
+    ("cli", &["config", "import"]),
     ("data_dir", &["domain", "ports"]),
     ("main", &["program"]),
     ("program", &["app", "cli", "client", "config", "http", "keys_file", "lifecycle", "ports", "telemetry"]),

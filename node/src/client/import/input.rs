@@ -1,27 +1,49 @@
 //! Opens the input of an import: a file, or a stream that can be read only once.
 
-use std::fs::{self, Metadata};
-use std::io::{self, Cursor};
+use std::fs::{self, File, Metadata};
+use std::io::{self, Cursor, Read, Seek};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf, absolute};
+use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
+use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use tokio::fs::File;
-use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 use crate::cli::StdioPath;
 
 /// The number of bytes at the beginning that identify an input.
-const HEAD: u64 = 64 << 10;
+const HEAD: usize = 64 << 10;
+/// How much of a stream is previewed, if it arrives within so much time after its first byte.
+const PREVIEWED: usize = 4 << 20;
+const PREVIEW_TIME: Duration = Duration::from_millis(300);
 
 /// An opened input.
 pub(super) struct Input {
-    pub(super) reader: Box<dyn AsyncBufRead + Send + Unpin>,
+    /// What can be read before the import begins: all of a file, or the beginning of a stream.
+    pub(super) sample: Sample,
+    /// What comes after that.
+    rest: Option<Box<dyn Read + Send>>,
     /// The size of a regular file in bytes. `None` for a stream.
     pub(super) length: Option<u64>,
     pub(super) identity: Identity,
+}
+
+/// Bytes that can be read several times, but only by one reader at a time.
+#[derive(Debug, Clone)]
+pub(super) enum Sample {
+    File(Arc<File>),
+    Memory(Bytes),
+}
+
+/// The pieces of a stream, as a thread reads them.
+struct Pieces {
+    current: Bytes,
+    next: mpsc::Receiver<io::Result<Vec<u8>>>,
 }
 
 /// Recognises an input when an import is resumed.
@@ -31,51 +53,123 @@ pub(super) struct Identity {
     head_sha256: [u8; 32],
 }
 
+/// Does blocking work. The runtime's own threads for that would keep an interrupted process from ending.
+pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    let (sender, result) = oneshot::channel();
+    std::thread::Builder::new().name("import".to_owned()).spawn(move || drop(sender.send(work())))?;
+    result.await.map_err(io::Error::other)
+}
+
 impl Input {
-    /// Opens a file or stdin. If `identifiable` is false, it reads only what a stream has sent so far, so that the
-    /// first lines can be processed at once. Otherwise it reads enough to recognise the input later.
+    /// Opens a file or stdin. If `identifiable` is false, it doesn't wait long for a stream, so that the first lines
+    /// can be processed at once. Otherwise it reads enough to recognise the input later.
     pub(super) async fn open(path: &StdioPath, identifiable: bool) -> anyhow::Result<Self> {
-        match path {
-            StdioPath::Stdio => Self::new(tokio::io::stdin(), None, identifiable).await.context("cannot read stdin"),
-            StdioPath::File(path) => {
-                let opened = async {
-                    let file = File::open(path).await?;
-                    let length = Some(file.metadata().await?).filter(Metadata::is_file).map(|metadata| metadata.len());
-                    Self::new(file, length, identifiable || length.is_some()).await
-                };
-                opened.await.with_context(|| format!("cannot read {}", path.display()))
-            }
-        }
+        let StdioPath::File(path) = path else {
+            return Self::of_stream(io::stdin(), identifiable).await.context("cannot read stdin");
+        };
+        let opened = async {
+            let file = tokio::fs::File::open(path).await?.into_std().await;
+            let Some(length) = Some(file.metadata()?).filter(Metadata::is_file).map(|metadata| metadata.len()) else {
+                return Self::of_stream(file, identifiable).await;
+            };
+            let mut head = Vec::new();
+            (&file).take(HEAD as u64).read_to_end(&mut head)?;
+            let identity = Identity::new(Some(length), &head);
+            Ok(Self { sample: Sample::File(Arc::new(file)), rest: None, length: Some(length), identity })
+        };
+        opened.await.with_context(|| format!("cannot read {}", path.display()))
     }
 
-    async fn new(
-        mut source: impl AsyncRead + Send + Unpin + 'static,
-        length: Option<u64>,
-        identifiable: bool,
-    ) -> io::Result<Self> {
-        let mut head = Vec::new();
-        if identifiable {
-            (&mut source).take(HEAD).read_to_end(&mut head).await?;
+    async fn of_stream(stream: impl Read + Send + 'static, identifiable: bool) -> io::Result<Self> {
+        let mut next = read_pieces(stream)?;
+        let (mut head, mut deadline) = (Vec::new(), None);
+        // An import that can be resumed must see the same sample each time.
+        let wanted = if identifiable { HEAD } else { PREVIEWED };
+        while head.len() < wanted {
+            let piece = match deadline {
+                Some(deadline) => timeout_at(deadline, next.recv()).await,
+                None => Ok(next.recv().await),
+            };
+            match piece {
+                Ok(Some(piece)) => head.extend(piece?),
+                Ok(None) => {
+                    let identity = Identity::new(None, &head);
+                    return Ok(Self { sample: Sample::Memory(head.into()), rest: None, length: None, identity });
+                }
+                Err(_) => break,
+            }
+            deadline = deadline.or_else(|| (!identifiable).then(|| Instant::now() + PREVIEW_TIME));
         }
-        let identity = Identity::new(length, &head);
-        let mut reader = BufReader::new(Cursor::new(head).chain(source));
-        let utf16: Option<fn([u8; 2]) -> u16> = match reader.fill_buf().await? {
-            [0xFF, 0xFE, ..] => Some(u16::from_le_bytes),
-            [0xFE, 0xFF, ..] => Some(u16::from_be_bytes),
-            _ => None,
-        };
-        let Some(read_unit) = utf16 else { return Ok(Self { reader: Box::new(reader), length, identity }) };
-        // Spreadsheets save "Unicode text" as UTF-16. They have a million rows at most, so the text fits into memory.
-        let mut bytes = Vec::new();
-        reader.read_to_end(&mut bytes).await?;
-        let units = bytes.chunks_exact(2).map(|unit| read_unit([unit[0], unit[1]]));
-        let text: Result<String, _> = char::decode_utf16(units).collect();
-        let text = text.map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "the input is not valid UTF-16"))?;
-        Ok(Self {
-            length: length.map(|_| text.len() as u64),
-            reader: Box::new(Cursor::new(text.into_bytes())),
-            identity,
-        })
+        let mut current = Bytes::from(head);
+        let head = &current[..current.len().min(wanted)];
+        let identity = Identity::new(None, head);
+        // Half a line could be misread.
+        let whole = head.iter().rposition(|byte| b"\r\n".contains(byte)).map_or(head.len(), |end| end + 1);
+        let sample = Sample::Memory(current.split_to(whole));
+        Ok(Self { sample, rest: Some(Box::new(Pieces { current, next })), length: None, identity })
+    }
+
+    /// Whether the sample is the whole input.
+    pub(super) fn is_whole(&self) -> bool {
+        self.rest.is_none()
+    }
+
+    /// Copies a stream to a temporary file, so that all of it can be previewed.
+    pub(super) async fn keep_whole(&mut self) -> io::Result<()> {
+        if !self.is_whole() {
+            let (mut all, mut file) = (self.take_all()?, tempfile::tempfile()?);
+            let copied = on_thread(move || io::copy(&mut all, &mut file).map(|_| file)).await??;
+            self.sample = Sample::File(Arc::new(copied));
+        }
+        Ok(())
+    }
+
+    /// The whole input. It must be read on a thread that may block.
+    pub(super) fn take_all(&mut self) -> io::Result<Box<dyn Read + Send>> {
+        let rest = self.rest.take().unwrap_or_else(|| Box::new(io::empty()));
+        Ok(Box::new(self.sample.open()?.chain(rest)))
+    }
+}
+
+impl Sample {
+    /// Begins to read it again.
+    pub(super) fn open(&self) -> io::Result<Box<dyn Read + Send>> {
+        match self {
+            Self::File(file) => {
+                let mut file = file.try_clone()?;
+                file.rewind()?;
+                Ok(Box::new(file))
+            }
+            Self::Memory(bytes) => Ok(Box::new(Cursor::new(bytes.clone()))),
+        }
+    }
+}
+
+/// Reads a stream on a thread, which ends with the stream or when nobody wants its pieces.
+fn read_pieces(mut stream: impl Read + Send + 'static) -> io::Result<mpsc::Receiver<io::Result<Vec<u8>>>> {
+    let (sender, pieces) = mpsc::channel(4);
+    std::thread::Builder::new().name("import-input".to_owned()).spawn(move || {
+        let mut buffer = vec![0; HEAD];
+        loop {
+            let piece = match stream.read(&mut buffer) {
+                Ok(0) => return,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                result => result.map(|length| buffer[..length].to_vec()),
+            };
+            if sender.blocking_send(piece).is_err() {
+                return;
+            }
+        }
+    })?;
+    Ok(pieces)
+}
+
+impl Read for Pieces {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.current.is_empty() {
+            self.current = self.next.blocking_recv().transpose()?.unwrap_or_default().into();
+        }
+        (&mut self.current).reader().read(buffer)
     }
 }
 

@@ -1,6 +1,5 @@
 //! The progress of an import, saved next to its input so that an interrupted import can be resumed.
 
-use std::fmt;
 use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
@@ -9,14 +8,12 @@ use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 
 use super::input::Identity;
-use super::request::RowResult;
 use crate::cli::ImportArgs;
 use crate::client::atomic_file::AtomicFile;
+use crate::import::Summary;
 
 /// How long a server remembers an idempotency key.
 const KEY_LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
-/// The maximum number of refused lines to show.
-const SHOWN: usize = 5;
 
 /// The state of an import. All lines up to `line` are finished.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -28,6 +25,9 @@ pub(super) struct State {
     input: Identity,
     format: String,
     keep_codes: bool,
+    /// The flags that say how to read the input. `None` if a release without them began the import.
+    #[serde(default)]
+    reading: Option<String>,
     /// The number of the last finished line, starting with 1.
     pub(super) line: u64,
     /// The size of the input up to the end of that line, in bytes.
@@ -38,17 +38,7 @@ pub(super) struct State {
     pub(super) progress_unix_ms: u64,
     /// The maximum number of rows in a request. After an interruption, so many rows after `line` may have been sent.
     pub(super) jobs: usize,
-    pub(super) tally: Tally,
-}
-
-/// The number of lines for each result.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Tally {
-    created: u64,
-    reused: u64,
-    pub(super) refused: u64,
-    /// The line numbers of the first refused lines, with the reasons.
-    pub(super) first_refusals: Vec<(u64, String)>,
+    pub(super) tally: Summary,
 }
 
 impl State {
@@ -60,13 +50,20 @@ impl State {
             input,
             format: format.to_owned(),
             keep_codes: args.keep_codes,
+            reading: Some(args.reading.to_string()),
             line: 0,
             offset: 0,
             results_length: args.results.as_ref().map(|_| 0),
             progress_unix_ms: 0,
             jobs: args.jobs,
-            tally: Tally::default(),
+            tally: Summary::default(),
         }
+    }
+
+    /// Whether the file at `path` is from a release that kept less of each row, and so sent other requests.
+    pub(super) fn is_of_earlier_release(path: &Path) -> bool {
+        let state = fs::read(path).ok().and_then(|json| serde_json::from_slice::<Self>(&json).ok());
+        state.is_some_and(|state| state.reading.is_none())
     }
 
     /// A warning if the import is resumed at `unix_ms` and the server has forgotten its idempotency keys. Some links
@@ -115,6 +112,11 @@ impl State {
             (self.place == asked.place, format!("into {}", self.place), "continue it there"),
             (self.keep_codes == asked.keep_codes, with(self.keep_codes, "--keep-codes"), same_flags),
             (self.format == asked.format, "with another --format".to_owned(), same_flags),
+            (
+                self.reading.is_none() || self.reading == asked.reading,
+                "with other flags for reading its input".to_owned(),
+                same_flags,
+            ),
             (has_results == asked.results_length.is_some(), with(has_results, "--results"), same_flags),
         ];
         checks.into_iter().find(|(is_same, ..)| !is_same).map(|(_, what, advice)| (what, advice))
@@ -130,31 +132,6 @@ impl State {
         saved.with_context(|| {
             format!("cannot write the state file {} (to use another one, set --state)", path.display())
         })
-    }
-}
-
-impl Tally {
-    /// Counts a line.
-    pub(super) fn add(&mut self, line: u64, result: &RowResult) {
-        match result {
-            RowResult::Made { status: 200, .. } => self.reused += 1,
-            RowResult::Made { .. } => self.created += 1,
-            RowResult::Failed { problem } => {
-                self.refused += 1;
-                if self.first_refusals.len() < SHOWN {
-                    self.first_refusals.push((line, problem.detail.clone()));
-                }
-            }
-        }
-    }
-}
-
-impl fmt::Display for Tally {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { created, reused, refused, .. } = self;
-        let total = created + reused + refused;
-        let lines = if total == 1 { "line" } else { "lines" };
-        write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")
     }
 }
 

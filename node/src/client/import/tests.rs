@@ -1,13 +1,12 @@
-//! Tests of imports: which rows are sent together, and the messages when an import stops.
+//! Tests of imports: the progress bar, and the messages when an import stops.
 
+use std::io;
 use std::time::Duration;
 
-use futures_util::stream::{iter, pending};
-
 use super::input::Identity;
-use super::lines::Line;
 use super::*;
 use crate::cli::{Command, Invocation, LinksCommand};
+use crate::import::Options;
 
 fn import(state_path: Option<&str>) -> Import {
     let invocation = Invocation::parse("stint links import x --jobs 3".split(' ')).unwrap();
@@ -18,37 +17,18 @@ fn import(state_path: Option<&str>) -> Import {
         state_path: state_path.map(PathBuf::from),
         results: None,
         resumed: false,
+        is_of_earlier_release: false,
+        layout: Reader::open(io::empty(), &Options::default()).unwrap().layout(),
+        total: None,
     }
 }
 
-fn row(number: u64) -> Row {
-    let line = Line { number, end: number, bytes: b"http://a/".to_vec() };
-    Row::read(line, &Shape::Urls { named: false }, false)
-}
-
-async fn next_numbers(import: &Import, rows: &mut (impl Stream<Item = io::Result<Row>> + Unpin)) -> Vec<u64> {
-    import.next_rows(rows).await.unwrap().iter().map(|row| row.line.number).collect()
-}
-
-#[tokio::test]
-async fn the_first_lines_of_a_slow_stream_do_not_wait_for_later_ones() {
-    let mut rows = iter((1..=5).map(|number| Ok(row(number)))).chain(pending());
-    let import = import(None);
-    assert_eq!(next_numbers(&import, &mut rows).await, [1, 2, 3]);
-    assert_eq!(next_numbers(&import, &mut rows).await, [4, 5]);
-}
-
-#[tokio::test]
-async fn an_import_that_can_be_resumed_sends_the_same_rows_together_however_slowly_they_are_read() {
-    let slowly = |number| async move {
-        tokio::task::yield_now().await;
-        Ok(row(number))
-    };
-    let mut rows = pin!(iter(1..=5).then(slowly));
-    let import = import(Some("state"));
-    for expected in [&[1, 2, 3][..], &[4, 5], &[]] {
-        assert_eq!(next_numbers(&import, &mut rows).await, expected);
-    }
+#[test]
+fn the_bar_shows_how_much_of_a_file_is_done() {
+    let mut summary = Summary::default();
+    (summary.created, summary.refused) = (240, 10);
+    assert_eq!(progress(&summary, Some(1000)), "[#####---------------]  25 %  250 of 1000, 10 refused");
+    assert_eq!(progress(&summary, None), "imported 250 lines: 240 created, 0 reused, 10 refused");
 }
 
 #[test]

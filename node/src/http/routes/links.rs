@@ -3,7 +3,7 @@
 pub(in crate::http) mod bulk;
 pub(in crate::http) mod list;
 pub(in crate::http) mod qr;
-mod rules;
+pub(in crate::http) mod rules;
 pub(in crate::http) mod shorten;
 pub(in crate::http) mod stats;
 pub(in crate::http) mod wire;

@@ -2,24 +2,29 @@
 
 use bytes::Bytes;
 use hyper::StatusCode;
+use serde_json::{Map, Value};
 
 use super::*;
-use crate::client::import::table::Table;
+use crate::import::{Field, Format, Options, Reader};
 
-const URLS: Shape = Shape::Urls { named: false };
 const PROBLEM: &str = r#"{"type":"/docs/problems/x","title":"t","status":STATUS,"detail":"no host","request_id":"1"}"#;
 
-fn line(text: &[u8]) -> Line {
-    Line { number: 3, end: 99, bytes: text.to_vec() }
+fn reader(format: Format, text: &[u8], keep_codes: bool) -> Reader {
+    let options = Options { format, keep_codes, may_restore: true, ..Options::default() };
+    Reader::open(std::io::Cursor::new(text.to_vec()), &options).unwrap()
+}
+
+fn row(format: Format, text: &[u8], keep_codes: bool) -> Row {
+    reader(format, text, keep_codes).next().unwrap().unwrap()
 }
 
 fn json(text: &str, keep_codes: bool) -> String {
-    read_link(&line(text.as_bytes()), &Shape::Ndjson, keep_codes).unwrap().unwrap().to_string()
+    row(Format::Ndjson, text.replace('\n', "").as_bytes(), keep_codes).link.unwrap().unwrap().to_string()
 }
 
-fn refused(shape: &Shape, text: &[u8]) -> (u16, String) {
-    let problem = read_link(&line(text), shape, false).unwrap_err();
-    (problem.status, problem.detail)
+fn refused(format: Format, text: &[u8]) -> (u16, String) {
+    let refusal = row(format, text, false).link.unwrap_err();
+    (refusal.status, refusal.to_string())
 }
 
 /// What the results file says about a row after this response.
@@ -27,8 +32,8 @@ fn judged(status: u16, body: &str) -> Result<Vec<String>, ClientError> {
     let (url, body) = ("http://a/api/v1/links/bulk".to_owned(), Bytes::copy_from_slice(body.as_bytes()));
     let status = StatusCode::from_u16(status).unwrap();
     let results = read_results(Answer { url, status, location: None, retry_after: None, body, anonymous: false })?;
-    let row = Row::read(line(b"http://x/"), &URLS, false);
-    Ok(results.iter().map(|result| row.entry(result).to_string()).collect())
+    let row = row(Format::Text, b"\n\nhttp://x/", false);
+    Ok(results.into_iter().map(|result| row.entry(&result.into_outcome(&row)).to_string()).collect())
 }
 
 fn failed(status: u16) -> String {
@@ -58,14 +63,14 @@ fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_wi
 
 #[test]
 fn a_table_can_have_a_column_for_every_field_except_these() {
-    let table = Table::named_by(&fields_of("CreateLinkRequest").join(",")).unwrap();
-    let ignored = ["disabled", "forward_path", "forward_query", "password", "restore", "reuse", "rules", "valid_from"];
-    assert_eq!(table.ignored, ignored, "add a new field to `NAMES` in table.rs");
+    let columns = reader(Format::Csv, fields_of("CreateLinkRequest").join(",").as_bytes(), false).layout().columns;
+    let ignored: Vec<_> = columns.iter().filter(|column| column.field == Field::Ignore).map(|it| &it.name).collect();
+    assert_eq!(ignored, ["restore", "reuse"], "add a new field to import/columns.rs");
 }
 
 #[test]
 fn a_text_line_is_sent_byte_for_byte() {
-    let link = read_link(&line(" http://a/\"ü\t ".as_bytes()), &URLS, false).unwrap().unwrap();
+    let link = row(Format::Text, " http://a/\"ü\t ".as_bytes(), false).link.unwrap().unwrap();
     assert_eq!(link.to_string(), r#"{"url":" http://a/\"ü\t "}"#);
 }
 
@@ -97,7 +102,7 @@ fn an_exported_link_keeps_its_visits_and_dates_with_its_code() {
 fn the_restore_field_of_a_line_is_never_replaced() {
     let own = r#"{"url":"u","max_visits":9,"restore":{"password_hash":"h"}}"#;
     assert_eq!(json(own, true), own);
-    let (status, detail) = refused(&Shape::Ndjson, own.replace("9,", r#"9,"visits":7,"#).as_bytes());
+    let (status, detail) = refused(Format::Ndjson, own.replace("9,", r#"9,"visits":7,"#).as_bytes());
     assert!(status == 422 && detail.contains("`restore`"), "{status} {detail}");
 }
 
@@ -105,19 +110,17 @@ fn the_restore_field_of_a_line_is_never_replaced() {
 fn a_deleted_link_is_restored_with_its_code_or_not_at_all() {
     let text = r#"{"code":"a","url":"","tags":[],"version":2,"deleted":true}"#;
     assert_eq!(json(text, true), r#"{"url":"","tags":[],"restore":{"deleted":true},"alias":"a"}"#);
-    assert_eq!(read_link(&line(text.as_bytes()), &Shape::Ndjson, false), Ok(None));
+    assert_eq!(row(Format::Ndjson, text.as_bytes(), false).link, Ok(None));
 }
 
 #[test]
 fn a_line_that_is_not_an_object_is_refused_like_by_the_server() {
-    assert_eq!(refused(&Shape::Ndjson, b"{\"url\":").0, 400);
-    assert_eq!(refused(&Shape::Ndjson, b"[]"), (422, "invalid type: sequence, expected an object".into()));
-    let (status, detail) = refused(&Shape::Ndjson, br#"{"url":"a","url":"b"}"#);
+    assert_eq!(refused(Format::Ndjson, b"{\"url\":").0, 400);
+    assert_eq!(refused(Format::Ndjson, b"[]"), (422, "invalid type: sequence, expected an object".into()));
+    let (status, detail) = refused(Format::Ndjson, br#"{"url":"a","url":"b"}"#);
     assert!(status == 422 && detail.starts_with("field `url` is given twice"), "{detail}");
-    let expected = "the line is not UTF-8 (see byte 9); save the file as UTF-8";
-    assert_eq!(refused(&URLS, b"http://a/\xFF"), (400, expected.into()));
-    assert_eq!(refused(&URLS, "a".repeat(MAX_ROW + 1).as_bytes()).0, 413);
-    assert!(read_link(&line("a".repeat(MAX_ROW).as_bytes()), &URLS, false).is_ok());
+    assert_eq!(refused(Format::Text, "a".repeat((256 << 10) + 1).as_bytes()).0, 413);
+    assert!(row(Format::Text, "a".repeat(256 << 10).as_bytes(), false).link.is_ok());
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::cli::{Command, Invocation, LinksCommand};
-use crate::client::error::ApiProblem;
 
 const NOW: u64 = 1_767_225_600_000;
 
@@ -49,6 +48,7 @@ fn the_state_of_another_import_is_refused_with_what_to_do() {
         (State { place: "http://b".into(), ..asked.clone() }, "into http://b; continue it there"),
         (State { format: "text".into(), ..asked.clone() }, "with another --format; use the same flags"),
         (state("stint links import x --keep-codes", b"head"), "with --keep-codes; use the same flags"),
+        (state("stint links import x --dates day-first", b"head"), "with other flags for reading its input; use"),
         (state("stint links import x --results r", b"head"), "with --results; use the same flags"),
     ];
     for (other, text) in others {
@@ -78,17 +78,4 @@ fn a_warning_names_the_lines_whose_idempotency_keys_have_expired() {
     assert_eq!(stopped.warning(0), None, "the clock went back");
     let warning = stopped.warning(NOW + KEY_LIFETIME_MS + 1).unwrap();
     assert!(warning.contains("lines 8 to 39 ") && warning.contains("imported twice"), "{warning}");
-}
-
-#[test]
-fn lines_are_counted_and_the_first_refusals_kept() {
-    let made = |status| RowResult::Made { status, code: String::new(), short_url: String::new() };
-    let refused = RowResult::Failed { problem: ApiProblem { detail: "no".into(), ..ApiProblem::default() } };
-    let mut tally = Tally::default();
-    tally.add(1, &made(201));
-    tally.add(2, &made(200));
-    (3..10).for_each(|line| tally.add(line, &refused));
-    assert_eq!(tally.to_string(), "imported 9 lines: 1 created, 1 reused, 7 refused");
-    let lines: Vec<_> = tally.first_refusals.iter().map(|(line, _)| *line).collect();
-    assert_eq!(lines, [3, 4, 5, 6, 7]);
 }

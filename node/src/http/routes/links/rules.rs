@@ -70,7 +70,7 @@ pub(super) fn validate_restored(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule
 }
 
 impl RuleBody {
-    pub(super) fn new(rule: &Rule) -> Self {
+    pub(in crate::http) fn new(rule: &Rule) -> Self {
         let Rule { url, devices, languages, countries, from, until } = rule.clone();
         let [from, until] = [from, until].map(|moment| moment.map(|moment| moment.to_string()));
         Self { url: url.to_string(), devices, languages, countries, from, until }

@@ -15,11 +15,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use super::Filter;
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkContent};
+use crate::domain::redirect::RedirectOptions;
 use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::Problem;
 use crate::http::extract::{Query, unknown_key};
 use crate::http::html::session::Session;
+use crate::http::routes::links::rules::RuleBody;
 use crate::http::spreadsheet::{safe, safe_url};
 use crate::http::state::Api;
 
@@ -76,6 +78,7 @@ fn table(api: &Api, links: &[(Link, u64)]) -> Vec<u8> {
     for (link, clicks) in links {
         let Some(content) = &link.content else { continue };
         let cells = cells(api, api.code(link), link.created_at, content, *clicks);
+        let cells = cells.into_iter().chain(option_cells(&content.options)).chain(name_cells(api, Some(link)));
         table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
@@ -83,7 +86,9 @@ fn table(api: &Api, links: &[(Link, u64)]) -> Vec<u8> {
 
 /// The first line of the table.
 fn titles(api: &Api) -> String {
-    let titles = cells(api, String::new(), UnixMs::MAX, LinkContent::blank(), 0).map(|(title, _)| title);
+    let titles = cells(api, String::new(), UnixMs::MAX, LinkContent::blank(), 0).into_iter();
+    let titles = titles.chain(option_cells(&RedirectOptions::default())).chain(name_cells(api, None));
+    let titles: Vec<_> = titles.map(|(title, _)| title).collect();
     format!("{BYTE_ORDER_MARK}{}\n", titles.join(","))
 }
 
@@ -111,6 +116,26 @@ fn cells(
         ("code", shown(code.contains('/').then_some(code))),
         ("has_options", shown((!options.is_empty()).then_some("yes"))),
     ]
+}
+
+/// The options. The hash of a password is only for those who may write links, so an import refuses such a link.
+fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
+    let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = options;
+    let rules: Vec<_> = rules.iter().map(RuleBody::new).collect();
+    [
+        ("valid_from", shown(*valid_from)),
+        ("has_password", shown(password_hash.as_ref().map(|_| "yes"))),
+        ("forward_query", shown(forward_query.then_some("yes"))),
+        ("forward_path", shown(forward_path.then_some("yes"))),
+        ("rules", shown(serde_json::to_string(&rules).ok().filter(|_| !rules.is_empty()))),
+    ]
+}
+
+/// The other names that lead to the link.
+fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
+    let former: Vec<_> = link.iter().flat_map(|link| &link.naming.former_codes).map(ToString::to_string).collect();
+    let drawn = link.filter(|link| link.alias.is_some()).map(|link| api.code_of(link.key, None));
+    [("former_codes", former.join(", ")), ("drawn_code", shown(drawn))]
 }
 
 fn shown(value: Option<impl ToString>) -> String {

@@ -1,0 +1,74 @@
+//! Continues an import that an earlier release began. That release kept less of each row, so it sent other requests.
+//!
+//! Its last request may have been carried out. A row's idempotency key has the row's place in the request, so each row
+//! gets the place that it had. If the server then knows the key with another request, the row's link exists.
+
+use serde_json::{Map, Value};
+
+use super::request::{self, RowResult};
+use crate::client::error::ClientError;
+use crate::client::http::ApiClient;
+use crate::import::{Field, Layout, Record, Row};
+
+pub(super) const WARNING: &str = "warning: an earlier release began this import. The links that it has created have no \
+                                  second names, passwords, status or history from the file: check them";
+/// The fields that it read from a table.
+const FIELDS: [&str; 6] = ["url", "alias", "title", "tags", "expires_at", "max_visits"];
+
+/// Whether it sent a row that gets no request now. Of all cells, it checked only `has_options` itself.
+pub(super) fn has_sent(row: &Row, layout: &Layout) -> bool {
+    let is_checked = |name: &String| layout.columns.iter().any(|it| it.name == *name && it.field == Field::HasOptions);
+    match &row.link {
+        Ok(_) => !layout.columns.is_empty(),
+        Err(refusal) => refusal.column.as_ref().is_some_and(|name| !is_checked(name)),
+    }
+}
+
+/// Replaces the results of the rows whose links it has created, by repeating its request for them.
+pub(super) async fn find_created(
+    client: &ApiClient,
+    idempotency_key: &str,
+    links: &[&Record],
+    results: &mut [RowResult],
+) -> Result<(), ClientError> {
+    for by_generated_code in [false, true] {
+        if !results.iter().any(was_created) {
+            return Ok(());
+        }
+        // The server refuses an empty row, which so only holds a place.
+        let repeat = |(link, result): (&&Record, &RowResult)| {
+            if was_created(result) { as_it_was(link, by_generated_code) } else { Record::default() }
+        };
+        let repeated: Vec<Record> = links.iter().zip(&*results).map(repeat).collect();
+        let found = request::create(client, idempotency_key, &repeated.iter().collect::<Vec<_>>()).await?;
+        for (result, found) in results.iter_mut().zip(found).filter(|(_, it)| matches!(it, RowResult::Made { .. })) {
+            *result = found;
+        }
+    }
+    for result in results.iter_mut().filter(|result| was_created(result)) {
+        if let RowResult::Failed { problem } = result {
+            "the earlier release has created this link, with other values: check it".clone_into(&mut problem.detail);
+        }
+    }
+    Ok(())
+}
+
+fn was_created(result: &RowResult) -> bool {
+    matches!(result, RowResult::Failed { problem } if problem.kind.ends_with("/idempotency-key-reused"))
+}
+
+/// The request that it made of the row. Of a custom link and a generated code, it kept only the code.
+fn as_it_was(link: &Record, by_generated_code: bool) -> Record {
+    let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field)).cloned();
+    let mut earlier = link.clone();
+    earlier.retain(|field, _| FIELDS.contains(&field));
+    if let Some(code) = restored("drawn_code").filter(|_| by_generated_code) {
+        earlier.set("alias", code);
+    }
+    let restore: Map<String, Value> =
+        restored("visits").map(|visits| ("visits".to_owned(), visits)).into_iter().collect();
+    if earlier.get("alias").is_some() || !restore.is_empty() {
+        earlier.set("restore", restore);
+    }
+    earlier
+}

@@ -1,0 +1,160 @@
+//! What an import finds out before it creates anything: what the input has, and whether the API key can keep it.
+
+use std::process::ExitCode;
+
+use anyhow::{Context, bail, ensure};
+
+use super::input::{Input, on_thread};
+use super::request;
+use crate::cli::{ImportArgs, ImportFormat, ReadingArgs};
+use crate::client::Console;
+use crate::client::http::ApiClient;
+use crate::client::table::printable;
+use crate::import::{Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Summary, preview};
+
+/// How to read an input, and what would become of it.
+pub(super) struct Plan {
+    options: Options,
+    /// `None` if the beginning of a stream isn't enough to read it.
+    preview: Option<Preview>,
+    /// Whether the preview is of the whole input.
+    is_whole: bool,
+}
+
+impl Plan {
+    /// Previews a file, or the beginning of a stream of lines.
+    pub(super) async fn make(
+        args: &ImportArgs,
+        input: &mut Input,
+        client: &ApiClient,
+        is_of_earlier_release: bool,
+        console: &mut Console<'_>,
+    ) -> anyhow::Result<Self> {
+        let mut options = options(args);
+        if is_of_earlier_release {
+            // That release didn't send other lines, and each row must keep its place in a request.
+            options.encoding = Some(encoding_rs::UTF_8);
+        }
+        console.show_progress("reading the input");
+        if args.dry_run || !input.is_whole() && !has_lines(input, &options)? {
+            input.keep_whole().await.context("cannot copy the input to a temporary file")?;
+        }
+        let is_whole = input.is_whole();
+        let mut preview = look(input, &options).await?;
+        let has_history = |it: &Preview| it.has_history || !is_whole && it.layout.format != Format::Text;
+        if preview.as_ref().is_none_or(has_history) {
+            options.may_restore = match request::may_restore(client).await {
+                Err(error) if args.dry_run => {
+                    console.show_progress("");
+                    console.note(format_args!("warning: the API key may not be able to keep all of this: {error}"));
+                    true
+                }
+                answer => answer?,
+            };
+            if !options.may_restore {
+                preview = look(input, &options).await?;
+            }
+        }
+        console.show_progress("");
+        if let Some(preview) = preview.as_ref().filter(|preview| preview.rows > 0) {
+            check_keep_codes(args, &preview.layout)?;
+        }
+        Ok(Self { options: preview.as_ref().map_or(options, |preview| preview.options.clone()), preview, is_whole })
+    }
+
+    /// Lets a real import begin. Returns its options, and how many rows will get a result.
+    pub(super) fn approve(self, console: &mut Console<'_>) -> anyhow::Result<(Options, Option<u64>)> {
+        let Some(Preview { summary, stop, .. }) = self.preview else { return Ok((self.options, None)) };
+        if let Some(stop) = stop {
+            bail!("{}; nothing was imported", printable(&stop.to_string()));
+        }
+        for note in [Note::NewCode, Note::NoHistory].into_iter().filter(|note| summary.has(*note)) {
+            console.note(format_args!("warning: {note}"));
+        }
+        Ok((self.options, self.is_whole.then_some(summary.created + summary.reused + summary.refused)))
+    }
+
+    /// Prints a dry run. Its exit code is the one that the import would have.
+    pub(super) async fn show(self, input: &Input, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
+        let Preview { layout, mut summary, stop, .. } = self.preview.context("cannot read the input")?;
+        if summary.refused > summary.first_refusals.len() as u64 && stop.is_none() {
+            let (all, options) = (input.sample.open()?, self.options);
+            let find_all = move || {
+                let mut refusals = Vec::new();
+                Preview::of(all, &options, |line, refusal| refusals.push((line, refusal.to_string()))).map(|_| refusals)
+            };
+            summary.first_refusals = on_thread(find_all).await??;
+        }
+        console.print_lines(summary.report(&layout).iter().map(|line| printable(line)))?;
+        if let Some(stop) = stop {
+            bail!("the import would not begin: {}", printable(&stop.to_string()));
+        }
+        let Summary { created, reused, refused, .. } = summary;
+        console.print(format_args!(
+            "dry run: {} would be imported, {refused} refused; the server may also refuse taken names and blocked \
+             targets",
+            created + reused
+        ))?;
+        Ok(if refused == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
+
+/// Refuses `--keep-codes` for an input that has no codes.
+pub(super) fn check_keep_codes(args: &ImportArgs, layout: &Layout) -> anyhow::Result<()> {
+    let has_codes = match layout.format {
+        Format::Text => false,
+        Format::Csv | Format::Xlsx => {
+            layout.columns.iter().any(|it| matches!(it.field, Field::Alias | Field::ShortUrl))
+        }
+        _ => true,
+    };
+    ensure!(
+        has_codes || !args.keep_codes,
+        "--keep-codes only works with NDJSON and tables of codes, because other input has no codes: remove it, or set \
+         --format"
+    );
+    Ok(())
+}
+
+fn options(args: &ImportArgs) -> Options {
+    let ReadingArgs { column, dates, time_zone, decimal_mark, encoding, folder, sheet } = &args.reading;
+    Options {
+        format: match args.format {
+            ImportFormat::Auto => Format::Auto,
+            ImportFormat::Text => Format::Text,
+            ImportFormat::Csv => Format::Csv,
+            ImportFormat::Ndjson => Format::Ndjson,
+            ImportFormat::Json => Format::Json,
+            ImportFormat::Xlsx => Format::Xlsx,
+            ImportFormat::Sql => Format::Sql,
+        },
+        keep_codes: args.keep_codes,
+        may_restore: true,
+        dates: *dates,
+        time_zone: time_zone.clone(),
+        decimal_mark: *decimal_mark,
+        encoding: *encoding,
+        folder: *folder,
+        columns: column.clone(),
+        sheet: sheet.clone(),
+        max_unpacked: None,
+        finds_duplicates: args.dry_run,
+    }
+}
+
+/// Whether a stream consists of lines. Other formats can be checked only as a whole.
+fn has_lines(input: &Input, options: &Options) -> anyhow::Result<bool> {
+    Ok(match Reader::open(input.sample.open()?, options) {
+        Ok(reader) => matches!(reader.layout().format, Format::Text | Format::Csv | Format::Ndjson),
+        Err(error) => !matches!(error, ReadError::Unreadable(_)),
+    })
+}
+
+async fn look(input: &Input, options: &Options) -> anyhow::Result<Option<Preview>> {
+    let (sample, options) = (input.sample.clone(), options.clone());
+    match on_thread(move || preview(|| sample.open(), &options)).await? {
+        Err(error @ ReadError::Io(_)) if input.is_whole() => Err(error.into()),
+        Err(error) if input.is_whole() => bail!("{}", printable(&error.to_string())),
+        result => Ok(result.ok()),
+    }
+}

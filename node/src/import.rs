@@ -1,0 +1,40 @@
+//! Reads people's files of links, and converts each row to a create request. It knows neither HTTP nor the terminal.
+//!
+//! **Nothing is lost in silence.** What a row has is kept, or it gets a [`Note`], or the row is refused. Names and
+//! protection are never just a note. If a choice of the user would keep more, [`preview()`] stops the import before it
+//! begins. Memory doesn't grow with the input, except for the texts of a workbook.
+
+mod cells;
+mod columns;
+mod convert;
+mod dates;
+mod doubts;
+pub(crate) mod formula;
+mod json;
+mod labels;
+mod lines;
+mod names;
+mod objects;
+mod options;
+mod preview;
+mod reader;
+mod record;
+mod row;
+mod shape;
+mod sql;
+mod summary;
+mod table;
+mod text;
+mod xlsx;
+
+pub use columns::{Column, Field, UnknownField};
+pub use objects::Objects;
+pub use options::{DateOrder, DecimalMark, Folder, Format, Options};
+pub use preview::{Preview, preview};
+pub use reader::Reader;
+pub use record::Record;
+pub use row::{Note, Outcome, ReadError, Refusal, Remedy, Row, Stop};
+pub use summary::{Layout, Summary};
+
+/// The maximum length of a row. It has room for a link with every field at its limit.
+const MAX_ROW: usize = 256 << 10;

@@ -1,0 +1,387 @@
+//! Converts the cells of a row to a create request. Tables, workbooks, dumps and other products' JSON all end here.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use indexmap::IndexMap;
+use serde_json::{Map, Value, json};
+
+use super::cells::{Unclear, count, flag, is_any, is_placeholder, list};
+use super::columns::{Column, Field, Mapping, Product, chosen};
+use super::dates::{Dates, is_never};
+use super::doubts::Doubt;
+use super::formula::unquote;
+use super::labels::{fit_tags, fit_title, one_line};
+use super::names::{NameReader, Names};
+use super::options::Options;
+use super::record::Record;
+use super::row::{Note, Origin, Refusal, Remedy, Row, quote};
+use crate::domain::disabled::Disabled;
+use crate::domain::link::MAX_RESTORED_CLICKS;
+
+/// How many different columns are remembered. Each object of JSON can have others.
+const MAX_COLUMNS: usize = 500;
+/// What a password adds to the size of a request. The server hashes them one after the other, which takes time.
+const PASSWORD_SIZE: usize = 8 << 10;
+const WORKING: [&str; 9] = ["active", "enabled", "live", "ok", "published", "public", "visible", "online", "valid"];
+const DELETED: [&str; 4] = ["deleted", "removed", "trash", "trashed"];
+const STOPPED: [&str; 12] = [
+    "disabled",
+    "inactive",
+    "deactivated",
+    "archived",
+    "hidden",
+    "banned",
+    "blocked",
+    "suspended",
+    "paused",
+    "expired",
+    "draft",
+    "private",
+];
+
+/// Converts rows, and remembers what they have shown about the input.
+#[derive(Debug)]
+pub(super) struct Converter {
+    pub(super) options: Options,
+    pub(super) dates: Dates,
+    pub(super) names: NameReader,
+    pub(super) product: Option<Product>,
+    /// Whether a row had something that needs [`Options::may_restore`].
+    pub(super) has_history: bool,
+    columns: IndexMap<(String, u8), Seen>,
+    /// The columns of the last row, and where each is in `columns`.
+    current: Option<(Arc<Mapping>, Vec<Option<usize>>)>,
+}
+
+#[derive(Debug)]
+struct Seen {
+    field: Field,
+    is_filled: bool,
+    doubt: Doubt,
+}
+
+/// A link while its cells are read.
+#[derive(Default)]
+struct Draft {
+    link: Record,
+    restore: Map<String, Value>,
+    notes: Vec<Note>,
+    is_deleted: bool,
+    clicks: Option<u64>,
+    visits: Option<u64>,
+    /// Why the clicks or visits can't be read.
+    bad_count: Option<Refusal>,
+}
+
+impl Converter {
+    pub(super) fn new(options: &Options) -> Self {
+        Self {
+            options: options.clone(),
+            dates: Dates::default(),
+            names: NameReader::default(),
+            product: None,
+            has_history: false,
+            columns: IndexMap::new(),
+            current: None,
+        }
+    }
+
+    /// All columns so far, except empty ones without a name.
+    pub(super) fn columns(&self) -> Vec<Column> {
+        let shown = self.columns.iter().filter(|((name, _), seen)| seen.is_filled || name.parse::<u32>().is_err());
+        shown.map(|((name, _), seen)| Column { name: name.clone(), field: seen.field }).collect()
+    }
+
+    /// The first row that would lose a name or protection in a column that isn't imported.
+    pub(super) fn doubt(&self) -> Option<(u64, Refusal)> {
+        self.columns.iter().find_map(|((name, _), seen)| seen.doubt.verdict(name))
+    }
+
+    /// Makes these the columns of the next rows.
+    pub(super) fn use_columns(&mut self, mapping: &Arc<Mapping>) {
+        if self.current.as_ref().is_some_and(|(current, _)| Arc::ptr_eq(current, mapping)) {
+            return;
+        }
+        self.product = self.product.or(mapping.product);
+        let place = |Column { name, field }: &Column| {
+            let key = (name.clone(), *field as u8);
+            if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
+                let is_settled = *field != Field::Ignore || chosen(&self.options.columns, name).is_some();
+                let seen = Seen { field: *field, is_filled: false, doubt: Doubt::new(name, is_settled) };
+                self.columns.insert(key.clone(), seen);
+            }
+            self.columns.get_index_of(&key)
+        };
+        self.current = Some((Arc::clone(mapping), mapping.columns.iter().map(place).collect()));
+    }
+
+    /// Converts the row with the number `line`.
+    pub(super) fn row(&mut self, line: u64, mapping: &Arc<Mapping>, cells: &[Cow<'_, str>]) -> Row {
+        self.use_columns(mapping);
+        let mut draft = Draft::default();
+        let names = self.names.read(mapping, cells, &self.options, &mut draft.notes);
+        self.examine(line, cells, names.as_ref().ok());
+        // All cells are read, because a later one may say that the link was deleted, or show the order of dates.
+        let mut refused: Option<Refusal> = None;
+        for (column, cell) in mapping.columns.iter().zip(cells) {
+            if let Err(refusal) = self.cell(&mut draft, column, cell, mapping.product)
+                && refused.as_ref().is_none_or(|first| first.remedy.is_none() && refusal.remedy.is_some())
+            {
+                refused = Some(refusal.in_column(&column.name));
+            }
+        }
+        let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
+        let columns = names.as_ref().ok().and_then(|names| Some((names.first()?.0, names.last()?.0)));
+        let size = if draft.link.get("password").is_some() { PASSWORD_SIZE } else { 0 };
+        let link = names.and_then(|names| match refused {
+            Some(refusal) if !draft.is_deleted => Err(refusal),
+            _ => self.finish(&mut draft, mapping, names),
+        });
+        draft.notes.sort_unstable();
+        draft.notes.dedup();
+        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url };
+        Row { size, notes: draft.notes, origin: Some(origin), ..Row::new(link) }
+    }
+
+    fn examine(&mut self, line: u64, cells: &[Cow<'_, str>], names: Option<&Names>) {
+        let places = self.current.iter().flat_map(|(_, places)| places);
+        for (place, cell) in places.zip(cells).filter(|(_, cell)| !cell.trim().is_empty()) {
+            let Some(place) = place else { continue };
+            let seen = &mut self.columns[*place];
+            seen.is_filled = true;
+            if let Some(names) = names {
+                seen.doubt.examine(line, cell.trim(), names);
+            }
+        }
+    }
+
+    fn cell(
+        &mut self,
+        draft: &mut Draft,
+        column: &Column,
+        text: &str,
+        product: Option<Product>,
+    ) -> Result<(), Refusal> {
+        let (cell, field) = (text.trim(), column.field);
+        let is_label = matches!(field, Field::Title | Field::Tags);
+        if cell.is_empty()
+            || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
+        {
+            return Ok(());
+        }
+        let yes = || flag(cell).ok_or_else(|| unknown(cell, "yes or no", column));
+        match field {
+            Field::Url => draft.link.set("url", cell),
+            Field::Title => draft.title(text, product),
+            Field::Tags => draft.tags(cell, product),
+            Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
+            Field::Clicks | Field::Visits | Field::MaxVisits => self.number(draft, column, cell)?,
+            Field::Password => draft.password(cell, &column.name)?,
+            Field::Disabled => match Disabled::from_stored(&unquote(text)) {
+                Some(disabled) => draft.disable(if disabled.is_legal() { 451 } else { 410 }, disabled.reason()),
+                None if self.has_happened(cell, column)? => draft.disable(410, None),
+                None => {}
+            },
+            Field::Enabled if !yes()? => draft.disable(410, None),
+            Field::Deleted => draft.is_deleted |= self.has_happened(cell, column)?,
+            Field::Status => draft.status(cell, column)?,
+            Field::ForwardQuery | Field::ForwardPath if yes()? => draft.link.set(&field.to_string(), true),
+            Field::Rules if cell != "[]" => {
+                let rules: Vec<Value> = serde_json::from_str(&unquote(cell))
+                    .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
+                draft.link.set("rules", rules);
+            }
+            Field::HasOptions if flag(cell) != Some(false) => {
+                return Err(Refusal::invalid(
+                    "the link would lose its password or other options; use `stint links export`",
+                ));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Yes, no, or the time at which it happened.
+    fn has_happened(&self, cell: &str, column: &Column) -> Result<bool, Refusal> {
+        match flag(cell) {
+            Some(yes) => Ok(yes),
+            None if is_never(cell) => Ok(false),
+            None if is_any(cell, &[&column.name]) => Ok(true),
+            None => match Dates::default().read(cell, &self.options) {
+                Ok(_) | Err(Unclear::Ambiguous) => Ok(true),
+                Err(Unclear::Unreadable) => Err(unknown(cell, "yes, no or a date", column)),
+            },
+        }
+    }
+
+    fn time(&mut self, draft: &mut Draft, field: Field, cell: &str) -> Result<(), Refusal> {
+        if is_never(cell) {
+            return Ok(());
+        }
+        match self.dates.read(cell, &self.options) {
+            Ok(moment) => {
+                draft.notes.extend(moment.lacks_zone.then_some(Note::NoTimeZone));
+                if field == Field::CreatedAt {
+                    draft.restore.insert("created_at".to_owned(), moment.text.into());
+                } else {
+                    draft.link.set(&field.to_string(), moment.text);
+                }
+            }
+            Err(Unclear::Ambiguous) => {
+                let cause = format!("{} can have the day or the month first", quote(cell));
+                return Err(Refusal::invalid(cause).with(Remedy::Dates));
+            }
+            Err(Unclear::Unreadable) if field == Field::CreatedAt => draft.notes.push(Note::BadDate),
+            Err(Unclear::Unreadable) => {
+                let cause = format!("{} is no date from 1970 to 9999; write it like 2031-12-31 23:59", quote(cell));
+                return Err(Refusal::invalid(cause));
+            }
+        }
+        Ok(())
+    }
+
+    fn number(&self, draft: &mut Draft, column: &Column, cell: &str) -> Result<(), Refusal> {
+        match (count(cell, self.options.decimal_mark), column.field) {
+            (Ok(number), Field::MaxVisits) => draft.link.set("max_visits", number),
+            (Ok(number), Field::Visits) => draft.visits = Some(number),
+            (Ok(number @ ..=MAX_RESTORED_CLICKS), _) => draft.clicks = Some(number),
+            (Err(Unclear::Ambiguous), _) => {
+                let cause = format!("the point in {} can mark a fraction or thousands", quote(cell));
+                return Err(Refusal::invalid(cause).with(Remedy::DecimalMark));
+            }
+            (_, Field::MaxVisits) if is_any(cell, &["unlimited", "none", "no", "never"]) => {}
+            (_, field) => {
+                let refusal = Refusal::invalid(format!("{} is no whole number", quote(cell)));
+                if field == Field::MaxVisits {
+                    return Err(refusal);
+                }
+                draft.bad_count = Some(refusal.in_column(&column.name));
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, draft: &mut Draft, mapping: &Mapping, names: Names) -> Result<Option<Record>, Refusal> {
+        let (mut link, mut restore) = (std::mem::take(&mut draft.link), std::mem::take(&mut draft.restore));
+        if draft.is_deleted {
+            draft.notes = vec![if names.is_empty() { Note::Skipped } else { Note::Deleted }];
+            if names.is_empty() {
+                return Ok(None);
+            }
+            link = Record::from_iter([("url", "".into())]);
+            restore.retain(|field, _| field == "created_at");
+            restore.insert("deleted".to_owned(), true.into());
+        } else if link.get("url").is_none() {
+            let column = mapping.find(Field::Url).map_or("url", |at| &mapping.columns[at].name);
+            return Err(Refusal::new(422, "invalid-url", "the row has no target").in_column(column));
+        } else {
+            let is_limited = link.get("max_visits").is_some();
+            match draft.bad_count.take() {
+                // The link would get back the visits that it has used.
+                Some(refusal) if is_limited => return Err(refusal),
+                Some(_) => draft.notes.push(Note::BadClicks),
+                None => {}
+            }
+            let visits = draft.visits.or(draft.clicks).filter(|_| is_limited);
+            let counts = [("visits", visits), ("clicks", draft.clicks.filter(|clicks| *clicks > 0))];
+            restore.extend(counts.into_iter().filter_map(|(field, count)| Some((field.to_owned(), count?.into()))));
+        }
+        let has_history = restore.contains_key("created_at") || restore.contains_key("clicks");
+        self.has_history |= has_history || names.len() > 1;
+        if has_history && !self.options.may_restore {
+            restore.retain(|field, _| field != "created_at" && field != "clicks");
+            draft.notes.push(Note::NoHistory);
+        }
+        let mut names: Vec<String> = names.into_iter().map(|(_, name)| name).collect();
+        if !names.is_empty() {
+            link.set("alias", names.remove(0));
+        }
+        if !names.is_empty() {
+            // A name like a generated code can be the link's own key, which saves the server a transaction.
+            let is_code = |name: &mut String| name.len() <= 10 && name.bytes().all(|byte| byte.is_ascii_alphanumeric());
+            restore.extend(names.pop_if(is_code).map(|code| ("drawn_code".to_owned(), code.into())));
+            restore.insert("former_codes".to_owned(), names.into());
+        }
+        if link.get("alias").is_some() || !restore.is_empty() {
+            link.set("restore", restore);
+        }
+        Ok(Some(link))
+    }
+}
+
+impl Draft {
+    fn title(&mut self, text: &str, product: Option<Product>) {
+        let mut title = match product {
+            Some(Product::Stint) if !text.contains(char::is_control) => unquote(text),
+            // YOURLS stores titles as HTML.
+            Some(Product::Yourls) => one_line(&html_escape::decode_html_entities(text)),
+            _ => one_line(text),
+        };
+        fit_title(&mut title, &mut self.notes);
+        if !title.is_empty() {
+            self.link.set("title", title);
+        }
+    }
+
+    fn tags(&mut self, cell: &str, product: Option<Product>) {
+        let mut tags = if product == Some(Product::Stint) {
+            unquote(cell).split(',').map(|tag| tag.trim().to_owned()).collect()
+        } else {
+            list(cell, &[',', '|', ';'])
+        };
+        fit_tags(&mut tags, &mut self.notes);
+        if !tags.is_empty() {
+            self.link.set("tags", tags);
+        }
+    }
+
+    fn disable(&mut self, status: u16, reason: Option<&str>) {
+        if self.link.get("disabled").is_none() {
+            self.link.set("disabled", json!({ "status": status, "reason": reason }));
+        }
+        self.notes.push(Note::Disabled);
+    }
+
+    fn status(&mut self, cell: &str, column: &Column) -> Result<(), Refusal> {
+        if is_any(cell, &DELETED) {
+            self.is_deleted = true;
+        } else if is_any(cell, &STOPPED) || flag(cell) == Some(false) {
+            self.disable(410, None);
+        } else if !(is_any(cell, &WORKING) || flag(cell).is_some() || matches!(cell.parse::<u16>(), Ok(200..400))) {
+            return Err(unknown(cell, "a status such as active, disabled or deleted", column));
+        }
+        Ok(())
+    }
+
+    /// No message shows the cell.
+    fn password(&mut self, cell: &str, heading: &str) -> Result<(), Refusal> {
+        let heading = heading.to_lowercase();
+        let is_hash = heading.contains("hash")
+            || cell.starts_with('$') && cell.matches('$').count() > 2
+            || cell.len() >= 32 && cell.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_hidden = flag(cell).is_some()
+            || heading.starts_with("has") && !is_hash
+            || heading.contains("protected")
+            || cell.chars().all(|c| "*•".contains(c));
+        match () {
+            () if flag(cell) == Some(false) => {}
+            () if cell.starts_with("$argon2id$") => drop(self.restore.insert("password_hash".to_owned(), cell.into())),
+            () if is_hash || is_hidden => {
+                let has = if is_hidden { "doesn't have it" } else { "has only a hash that Stint can't check" };
+                let cause = format!(
+                    "the link would lose its password, because the file {has}; write the password into a column \
+                     `password` instead"
+                );
+                return Err(Refusal::invalid(cause));
+            }
+            () => self.link.set("password", cell),
+        }
+        Ok(())
+    }
+}
+
+/// A cell that doesn't fit its column. The column may be about something else.
+fn unknown(cell: &str, expected: &str, column: &Column) -> Refusal {
+    Refusal::invalid(format!("{} is not {expected}", quote(cell))).with(Remedy::Column(column.name.clone()))
+}

@@ -1,0 +1,187 @@
+//! Finds the links in a JSON document while it is read: in an array, or in the pages of an API, one after the other.
+//! Only one link is in memory at a time. serde can't do that for a caller who asks for each link.
+
+use serde_json::Value;
+
+use super::columns::Field;
+use super::row::ReadError;
+use super::text::{Input, Scanner, push_bounded};
+
+/// The fields in which APIs have their lists of links.
+const LISTS: [&str; 9] = ["links", "data", "shortUrls", "short_urls", "urls", "items", "results", "records", "rows"];
+/// Where pages have the number of all links.
+const TOTALS: [&str; 4] = ["/total", "/pagination/total", "/pagination/totalItems", "/stats/total_links"];
+/// Where they point to the next page.
+const NEXT: [&str; 3] = ["/pagination/next", "/pagination/search_after", "/next_cursor"];
+/// How deep a list of links can be.
+const MAX_DEPTH: usize = 16;
+
+/// A document that is being read.
+pub(super) struct Document {
+    pub(super) scanner: Scanner,
+    open: Vec<Open>,
+    /// How many links were found.
+    pub(super) count: u64,
+    /// How many links the pages say that there are.
+    total: u64,
+    has_next_page: bool,
+}
+
+/// An array or object whose end hasn't been read.
+enum Open {
+    Array,
+    Object(Object),
+}
+
+#[derive(Default)]
+struct Object {
+    /// Its fields so far, without lists of links.
+    fields: Vec<u8>,
+    /// Whether it has a list of links. Then it is no link itself.
+    is_page: bool,
+    has_target: bool,
+}
+
+/// Whether an input with this first line is a document, and not one link per line.
+pub(super) fn is_document(first_line: &[u8]) -> bool {
+    let line = String::from_utf8_lossy(first_line);
+    if let Some(rest) = line.strip_prefix('[') {
+        return rest.trim_start().chars().next().is_none_or(|first| "{[]\"".contains(first));
+    }
+    let has_list = |name: &&str| {
+        let after = line.split_once(&format!("\"{name}\"")).and_then(|(_, after)| after.trim_start().strip_prefix(':'));
+        after.is_some_and(|after| after.trim_start().starts_with(['[', '{']))
+    };
+    line.starts_with('{') && (line.ends_with(['{', '[', ',']) || LISTS.iter().any(has_list))
+}
+
+impl Document {
+    pub(super) fn new(input: Input) -> Result<Self, ReadError> {
+        Ok(Self { scanner: Scanner::new(input)?, open: Vec::new(), count: 0, total: 0, has_next_page: false })
+    }
+
+    /// The text of the next link.
+    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
+        loop {
+            self.scanner.skip_while(|byte| byte.is_ascii_whitespace() || byte == b',')?;
+            let Some(byte) = self.scanner.peek()? else {
+                return if self.open.is_empty() { Ok(None) } else { Err(self.scanner.cut_short()) };
+            };
+            let link = match (self.open.last(), byte) {
+                (Some(Open::Array), b']') | (Some(Open::Object(_)), b'}') => self.close()?,
+                (Some(Open::Object(_)), b'"') => self.field().map(|()| None)?,
+                (Some(Open::Array), b'[') => {
+                    return Err(self.scanner.error("the links are arrays; write each as an object with named fields"));
+                }
+                (None | Some(Open::Array), b'[' | b'{') => self.begin().map(|()| None)?,
+                (Some(Open::Array), b'"') => Some([&b"{\"url\":"[..], &self.value()?, b"}"].concat()),
+                (Some(Open::Array), _) => Some(self.value()?),
+                _ => return Err(self.invalid()),
+            };
+            if link.is_some() {
+                self.count += 1;
+                return Ok(link);
+            }
+        }
+    }
+
+    /// Says so if the input is only a part of what the API has.
+    pub(super) fn remark(&self) -> Option<String> {
+        let Self { count, total, .. } = self;
+        if total > count {
+            return Some(format!("the input has only {count} of {total} links: import the other pages too"));
+        }
+        self.has_next_page.then(|| "the input points to a next page: import that one too".to_owned())
+    }
+
+    fn invalid(&self) -> ReadError {
+        self.scanner.error("this is not valid JSON")
+    }
+
+    fn begin(&mut self) -> Result<(), ReadError> {
+        if self.open.len() >= MAX_DEPTH {
+            return Err(self.scanner.error(&format!("the links are more than {MAX_DEPTH} levels deep")));
+        }
+        let is_array = self.scanner.take()? == b'[';
+        self.open.push(if is_array { Open::Array } else { Open::Object(Object::default()) });
+        Ok(())
+    }
+
+    /// Ends an array or object. Returns it if it is a link.
+    fn close(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
+        self.scanner.take()?;
+        let Some(Open::Object(Object { fields, is_page, .. })) = self.open.pop() else { return Ok(None) };
+        let text = [&b"{"[..], fields.strip_suffix(b",").unwrap_or(&fields), b"}"].concat();
+        if !is_page {
+            return Ok(Some(text));
+        }
+        let page: Value = serde_json::from_slice(&text).unwrap_or_default();
+        let number = |value: &Value| value.as_u64().or_else(|| value.as_str()?.parse().ok());
+        self.total = self.total.max(TOTALS.iter().find_map(|path| number(page.pointer(path)?)).unwrap_or(0));
+        self.has_next_page = NEXT.iter().filter_map(|path| page.pointer(path)?.as_str()).any(|next| !next.is_empty());
+        Ok(None)
+    }
+
+    /// Reads a field of the innermost object, or begins it if it is a list of links.
+    fn field(&mut self) -> Result<(), ReadError> {
+        let quoted = self.value()?;
+        self.scanner.skip_while(|byte| byte.is_ascii_whitespace())?;
+        if self.scanner.take()? != b':' {
+            return Err(self.invalid());
+        }
+        self.scanner.skip_while(|byte| byte.is_ascii_whitespace())?;
+        let name = std::str::from_utf8(&quoted).unwrap_or_default().trim_matches('"');
+        // YOURLS lists its links as `link_1`, `link_2` and so on.
+        let is_numbered = name.strip_prefix("link_").is_some_and(|number| number.parse::<u64>().is_ok());
+        let next = self.scanner.peek()?;
+        if (LISTS.contains(&name) || is_numbered)
+            && matches!(next, Some(b'[' | b'{'))
+            && let Some(Open::Object(object @ Object { has_target: false, .. })) = self.open.last_mut()
+        {
+            object.is_page = true;
+            return self.begin();
+        }
+        let value = self.value()?;
+        if let Some(Open::Object(object)) = self.open.last_mut() {
+            object.has_target =
+                object.has_target || value.starts_with(b"\"http") && Field::named(name) == Some(Field::Url);
+            quoted
+                .iter()
+                .chain(b":")
+                .chain(&value)
+                .chain(b",")
+                .for_each(|byte| push_bounded(&mut object.fields, *byte));
+        }
+        Ok(())
+    }
+
+    /// The text of a whole value. serde checks it later.
+    fn value(&mut self) -> Result<Vec<u8>, ReadError> {
+        let mut text = Vec::new();
+        if !matches!(self.scanner.peek()?, Some(b'"' | b'[' | b'{') | None) {
+            while let Some(byte) =
+                self.scanner.take_if(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))?
+            {
+                push_bounded(&mut text, byte);
+            }
+            // Python writes this for a missing number.
+            let text = if text == b"NaN" { b"null".to_vec() } else { text };
+            return if text.is_empty() { Err(self.invalid()) } else { Ok(text) };
+        }
+        let (mut depth, mut in_string) = (0_u64, false);
+        loop {
+            let byte = self.scanner.take()?;
+            push_bounded(&mut text, byte);
+            match byte {
+                b'"' => in_string = !in_string,
+                b'\\' if in_string => push_bounded(&mut text, self.scanner.take()?),
+                b'[' | b'{' if !in_string => depth += 1,
+                b']' | b'}' if !in_string => depth -= 1,
+                _ => {}
+            }
+            if depth == 0 && !in_string {
+                return Ok(text);
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Finds all names of a link in its row: codes, aliases and the paths of short URLs.
+
+use std::borrow::Cow;
+
+use percent_encoding::percent_decode_str;
+
+use super::cells::{is_placeholder, list};
+use super::columns::{Field, Mapping, Product};
+use super::options::{Folder, Options};
+use super::row::{Note, Refusal, Remedy, quote};
+use crate::domain::alias::Alias;
+use crate::domain::hosts::is_shortener;
+
+/// The names of a link, each with its column. The first one is its alias.
+pub(super) type Names = Vec<(usize, String)>;
+
+/// Reads names, and remembers whether all short URLs had the same folder.
+#[derive(Debug, Default)]
+pub(super) struct NameReader {
+    folder: Option<String>,
+    short_urls: u64,
+    folders_differ: bool,
+}
+
+/// The host and the path of a short URL. It needs no scheme, and can be just a path.
+pub(super) fn host_and_path(short_url: &str) -> (Option<&str>, &str) {
+    let (has_scheme, rest) = short_url.split_once("://").map_or((false, short_url), |(_, rest)| (true, rest));
+    let rest = rest.split(['?', '#']).next().unwrap_or_default();
+    let (first, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let ends_like_host = |(_, last): (&str, &str)| last.len() > 1 && last.starts_with(char::is_alphabetic);
+    let is_host = has_scheme || first.contains(':') || first.rsplit_once('.').is_some_and(ends_like_host);
+    if is_host { (Some(first), path.trim_matches('/')) } else { (None, rest.trim_matches('/')) }
+}
+
+pub(super) fn decode(name: &str) -> Cow<'_, str> {
+    percent_decode_str(name).decode_utf8().unwrap_or(Cow::Borrowed(name))
+}
+
+impl NameReader {
+    /// [`Folder::Both`] if there were several short URLs, and all had the same folder.
+    pub(super) fn settled(&self) -> Option<Folder> {
+        let has_folder = self.folder.as_ref().is_some_and(|folder| !folder.is_empty());
+        (has_folder && self.short_urls > 1 && !self.folders_differ).then_some(Folder::Both)
+    }
+
+    /// Reads the names of a row. It is refused if one of them can't be kept.
+    pub(super) fn read(
+        &mut self,
+        mapping: &Mapping,
+        cells: &[Cow<'_, str>],
+        options: &Options,
+        notes: &mut Vec<Note>,
+    ) -> Result<Names, Refusal> {
+        let mut names = Names::new();
+        for &at in &mapping.names {
+            let (column, cell) = (&mapping.columns[at], cells.get(at).map_or("", |cell| cell.trim()));
+            // Stint puts a quote before a name such as `-sale`.
+            let cell = cell.strip_prefix('\'').unwrap_or(cell);
+            let is_list = matches!(column.field, Field::ShortUrl | Field::FormerCodes);
+            // A shortener has a name for each link, so `null` is one there.
+            let is_exact = mapping.product.is_some() && cell.starts_with(char::is_alphabetic) && !cell.contains('/');
+            if is_placeholder(cell) && (is_list || !is_exact) {
+                notes.push(Note::Placeholder);
+                continue;
+            }
+            let has_several = is_list && cell.contains([',', '|', ';', ' ', '\n', '[']) && !cell.contains('?');
+            let several = if has_several { list(cell, &[',', '|', ';', '\n']) } else { Vec::new() };
+            let one = Some(cell).filter(|cell| !has_several && !cell.is_empty());
+            for text in several.iter().map(String::as_str).chain(one) {
+                let found = self.names_in(text, column.field, mapping.product, &names, options, notes);
+                for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
+                    if column.field == Field::DrawnCode || names.iter().all(|(_, known)| *known != name) {
+                        names.push((at, name));
+                    }
+                }
+            }
+        }
+        if let Some((at, name)) = names.get(1).filter(|_| !options.may_restore) {
+            let column = &mapping.columns[*at].name;
+            let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
+            let cause = format!("this API key can't give a link a second name, so {} would be lost", quote(name));
+            return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
+        }
+        Ok(names)
+    }
+
+    fn names_in(
+        &mut self,
+        text: &str,
+        field: Field,
+        product: Option<Product>,
+        known: &Names,
+        options: &Options,
+        notes: &mut Vec<Note>,
+    ) -> Result<Vec<String>, Refusal> {
+        let (host, path) = host_and_path(text);
+        let is_url =
+            field == Field::ShortUrl || text.contains("://") || host.is_some_and(is_shortener) && !path.is_empty();
+        let path = decode(if is_url { path } else { text.trim_matches('/') });
+        if path.is_empty() {
+            let cause = format!("{} is the shortener's front page, and has no name that a link can have", quote(text));
+            return Err(Refusal::new(422, "invalid-alias", cause));
+        }
+        if !is_url {
+            return Ok(vec![check(&path)?]);
+        }
+        let is_end = |name: &str| path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));
+        if known.iter().any(|(_, name)| is_end(name)) && host.is_none_or(|host| !is_shortener(host)) {
+            return Ok(Vec::new());
+        }
+        let (folder, last) = path.rsplit_once('/').unwrap_or(("", &path));
+        let choice = options.folder.unwrap_or_else(|| match product {
+            // YOURLS has no slashes in names, and Stint writes such names into a column of their own.
+            Some(Product::Stint | Product::Yourls) => Folder::Drop,
+            Some(Product::Dub) => Folder::Keep,
+            _ => {
+                self.short_urls += 1;
+                self.folders_differ |= self.folder.get_or_insert_with(|| folder.to_owned()) != folder;
+                Folder::Keep
+            }
+        });
+        match choice {
+            Folder::Both if !folder.is_empty() => {
+                notes.push(Note::BothFolders);
+                Ok([check(last)?].into_iter().chain(check(&path).ok()).collect())
+            }
+            Folder::Keep | Folder::Both => Ok(vec![check(&path)?]),
+            Folder::Drop => Ok(vec![check(last)?]),
+        }
+    }
+}
+
+fn check(name: &str) -> Result<String, Refusal> {
+    name.parse::<Alias>().map(|alias| alias.as_str().to_owned()).map_err(|error| Refusal::of_name(name, error))
+}

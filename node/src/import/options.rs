@@ -1,0 +1,99 @@
+//! What a user can choose about the reading of a file.
+
+use encoding_rs::Encoding;
+use jiff::tz::TimeZone;
+
+use super::columns::Field;
+
+/// How to read an input. What is `None` is detected, or gets a message if it can't be.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Options {
+    /// The format.
+    pub format: Format,
+    /// Whether the links of Stint's own NDJSON keep their codes. Those of all other inputs always do.
+    pub keep_codes: bool,
+    /// Whether the API key can give a link a creation date, clicks and further names.
+    pub may_restore: bool,
+    /// How to read `03/04/2031`.
+    pub dates: Option<DateOrder>,
+    /// The zone of times that have none. By default, UTC.
+    pub time_zone: Option<TimeZone>,
+    /// How to read `1.000`.
+    pub decimal_mark: Option<DecimalMark>,
+    /// The encoding of text that isn't UTF-8.
+    pub encoding: Option<&'static Encoding>,
+    /// What the name of `https://example.com/go/sale` is.
+    pub folder: Option<Folder>,
+    /// What columns contain, by their names. In a table without a header row, the names are `1`, `2` and so on.
+    pub columns: Vec<(String, Field)>,
+    /// The sheet of a workbook. By default, the first one that has a URL.
+    pub sheet: Option<String>,
+    /// How many bytes a workbook may unpack to. By default, 512 MiB.
+    pub max_unpacked: Option<u64>,
+    /// Whether a preview refuses names that the input has twice. This takes memory for each name.
+    pub finds_duplicates: bool,
+}
+
+/// The format of an input.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Format {
+    /// Detected from the beginning.
+    #[default]
+    Auto,
+    /// One URL per line.
+    Text,
+    /// A table as text.
+    Csv,
+    /// One JSON object per line.
+    Ndjson,
+    /// A JSON array, or the pages of an API.
+    Json,
+    /// A workbook.
+    Xlsx,
+    /// A dump of MySQL or MariaDB.
+    Sql,
+}
+
+/// The order of a date whose year comes last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DateOrder {
+    /// `31/12/2031`
+    DayFirst,
+    /// `12/31/2031`
+    MonthFirst,
+}
+
+/// What stands before the fraction of a number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DecimalMark {
+    /// `1,500.0`
+    Point,
+    /// `1.500,0`
+    Comma,
+}
+
+/// What the name of `https://example.com/go/sale` is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Folder {
+    /// `go/sale`
+    Keep,
+    /// `sale`
+    Drop,
+    /// Both. If all short URLs have the same folder, it can be the shortener's address or a part of their names.
+    Both,
+}
+
+impl Format {
+    /// The name of the format, as in `--format`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Auto => "auto",
+            Self::Text => "text",
+            Self::Csv => "csv",
+            Self::Ndjson => "ndjson",
+            Self::Json => "json",
+            Self::Xlsx => "xlsx",
+            Self::Sql => "sql",
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! Detects the format of lines from the first ones: a list of URLs, JSON objects, or a table. An ambiguous input is
+//! refused.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use super::columns::{Field, Mapping};
+use super::lines::{Line, LineReader};
+use super::options::{Format, Options};
+use super::row::{ReadError, Refusal, Remedy, Stop, quote};
+use super::table::{DELIMITERS, Table, cells};
+use super::text::Charset;
+use crate::domain::hosts::is_shortener;
+
+/// How many bytes to examine at most.
+const SAMPLE: usize = 64 << 10;
+/// How many lines a title can have if one of its cells is a URL.
+const TITLE_LINES: usize = 10;
+
+/// How lines are read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// One URL per line; `#` begins a comment.
+    Urls {
+        /// Whether the user chose this format. Then a line may contain a second URL.
+        named: bool,
+    },
+    /// One JSON object per line.
+    Ndjson,
+    /// CSV, and the line of its header row if there is text above it.
+    Table(Table, Option<u64>),
+}
+
+/// A line's number and text.
+type Sampled<'a> = (u64, &'a str);
+
+impl Shape {
+    /// Detects the format of `lines`. Afterwards, the next line is the first one to import.
+    pub(super) fn find(format: Format, options: &Options, lines: &mut LineReader) -> Result<Self, ReadError> {
+        let is_table = match format {
+            Format::Text => return Ok(Self::Urls { named: true }),
+            Format::Ndjson => return Ok(Self::Ndjson),
+            Format::Auto => !options.columns.is_empty(),
+            _ => true,
+        };
+        let (numbered, named): (Vec<_>, Vec<_>) =
+            options.columns.iter().cloned().partition(|(name, _)| name.parse::<u16>().is_ok());
+        let mut sample: Vec<(Line, String)> = Vec::new();
+        let (mut size, mut has_urls, mut found) = (0, false, None);
+        while found.is_none()
+            && size < SAMPLE
+            && let Some(line) = lines.next()?
+        {
+            let text = Charset::new(options.encoding).decode(&line.bytes);
+            let text = text.unwrap_or_else(|_| String::from_utf8_lossy(&line.bytes)).trim_matches(' ').to_owned();
+            if (!has_urls || sample.len() <= TITLE_LINES)
+                && Table::named_by(&text, &named).is_some_and(|table| !has_urls || table.mapping.known() > 1)
+                && let Some(table) = Table::named_by(&text, &options.columns)
+            {
+                let has_title = sample.iter().any(|(_, text)| text.contains(char::is_alphanumeric) && !is_hint(text));
+                return Ok(Self::Table(table, has_title.then_some(line.number)));
+            }
+            // If the first line of a stream is enough, this doesn't wait for more.
+            found = match &*text {
+                text if format == Format::Auto && sample.is_empty() && text.trim_start().starts_with('{') => {
+                    Some(Self::Ndjson)
+                }
+                text if !is_table && is_one_url(text) && !text.contains(is_delimiter) => {
+                    Some(Self::Urls { named: false })
+                }
+                _ => None,
+            };
+            size += text.len();
+            has_urls |= text.split(is_delimiter).any(|cell| is_one_url(cell.trim_matches(['"', ' '])));
+            sample.push((line, text));
+        }
+        let rows = sample.iter().filter(|(_, text)| !text.starts_with('#'));
+        let rows: Vec<Sampled<'_>> = rows.map(|(line, text)| (line.number, &**text)).collect();
+        let shape = found.map_or_else(|| without_names(&rows, is_table, &numbered), Ok);
+        lines.put_back(sample.into_iter().map(|(line, _)| line));
+        let unit = if format == Format::Xlsx { "row" } else { "line" };
+        shape.map_err(|(line, refusal)| ReadError::Unclear(Box::new(Stop { place: format!("{unit} {line}"), refusal })))
+    }
+}
+
+/// Whether the line tells Excel the separator.
+fn is_hint(line: &str) -> bool {
+    line.starts_with("sep=")
+}
+
+/// The format of rows without a known header row.
+fn without_names(rows: &[Sampled<'_>], is_table: bool, numbered: &[(String, Field)]) -> Result<Shape, (u64, Refusal)> {
+    let (above, rows) = rows.split_at(rows.iter().position(|(_, row)| row.contains("://")).unwrap_or(rows.len()));
+    let has_headings = |(_, row): &&Sampled<'_>| is_table || row.contains(is_delimiter);
+    let header = if rows.is_empty() { above.iter().find(has_headings) } else { above.iter().rfind(has_headings) };
+    if let Some((line, header)) = header {
+        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row))));
+    }
+    let Some((line, first)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
+    if numbered.iter().any(|(_, field)| *field == Field::Url) {
+        let delimiter = widest_delimiter(first);
+        let mapping = Arc::new(Mapping::new(&vec![""; cells(first, delimiter).len()], numbered));
+        return Ok(Shape::Table(Table { delimiter, mapping }, None));
+    }
+    let has_cells =
+        |row: &str| row.starts_with('"') || holds_two_urls(row) || row.contains(is_delimiter) && !is_one_url(row);
+    let is_table = is_table || rows.iter().any(|(_, row)| has_cells(row));
+    let regular: Vec<_> = DELIMITERS.into_iter().filter_map(|delimiter| Grid::read(rows, delimiter)).collect();
+    // A single cell counts as a row only if no delimiter splits the lines.
+    let is_row = |grid: &&Grid<'_>| grid.width() > 1 || is_table && regular.len() == DELIMITERS.len();
+    let widest = regular.iter().max_by_key(|grid| grid.width()).filter(is_row);
+    let refusal = match widest.map(Grid::table) {
+        Some(Some(table)) if is_table => return Ok(Shape::Table(table, None)),
+        None if !is_table => return Ok(Shape::Urls { named: false }),
+        _ if is_table => Refusal::invalid(
+            "this looks like a table, but its columns have no names: add a header row such as short_url,url,title, \
+             number them as in --column 1=url --column 2=alias, or use --format text if each line is one URL",
+        ),
+        _ => Refusal::invalid("this can be one URL or the cells of a table").with(Remedy::Format),
+    };
+    Err((*line, refusal))
+}
+
+fn widest_delimiter(row: &str) -> u8 {
+    DELIMITERS.into_iter().rev().max_by_key(|delimiter| cells(row, *delimiter).len()).unwrap_or(b',')
+}
+
+/// Why a header row isn't enough. `first` is the row below it.
+fn unknown_header(header: &str, first: &str) -> Refusal {
+    let delimiter = widest_delimiter(header);
+    let names = cells(header, delimiter);
+    let is_target =
+        |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| is_one_url(cell.trim()) && Field::named(name).is_none();
+    let guess = names.iter().zip(cells(first, delimiter)).find(is_target).map_or("NAME", |(name, _)| name.trim());
+    let cause = format!("none of the columns {} is known as the target", quote(&names.join(", ")));
+    Refusal::invalid(cause).with(Remedy::Target(guess.to_owned()))
+}
+
+/// Rows that all have the same number of cells.
+struct Grid<'a> {
+    delimiter: u8,
+    rows: Vec<Vec<Cow<'a, str>>>,
+}
+
+impl<'a> Grid<'a> {
+    fn read(rows: &[Sampled<'a>], delimiter: u8) -> Option<Self> {
+        let rows: Vec<_> = rows.iter().map(|(_, row)| cells(row, delimiter)).collect();
+        rows.iter().all(|row| row.len() == rows[0].len()).then_some(Self { delimiter, rows })
+    }
+
+    fn width(&self) -> usize {
+        self.rows[0].len()
+    }
+
+    /// The table, if its cells show what the columns are: a target alone, or with a code or a short URL.
+    fn table(&self) -> Option<Table> {
+        use Field::{Alias, ShortUrl, Url};
+        let found = |column: usize| Some(((column + 1).to_string(), self.column(column)?));
+        let choices: Vec<_> = (0..self.width()).filter_map(found).collect();
+        let is_known =
+            matches!(choices[..], [(_, Url)] | [(_, Url), (_, Alias | ShortUrl)] | [(_, Alias | ShortUrl), (_, Url)]);
+        let mapping = Arc::new(Mapping::new(&vec![""; self.width()], &choices));
+        is_known.then_some(Table { delimiter: self.delimiter, mapping })
+    }
+
+    /// What a column contains, judged by its cells; `None` if it is empty.
+    fn column(&self, column: usize) -> Option<Field> {
+        let cells = || self.rows.iter().map(|row| row[column].trim()).filter(|cell| !cell.is_empty());
+        cells().next()?;
+        Some(match () {
+            () if cells().all(is_short_url) => Field::ShortUrl,
+            () if cells().all(is_one_url) => Field::Url,
+            // Numbers and dates look like codes, but rarely are.
+            () if cells().all(is_code) && cells().any(|cell| cell.contains(char::is_alphabetic)) => Field::Alias,
+            () => Field::Ignore,
+        })
+    }
+}
+
+fn is_delimiter(character: char) -> bool {
+    DELIMITERS.map(char::from).contains(&character)
+}
+
+/// Whether the whole text may be one URL.
+fn is_one_url(text: &str) -> bool {
+    let scheme = text.split_once("://").map(|(scheme, _)| scheme);
+    scheme.is_some_and(|scheme| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))
+        && !text.contains(char::is_whitespace)
+}
+
+/// Whether the URL is one of a well-known shortener. For other shorteners, the table needs a header row.
+fn is_short_url(text: &str) -> bool {
+    let host = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    host.is_some_and(is_shortener)
+}
+
+fn is_code(text: &str) -> bool {
+    text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-')
+}
+
+/// Whether a line in a list of URLs looks like several cells with one URL each.
+pub(super) fn holds_two_urls(line: &str) -> bool {
+    line.split(is_delimiter).flat_map(str::split_whitespace).filter(|cell| is_one_url(cell)).count() > 1
+}

@@ -1,0 +1,113 @@
+//! What an input was recognised as, and what became of its rows. A preview and a real import end with the same summary.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::columns::{Column, Field};
+use super::options::Format;
+use super::row::{Note, Outcome, Row};
+
+/// How many refused rows a summary names.
+const REFUSALS: usize = 100;
+/// How many rows it names for each note.
+const NOTED: usize = 5;
+
+/// What an input was recognised as.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Layout {
+    /// The format. It is never [`Format::Auto`].
+    pub format: Format,
+    /// The product and the format, such as `Bitly, CSV separated by commas`.
+    pub source: String,
+    /// What the numbers of its rows count: `line`, `row` or `link`.
+    pub unit: &'static str,
+    /// What each column becomes.
+    pub columns: Vec<Column>,
+    /// Parts of the input that aren't imported, such as other sheets.
+    pub remarks: Vec<String>,
+}
+
+/// The number of rows for each result. It is saved with the progress of an import.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Summary {
+    /// Rows with a new link.
+    pub created: u64,
+    /// Rows whose link existed.
+    pub reused: u64,
+    /// Rows without a link.
+    pub refused: u64,
+    /// The numbers of the first refused rows, with the reasons.
+    pub first_refusals: Vec<(u64, String)>,
+    /// How many rows have each note, and the numbers of the first ones.
+    #[serde(default)]
+    notes: BTreeMap<Note, (u64, Vec<u64>)>,
+}
+
+impl Summary {
+    /// Counts a row. A skipped one has no outcome.
+    pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
+        match outcome {
+            None => {}
+            Some(Outcome::Made { status: 200, .. }) => self.reused += 1,
+            Some(Outcome::Made { .. }) => self.created += 1,
+            Some(Outcome::Refused(refusal)) => {
+                self.refused += 1;
+                if self.first_refusals.len() < REFUSALS {
+                    self.first_refusals.push((row.line, refusal.to_string()));
+                }
+                return;
+            }
+        }
+        for note in &row.notes {
+            let (count, lines) = self.notes.entry(*note).or_default();
+            *count += 1;
+            if lines.len() < NOTED {
+                lines.push(row.line);
+            }
+        }
+    }
+
+    /// Whether a row has this note.
+    pub fn has(&self, note: Note) -> bool {
+        self.notes.contains_key(&note)
+    }
+
+    /// Each note with its rows.
+    pub fn notes(&self, unit: &str) -> Vec<String> {
+        let describe = |(note, (count, lines)): (&Note, &(u64, Vec<u64>))| {
+            let more = count.saturating_sub(lines.len() as u64);
+            let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+            let lines: Vec<_> = lines.iter().map(u64::to_string).collect();
+            format!("{note}: {unit}{} {}{more}", if *count == 1 { "" } else { "s" }, lines.join(", "))
+        };
+        self.notes.iter().map(describe).collect()
+    }
+
+    /// The source, the columns, the notes and the first refusals, as lines of text.
+    pub fn report(&self, layout: &Layout) -> Vec<String> {
+        let Layout { source, unit, columns, remarks, .. } = layout;
+        let (dropped, kept): (Vec<_>, Vec<_>) = columns.iter().partition(|column| column.field == Field::Ignore);
+        let width = kept.iter().map(|column| column.name.chars().count()).max().unwrap_or(0);
+        let mut lines = vec![format!("source: {source}")];
+        lines.extend(kept.iter().map(|Column { name, field }| format!("  {name:<width$}  ->  {field}")));
+        if !dropped.is_empty() {
+            let names: Vec<_> = dropped.iter().map(|column| column.name.as_str()).collect();
+            lines.push(format!("columns not imported: {}", names.join(", ")));
+        }
+        lines.extend(remarks.iter().cloned());
+        lines.extend(self.notes(unit).into_iter().map(|note| format!("note: {note}")));
+        lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
+        lines
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { created, reused, refused, .. } = self;
+        let total = created + reused + refused;
+        let lines = if total == 1 { "line" } else { "lines" };
+        write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")
+    }
+}

@@ -1,0 +1,115 @@
+//! Cells as spreadsheets, databases and pandas write them.
+
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use stint::domain::timestamp::UnixMs;
+use stint::import::{DateOrder, DecimalMark, Options};
+
+use super::{assert_has, options, read, read_with, report, stop};
+
+/// A table with a row for each cell.
+fn table(column: &str, cells: &[&str]) -> String {
+    let rows: Vec<_> = cells.iter().map(|cell| format!("https://example.net/\t{cell}\n")).collect();
+    format!("url\t{column}\n{}", rows.concat())
+}
+
+fn link(column: &str, cell: &str) -> Value {
+    read(table(column, &[cell])).remove(0)
+}
+
+#[track_caller]
+fn expiry(link: &Value) -> String {
+    link["expires_at"].as_str().unwrap_or_else(|| panic!("{link}")).parse::<UnixMs>().unwrap().to_string()
+}
+
+#[test]
+fn every_spelling_of_a_time_gives_the_same_one() {
+    let times = "2033-11-25T18:30:00Z|2033-11-25 18:30|2033-11-25T18:30:00|2033-11-25 19:30:00+01|2033/11/25 18:30:00|\
+                 2033-11-25T19:30:00+0100|2033-11-25 18:30:00 UTC|2033-11-25 13:30:00 -0500 EST|11/25/2033 6:30 PM|\
+                 25/11/33 18:30|25.11.2033, 18:30:00|Nov 25, 2033 at 6:30pm|Fri, 25 Nov 2033 18:30:00 GMT|\
+                 Fri Nov 25 2033 19:30:00 GMT+0100 (CET)|2016556200|2016556200000|2016556200.0|48908.7708333333";
+    for cell in times.split('|') {
+        assert_eq!(expiry(&link("Expires", cell)), "2033-11-25T18:30:00.000Z", "{cell}");
+    }
+    for cell in ["2033-11-05", "5.11.2033", "05-Nov-33", "November 5th, 2033", "20331105", "48888"] {
+        assert_eq!(expiry(&link("Expires", cell)), "2033-11-05T00:00:00.000Z", "{cell}");
+    }
+    for cell in ["never", "NULL", "NaT", "0000-00-00 00:00:00"] {
+        assert_eq!(link("Expires", cell), json!({ "url": "https://example.net/" }), "{cell}");
+    }
+    for cell in ["soon", "31.02.2033", "13/13/2033", "2033", "1969-12-31", "2033-11-05 25:00"] {
+        assert_has(link("Expires", cell), &["column \"Expires\"", cell]);
+    }
+    let berlin = Options { time_zone: TimeZone::get("Europe/Berlin").ok(), ..options() };
+    let links = read_with(table("Expires", &["2033-07-01 12:00", "9999-12-31 23:59:59"]), &berlin).unwrap();
+    assert_eq!([expiry(&links[0]), expiry(&links[1])], ["2033-07-01T10:00:00.000Z", "9999-12-31T23:59:59.000Z"]);
+}
+
+#[test]
+fn the_order_of_day_and_month_is_never_guessed() {
+    let ambiguous = ["line 3: column \"Expires\": `05/06/2033`", "--dates day-first"];
+    assert_has(stop(table("Expires", &["07/07/2033", "05/06/2033"])), &ambiguous);
+    assert_has(stop(table("Expires", &["25/11/2033", "05/06/2033", "11/25/2033"])), &ambiguous);
+    for (other, order, expected) in
+        [("25/11/2033", DateOrder::DayFirst, "2033-06-05"), ("11/25/2033", DateOrder::MonthFirst, "2033-05-06")]
+    {
+        assert_has(expiry(&read(table("Expires", &["05/06/2033", other]))[0]), &[expected]);
+        let chosen = read_with(table("Expires", &["05/06/2033"]), &Options { dates: Some(order), ..options() });
+        assert_has(expiry(&chosen.unwrap()[0]), &[expected]);
+    }
+}
+
+#[test]
+fn every_spelling_of_a_number_gives_the_same_one() {
+    for cell in ["2500", "2500.0", "2,500", "2.500", "2 500", "2\u{a0}500", "2'500", "2,500.00", "2.500,0", "2.5E+03"] {
+        assert_eq!(link("Max visits", cell)["max_visits"], 2500, "{cell}");
+    }
+    for cell in ["2.5", "-3", "many", "1.2.0"] {
+        assert_has(link("Max visits", cell), &["column \"Max visits\"", "no whole number"]);
+    }
+    let file = table("Max visits", &["3.000"]);
+    assert_has(stop(&file), &["line 2: column \"Max visits\"", "--decimal-mark"]);
+    for (mark, expected) in [(DecimalMark::Point, 3), (DecimalMark::Comma, 3000)] {
+        assert_eq!(
+            read_with(&file, &Options { decimal_mark: Some(mark), ..options() }).unwrap()[0]["max_visits"],
+            expected
+        );
+    }
+    assert_has(link("max_visits\tclicks", "5\tlots"), &["column \"clicks\""]);
+}
+
+#[test]
+fn labels_and_history_never_cost_the_link() {
+    for cell in ["a, b", "a|b", r#"["a","b"]"#, "['a', 'b']", "{a,b}", r#"[{"id":1,"name":"a"},{"name":"b"}]"#] {
+        assert_eq!(link("Tags", cell)["tags"], json!(["a", "b"]), "{cell}");
+    }
+    let file =
+        table("title\ttags\tcreated\tclicks", &[&format!("{}\t{}\tlong ago\tlots", "ü".repeat(301), "t".repeat(65))]);
+    assert_eq!(
+        read(&file),
+        [json!({ "url": "https://example.net/", "title": "ü".repeat(300), "tags": ["t".repeat(64)] })]
+    );
+    assert_has(
+        report(&file),
+        &["title is cut to 300 characters: line 2", "tags are cut", "creation date", "clicks are no"],
+    );
+}
+
+#[test]
+fn protection_is_kept_or_the_row_is_refused() {
+    for cells in ["Archived=Yes", "banned=1", "disabled=TRUE", "archived_at=2024-01-01", "Active=no", "Status=Paused"] {
+        let (column, cell) = cells.split_once('=').unwrap();
+        assert_eq!(link(column, cell)["disabled"]["status"], 410, "{cells}");
+    }
+    for cells in ["Archived=No", "banned=f", "deleted_at=NULL", "Active=1", "Status=Active", "password=false"] {
+        let (column, cell) = cells.split_once('=').unwrap();
+        assert_eq!(link(column, cell), json!({ "url": "https://example.net/" }), "{cells}");
+    }
+    assert_eq!(link("disabled", "451 By order")["disabled"], json!({ "status": 451, "reason": "By order" }));
+    assert_eq!(link("Password", "open sesame")["password"], "open sesame");
+    for cell in ["yes", "*****", "5ebe2294ecd0e0f08eab7690d2a6ee69"] {
+        assert_has(link("Password", cell), &["would lose its password"]);
+    }
+    assert_has(stop(table("Status", &["in review"])), &["line 2: column \"Status\": `in review`", "--column"]);
+    assert_has(report(table("deleted", &["true"])), &["skipped: line 2"]);
+}
