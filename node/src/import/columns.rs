@@ -316,11 +316,11 @@ impl Mapping {
         let product = PRODUCTS.into_iter().find(|(_, names)| names.split(' ').all(|name| found.has_column(name)));
         let product = product.map(|(product, _)| product);
         found.complete(product);
-        let Assignment { fields, order: mut named, .. } = found;
-        named.retain(|at| fields[*at].is_some_and(Field::is_name));
-        named.sort_by_key(|at| fields[*at]);
+        let Assignment { fields, order: mut ranked, .. } = found;
+        ranked.retain(|at| fields[*at].is_some_and(Field::is_name));
+        ranked.sort_by_key(|at| fields[*at]);
         let column = |(name, field): (String, Option<Field>)| Column { name, field: field.unwrap_or(Field::Ignore) };
-        Self { columns: names.into_iter().zip(fields).map(column).collect(), names: named, product }
+        Self { columns: names.into_iter().zip(fields).map(column).collect(), names: ranked, product }
     }
 
     /// The first column with this field.

@@ -134,14 +134,14 @@ impl Converter {
         let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
         let columns = names.as_ref().ok().and_then(|names| Some((names.first()?.0, names.last()?.0)));
         let size = if draft.link.get("password").is_some() { PASSWORD_SIZE } else { 0 };
-        let link = names.and_then(|names| match refused {
+        let request = names.and_then(|names| match refused {
             Some(refusal) if !draft.is_deleted => Err(refusal),
             _ => self.finish(&mut draft, mapping, names),
         });
         draft.notes.sort_unstable();
         draft.notes.dedup();
         let origin = Origin { mapping: Arc::clone(mapping), names: columns, url };
-        Row { size, notes: draft.notes, origin: Some(origin), ..Row::new(link) }
+        Row { size, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
     }
 
     fn examine(&mut self, line: u64, cells: &[Cow<'_, str>], names: Option<&Names>) {

@@ -97,7 +97,7 @@ impl Dates {
             }
         }
         let (year, month, day) = match (month, &numbers[..]) {
-            (Some(month), &[year @ 1000.., day] | &[day, year]) | (None, &[year @ 1000.., month, day]) => {
+            (Some(month), &[year @ 1000..=9999, day] | &[day, year]) | (None, &[year @ 1000..=9999, month, day]) => {
                 (year, month, day)
             }
             // No country writes the month first with points.

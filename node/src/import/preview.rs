@@ -98,7 +98,7 @@ impl Forecast {
     }
 
     /// 201 or 200, or the field that the server will refuse.
-    fn status(&mut self, line: u64, link: &Record, unit: &str) -> Result<u16, (&'static str, Refusal)> {
+    fn status(&mut self, number: u64, link: &Record, unit: &str) -> Result<u16, (&'static str, Refusal)> {
         let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
         let url = link.get("url").and_then(Value::as_str).unwrap_or_default();
         if let Err(error) = url.parse::<TargetUrl>()
@@ -116,12 +116,12 @@ impl Forecast {
         let others = others.chain(restored("drawn_code")).filter_map(Value::as_str);
         let (target, mut status) = (self.hasher.hash_one(url), 201);
         for name in [alias].into_iter().chain(others) {
-            let (first_target, first) = *known.entry(self.hasher.hash_one(name)).or_insert((target, line));
+            let (first_target, first) = *known.entry(self.hasher.hash_one(name)).or_insert((target, number));
             if first_target != target {
                 let cause = format!("{unit} {first} has the name {} too, with another target", quote(name));
                 return Err(("alias", Refusal::new(409, "alias-taken", cause)));
             }
-            status = if first == line { status } else { 200 };
+            status = if first == number { status } else { 200 };
         }
         Ok(status)
     }
