@@ -1,6 +1,7 @@
 //! Reads cells as spreadsheets, databases and pandas write them: empty ones, yes and no, whole numbers and lists.
 
 use serde_json::Value;
+use unicode_normalization::UnicodeNormalization as _;
 
 use super::options::DecimalMark;
 
@@ -40,7 +41,7 @@ pub(super) fn count(cell: &str, mark: Option<DecimalMark>) -> Result<u64, Unclea
     if let Ok(number) = whole(cell) {
         return Ok(number);
     }
-    let text: String = cell.chars().filter(|c| !c.is_whitespace() && !"'’".contains(*c)).collect();
+    let text: String = cell.nfkc().filter(|c| !c.is_whitespace() && !"'’".contains(*c)).collect();
     if text.contains(['e', 'E']) {
         let number: f64 = text.replace(',', ".").parse().map_err(|_| Unclear::Unreadable)?;
         return whole(&number.to_string());

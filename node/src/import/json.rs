@@ -76,6 +76,8 @@ impl Document {
                 (None | Some(Open::Array), b'[' | b'{') => self.begin().map(|()| None)?,
                 (Some(Open::Array), b'"') => Some([&b"{\"url\":"[..], &self.value()?, b"}"].concat()),
                 (Some(Open::Array), _) => Some(self.value()?),
+                // A comment, or the fence around code in Markdown.
+                (None, b'#' | b'/' | b'`') => self.scanner.skip_while(|byte| byte != b'\n').map(|()| None)?,
                 _ => return Err(self.invalid()),
             };
             if link.is_some() {
@@ -175,6 +177,10 @@ impl Document {
             match byte {
                 b'"' => in_string = !in_string,
                 b'\\' if in_string => push_bounded(&mut text, self.scanner.take()?),
+                b'N' if !in_string && text.ends_with(b"NaN") => {
+                    text.truncate(text.len() - 3);
+                    text.extend(b"null");
+                }
                 b'[' | b'{' if !in_string => depth += 1,
                 b']' | b'}' if !in_string => depth -= 1,
                 _ => {}

@@ -78,7 +78,8 @@ impl NameReader {
         if let Some((at, name)) = names.get(1).filter(|_| !options.may_restore) {
             let column = &mapping.columns[*at].name;
             let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
-            let cause = format!("this API key can't give a link a second name, so {} would be lost", quote(name));
+            let cause =
+                format!("without an API key that may restore links, the second name {} would be lost", quote(name));
             return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
         }
         Ok(names)

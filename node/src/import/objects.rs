@@ -161,10 +161,9 @@ impl Objects {
 fn is_own(object: &Record, format: Format) -> bool {
     let has = |field: &str| object.get(field).is_some_and(|value| !value.is_null());
     let is_foreign = |name: &str| {
-        !["url", "alias", "code", "short_url", "title", "tags"].contains(&name)
-            && !(OWN_FIELDS.contains(&name) || RESTORE_FIELDS.contains(&name))
-            && !["expires_at", "max_visits", "version"].contains(&name)
-            && matches!(Field::named(name), Some(Field::Url | Field::Alias | Field::ShortUrl))
+        let common = ["url", "alias", "code", "short_url", "title", "tags", "expires_at", "max_visits", "version"];
+        let is_known = common.iter().chain(&OWN_FIELDS).chain(&RESTORE_FIELDS).any(|known| *known == name);
+        !is_known && matches!(Field::named(name), Some(Field::Url | Field::Alias | Field::ShortUrl))
     };
     if object.names().any(is_foreign) {
         return false;

@@ -91,37 +91,38 @@ impl Preview {
 
 impl Forecast {
     fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
-        match self.status(row.line, link, unit) {
+        match self.status(row, link, unit) {
             Ok(status) => Outcome::Made { status, code: String::new(), short_url: String::new() },
-            Err((field, refusal)) => Outcome::Refused(Refusal { column: row.column_of(field), ..refusal }),
+            Err(refusal) => Outcome::Refused(refusal),
         }
     }
 
-    /// 201 or 200, or the field that the server will refuse.
-    fn status(&mut self, number: u64, link: &Record, unit: &str) -> Result<u16, (&'static str, Refusal)> {
+    /// 201 or 200, or why the server will refuse the link.
+    fn status(&mut self, row: &Row, link: &Record, unit: &str) -> Result<u16, Refusal> {
+        let of = |field: &str, refusal: Refusal| Refusal { column: row.column_of(field), ..refusal };
         let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
         let url = link.get("url").and_then(Value::as_str).unwrap_or_default();
         if let Err(error) = url.parse::<TargetUrl>()
             && restored("deleted") != Some(&Value::Bool(true))
         {
-            return Err(("url", Refusal::new(422, "invalid-url", error.to_string())));
+            return Err(of("url", Refusal::new(422, "invalid-url", error.to_string())));
         }
         if link.get("max_visits").is_some_and(|limit| limit.as_u64().is_none_or(|limit| limit == 0)) {
-            return Err(("max_visits", Refusal::invalid("use a whole number from 1, or none for no limit")));
+            return Err(of("max_visits", Refusal::invalid("use a whole number from 1, or none for no limit")));
         }
         let Some(alias) = link.get("alias").and_then(Value::as_str) else { return Ok(201) };
-        alias.parse::<Alias>().map_err(|error| ("alias", Refusal::of_name(alias, error)))?;
+        alias.parse::<Alias>().map_err(|error| of("alias", Refusal::of_name(alias, error)))?;
         let Some(known) = &mut self.names else { return Ok(201) };
         let others = restored("former_codes").and_then(Value::as_array).into_iter().flatten();
         let others = others.chain(restored("drawn_code")).filter_map(Value::as_str);
         let (target, mut status) = (self.hasher.hash_one(url), 201);
         for name in [alias].into_iter().chain(others) {
-            let (first_target, first) = *known.entry(self.hasher.hash_one(name)).or_insert((target, number));
+            let (first_target, first) = *known.entry(self.hasher.hash_one(name)).or_insert((target, row.line));
             if first_target != target {
                 let cause = format!("{unit} {first} has the name {} too, with another target", quote(name));
-                return Err(("alias", Refusal::new(409, "alias-taken", cause)));
+                return Err(of("alias", Refusal::new(409, "alias-taken", cause)));
             }
-            status = if first == number { status } else { 200 };
+            status = if first == row.line { status } else { 200 };
         }
         Ok(status)
     }

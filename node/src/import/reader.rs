@@ -49,7 +49,7 @@ impl Reader {
                 return Err(ReadError::Unreadable("the input is no xlsx workbook; leave out --format".to_owned()));
             }
             (Opened::Text(input, head), Format::Auto) => {
-                let format = detect(first_line(&head).0)?;
+                let format = detect(&head)?;
                 (input, head, format, None)
             }
             (Opened::Text(input, head), format) => (input, head, format, None),
@@ -175,14 +175,15 @@ impl fmt::Debug for Reader {
 }
 
 /// [`Format::Auto`] for an input of lines.
-fn detect(first_line: &[u8]) -> Result<Format, ReadError> {
+fn detect(head: &[u8]) -> Result<Format, ReadError> {
+    let (first_line, _) = first_line(head);
     let line = first_line.to_ascii_lowercase();
     if ["<?xml", "<!doctype", "<html", "<table"].iter().any(|start| line.starts_with(start.as_bytes())) {
         return Err(ReadError::Unreadable("the input is XML or a web page; export the links as CSV".to_owned()));
     }
     Ok(match () {
         () if is_document(first_line) => Format::Json,
-        () if is_dump(first_line) => Format::Sql,
+        () if is_dump(head) => Format::Sql,
         () => Format::Auto,
     })
 }

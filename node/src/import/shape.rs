@@ -9,7 +9,7 @@ use super::lines::{Line, LineReader};
 use super::options::{Format, Options};
 use super::row::{ReadError, Refusal, Remedy, Stop, quote};
 use super::table::{DELIMITERS, Table, cells};
-use super::text::Charset;
+use super::text::{Charset, is_comment};
 use crate::domain::hosts::is_shortener;
 
 /// How many bytes to examine at most.
@@ -62,7 +62,10 @@ impl Shape {
             }
             // If the first line of a stream is enough, this doesn't wait for more.
             found = match &*text {
-                text if format == Format::Auto && sample.is_empty() && text.trim_start().starts_with('{') => {
+                text if format == Format::Auto
+                    && text.trim_start().starts_with('{')
+                    && sample.iter().all(|(line, _)| is_comment(&line.bytes)) =>
+                {
                     Some(Self::Ndjson)
                 }
                 text if !is_table && is_one_url(text) && !text.contains(is_delimiter) => {

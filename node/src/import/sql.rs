@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
 use super::row::ReadError;
-use super::text::{Input, Scanner, push_bounded};
+use super::text::{Input, Scanner, first_line, push_bounded};
 
 /// How dumps begin, in lower case.
 const BEGINNINGS: [&str; 11] = [
@@ -65,11 +65,13 @@ pub(super) struct Dump {
     pub(super) count: u64,
 }
 
-/// Whether an input is a dump, by its first line that isn't a comment.
-pub(super) fn is_dump(first_line: &[u8]) -> bool {
-    let line = first_line.to_ascii_lowercase();
+/// Whether an input with this beginning is a dump. A warning of mysqldump can stand above its statements.
+pub(super) fn is_dump(head: &[u8]) -> bool {
+    let line = first_line(head).0.to_ascii_lowercase();
+    let is_statement = |line: &[u8]| line.starts_with(b"CREATE TABLE `") || line.starts_with(b"INSERT INTO `");
     BEGINNINGS.iter().any(|start| line.starts_with(start.as_bytes()))
         || (line.starts_with(b"set ") || line.starts_with(b"pragma ")) && line.ends_with(b";")
+        || !line.contains(&b',') && head.split(|byte| *byte == b'\n').any(is_statement)
 }
 
 impl Token {

@@ -72,13 +72,18 @@ pub(super) fn open(mut source: impl Read + Send + 'static) -> Result<Opened, Rea
     Ok(Opened::Text(prepend(head.clone(), input), head))
 }
 
+/// Whether a line is a comment in one of the formats, or the fence around code in Markdown.
+pub(super) fn is_comment(line: &[u8]) -> bool {
+    ["#", "--", "//", "```"].iter().any(|start| line.starts_with(start.as_bytes()))
+}
+
 /// The first line that is neither blank nor a comment, and whether the whole of it and of its ending is there.
 pub(super) fn first_line(head: &[u8]) -> (&[u8], bool) {
     let mut rest = head.strip_prefix(BYTE_ORDER_MARK).unwrap_or(head);
     loop {
         rest = rest.trim_ascii_start();
         let (line, after) = rest.split_at(rest.iter().position(|byte| b"\r\n".contains(byte)).unwrap_or(rest.len()));
-        if !line.starts_with(b"#") && !line.starts_with(b"--") {
+        if !is_comment(line) {
             return (line.trim_ascii_end(), after.iter().any(|byte| *byte != b'\r'));
         }
         rest = after;

@@ -16,13 +16,14 @@ const TABLE: &str = "Link,Custom Link,Date created,Destination URL,Engagements,S
     bit.ly/4kQz5Px,,,https://example.net/e,0,Active,,31.12.2021,\n\
     bit.ly/4kQz4Ow,,,https://example.net/f,0,Active,$2b$12$notarealhash,,\n";
 
-/// The exit code, stdout and stderr of an import.
+/// The exit code, stdout and stderr of an import. `key` is empty for none.
 async fn import(node: &TestNode, key: &str, content: impl AsRef<[u8]>, flags: &[&str]) -> (i32, String, String) {
     let file = node.dir.path().join("input");
     fs::write(&file, content).unwrap();
     let server = format!("http://{}", node.node.address);
     let arguments = [&["links", "import", file.to_str().unwrap()], flags].concat();
-    let output = run(&arguments, &[("STINT_SERVER", &server), ("STINT_KEY", key)]).await;
+    let environment = [("STINT_SERVER", &*server), ("STINT_KEY", key)];
+    let output = run(&arguments, &environment[..if key.is_empty() { 1 } else { 2 }]).await;
     let [stdout, stderr] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
     (output.status.code().unwrap(), stdout, stderr)
 }
@@ -70,7 +71,7 @@ async fn nothing_is_created_if_a_name_would_be_lost_or_a_date_misread() {
     let node = TestNode::start().await;
     let dates = "url,expires\nhttps://example.net/a,\nhttps://example.net/b,03/04/2041\n";
     for (key, file, cause) in [
-        (&key(&node, "links:shorten").await, TABLE, "line 2: column \"Link\": this API key can't"),
+        (&String::new(), TABLE, "line 2: column \"Link\": without an API key"),
         (&node.key, dates, "line 3: column \"expires\""),
         (&node.key, "url,Kürzel\nhttps://example.net/a,hof\n", "--column 'Kürzel=ignore'"),
     ] {

@@ -47,6 +47,7 @@ fn report(file: impl AsRef<[u8]>) -> String {
 }
 
 #[track_caller]
+#[expect(clippy::needless_pass_by_value, reason = "callers have texts and JSON, owned and borrowed")]
 fn assert_has(text: impl ToString, parts: &[&str]) {
     let text = text.to_string().replace("\\\"", "\"");
     assert!(parts.iter().all(|part| text.contains(part)), "{text}\nlacks one of {parts:?}");

@@ -61,7 +61,19 @@ fn the_order_of_day_and_month_is_never_guessed() {
 
 #[test]
 fn every_spelling_of_a_number_gives_the_same_one() {
-    for cell in ["2500", "2500.0", "2,500", "2.500", "2 500", "2\u{a0}500", "2'500", "2,500.00", "2.500,0", "2.5E+03"] {
+    for cell in [
+        "2500",
+        "2500.0",
+        "２５００",
+        "2,500",
+        "2.500",
+        "2 500",
+        "2\u{a0}500",
+        "2'500",
+        "2,500.00",
+        "2.500,0",
+        "2.5E+03",
+    ] {
         assert_eq!(link("Max visits", cell)["max_visits"], 2500, "{cell}");
     }
     for cell in ["2.5", "-3", "many", "1.2.0"] {

@@ -40,6 +40,7 @@ fn one_ordinary_difference_changes_nothing() {
         format!("All links on https://example.net,,\n\n{CLEAN}"),
         format!("Source,https://example.net\n{CLEAN}"),
         objects.to_string(),
+        format!("// All links\n```json\n{objects:#}\n```\n").replace("null", "NaN"),
         format!("\u{feff}{objects:#}"),
     ];
     let utf16 =

@@ -149,6 +149,7 @@ fn yourls_gives_the_same_link_as_a_table_a_dump_and_from_its_api() {
     for file in [
         format!("keyword,url,title,timestamp,ip,clicks\nnull,{url},Tom's Café &amp; bar;,{time},::1,12\n"),
         mysqldump.clone(),
+        format!("Warning: a password on the command line\n{mysqldump}"),
         format!("INSERT INTO yourls_url VALUES ('null',{row});"),
         format!(
             "SET time_zone = \"+00:00\";\r\nINSERT INTO `db`.`t` (`keyword`, `url`, `title`, `timestamp`, `ip`, `clicks`) \
