@@ -52,6 +52,7 @@ pub struct HostSet {
     /// The domains whose subdomains match.
     parents: HashSet<Box<str>>,
     wildcards: Vec<WildMatch>,
+    exceptions: Option<Box<Self>>,
 }
 
 impl HostPattern {
@@ -100,6 +101,11 @@ impl HostSet {
         }
     }
 
+    /// Leaves out the hosts of a pattern, whichever other patterns match them.
+    pub fn except(&mut self, pattern: HostPattern) {
+        self.exceptions.get_or_insert_default().insert(pattern);
+    }
+
     /// Whether there are no patterns.
     pub fn is_empty(&self) -> bool {
         self.exact.is_empty() && self.parents.is_empty() && self.wildcards.is_empty()
@@ -107,9 +113,10 @@ impl HostSet {
 
     /// Whether a pattern matches this host, which is in lower case and Punycode.
     pub fn contains(&self, host: &str) -> bool {
-        self.exact.contains(host)
+        let matches = self.exact.contains(host)
             || host.match_indices('.').any(|(dot, _)| self.parents.contains(&host[dot + 1..]))
-            || self.wildcards.iter().any(|pattern| pattern.matches(host))
+            || self.wildcards.iter().any(|pattern| pattern.matches(host));
+        matches && !self.exceptions.as_ref().is_some_and(|exceptions| exceptions.contains(host))
     }
 }
 
