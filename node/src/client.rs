@@ -41,6 +41,8 @@ pub struct Connection {
     url: WebUrl,
     key: Option<Secret>,
     place: String,
+    /// The key of the shortener from which `links import --from` reads.
+    from_key: Option<Secret>,
 }
 
 /// How a command reaches the allocators' group.
@@ -66,14 +68,20 @@ impl Connection {
     /// A running server.
     pub fn to_server(url: WebUrl, key: Option<Secret>) -> Self {
         let place = url.to_string();
-        Self { url, key, place }
+        Self { url, key, place, from_key: None }
     }
 
     /// A server in this process at `url`, which uses the data directory `dir`. An interrupted import is recognised by
     /// the directory, because the URL is different each time.
     pub fn to_data_dir(url: WebUrl, key: Option<Secret>, dir: &Path) -> Self {
         let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
-        Self { url, key, place: format!("the data directory {}", dir.display()) }
+        Self { url, key, place: format!("the data directory {}", dir.display()), from_key: None }
+    }
+
+    /// The same connection, for an import from another shortener with this key.
+    #[must_use]
+    pub fn with_from_key(&self, from_key: Option<Secret>) -> Self {
+        Self { from_key, ..self.clone() }
     }
 
     fn client(&self, patience: Duration) -> Result<ApiClient, ClientError> {

@@ -121,7 +121,9 @@ fn run_client_command(
     command: impl AsyncFnOnce(&Connection) -> anyhow::Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
     match environment() {
-        Ok(environment) => run_with_target(file, args.target(&environment), command),
+        Ok(environment) => run_with_target(file, args.target(&environment), async |connection: &Connection| {
+            command(&connection.with_from_key(environment.from_key)).await
+        }),
         Err(code) => Ok(code),
     }
 }

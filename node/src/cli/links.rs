@@ -9,6 +9,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::client::ClientArgs;
 use super::reading::ReadingArgs;
+use crate::config::Secret;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -20,6 +21,7 @@ To continue an interrupted import, run the same command again. Examples:
   stint links import urls.txt --results codes.ndjson
   stint links import bitly-export.csv --dry-run
   stint links import links.xlsx --dates day-first --column 'Poster code=alias'
+  STINT_FROM_KEY_FILE=old.key stint links import --from https://old.example
   zcat links.ndjson.gz | stint links import - --format ndjson";
 
 const EXPORT_EXAMPLES: &str = "\
@@ -122,11 +124,14 @@ pub struct DeleteLinkArgs {
 }
 
 /// `stint links import`
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ImportArgs {
     /// The input, or - for stdin
-    #[arg(value_name = "FILE|-")]
+    #[arg(value_name = "FILE|-", required_unless_present = "from", default_value = "-", hide_default_value = true)]
     pub input: StdioPath,
+    /// Read all links of the Shlink or YOURLS at this address; its key is in STINT_FROM_KEY or STINT_FROM_KEY_FILE
+    #[arg(long, value_name = "URL", conflicts_with_all = ["input", "format"])]
+    pub from: Option<Secret>,
     /// The format of the input
     #[arg(long, value_enum, default_value_t = ImportFormat::Auto)]
     pub format: ImportFormat,

@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use crate::import::{DateOrder, DecimalMark, Field, Folder};
 
 /// How to read what an input leaves open.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ReadingArgs {
     /// What a column contains, such as 'Poster code=alias' or 'Status=ignore'; without a header row, NAME is its number
     #[arg(long, value_name = "NAME=FIELD", value_parser = column)]

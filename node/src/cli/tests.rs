@@ -90,7 +90,7 @@ fn the_allocators_are_asked_unless_a_server_is_named() {
         command.group().named_server(environment).is_some()
     };
     let nothing = ClientEnvironment::default();
-    let server = ClientEnvironment { server: Some("https://env.test".parse().unwrap()), key: None };
+    let server = ClientEnvironment { server: Some("https://env.test".parse().unwrap()), key: None, from_key: None };
     assert!(!named("stint cluster status", &nothing));
     assert!(named("stint cluster status", &server));
     assert!(named("stint cluster status --server http://a", &nothing));
@@ -178,8 +178,11 @@ fn an_import_saves_its_progress_next_to_its_input() {
 
 #[test]
 fn a_client_takes_flags_then_environment_then_the_default() {
-    let environment =
-        ClientEnvironment { server: Some("https://env.test".parse().unwrap()), key: Some(Secret::new("env-key")) };
+    let environment = ClientEnvironment {
+        server: Some("https://env.test".parse().unwrap()),
+        key: Some(Secret::new("env-key")),
+        from_key: None,
+    };
     let target = |line: &str, environment: &ClientEnvironment| {
         let Command::Links(LinksCommand::Export(args)) = command(line) else { panic!("{line} is no export") };
         match args.client.target(environment) {

@@ -62,6 +62,8 @@ pub(super) struct Call {
     body: Bytes,
     content_type: &'static str,
     idempotency_key: Option<String>,
+    /// The API key of a server that doesn't take it as `Authorization`.
+    api_key: Option<HeaderValue>,
     /// Whether it does no harm if the server carries the request out twice.
     is_repeatable: bool,
 }
@@ -165,6 +167,9 @@ impl ApiClient {
         if let Some(key) = &call.idempotency_key {
             request = request.header(IDEMPOTENCY_KEY, key);
         }
+        if let Some(key) = &call.api_key {
+            request = request.header("x-api-key", key);
+        }
         if !call.body.is_empty() {
             request = request.header(header::CONTENT_TYPE, call.content_type);
         }
@@ -194,6 +199,7 @@ impl Call {
             body: Bytes::new(),
             content_type,
             idempotency_key: None,
+            api_key: None,
             is_repeatable: true,
         }
     }
@@ -212,6 +218,20 @@ impl Call {
     /// A POST request with JSON that the server may carry out twice.
     pub(super) fn repeatable_post(path: &str, json: &serde_json::Value) -> Self {
         Self { is_repeatable: true, ..Self::post(path, json, None) }
+    }
+
+    /// A POST request with a form that only asks for something.
+    pub(super) fn asking_form(path: &str, fields: &[(&str, &str)]) -> Self {
+        let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        let content_type = "application/x-www-form-urlencoded";
+        Self { method: Method::POST, body: body.into(), content_type, ..Self::get(path) }
+    }
+
+    /// The same request with the header `X-Api-Key`.
+    pub(super) fn with_api_key(self, key: &Secret) -> Result<Self, ClientError> {
+        let mut value = HeaderValue::from_str(key.expose()).map_err(|_| ClientError::BadKey)?;
+        value.set_sensitive(true);
+        Ok(Self { api_key: Some(value), ..self })
     }
 
     /// A PATCH request with JSON.

@@ -5,6 +5,7 @@
 //! long as the server remembers the keys.
 
 mod earlier;
+mod from;
 mod input;
 mod plan;
 mod request;
@@ -67,6 +68,17 @@ async fn interrupted() {
 
 /// Runs an import until it is finished or interrupted.
 pub(super) async fn run(
+    args: &ImportArgs,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<ExitCode> {
+    match &args.from {
+        Some(address) => Box::pin(from::run(address.expose(), args, connection, console)).await,
+        None => run_on_input(args, connection, console).await,
+    }
+}
+
+async fn run_on_input(
     args: &ImportArgs,
     connection: &Connection,
     console: &mut Console<'_>,

@@ -15,6 +15,7 @@ use super::value::WebUrl;
 const PREFIX: &str = "STINT_";
 const SERVER: &str = "STINT_SERVER";
 const KEY: &str = "STINT_KEY";
+const FROM_KEY: &str = "STINT_FROM_KEY";
 const ADMIN_KEY: &str = "auth.admin_key";
 
 /// Short names for some settings.
@@ -34,6 +35,8 @@ pub struct ClientEnvironment {
     pub server: Option<WebUrl>,
     /// `STINT_KEY`, otherwise `STINT_ADMIN_KEY`.
     pub key: Option<Secret>,
+    /// `STINT_FROM_KEY`, the key of another shortener.
+    pub from_key: Option<Secret>,
 }
 
 /// A value, and the name of the variable that contains it or its file. There is no `Debug`, because it may be a secret.
@@ -65,8 +68,9 @@ pub fn client_environment(
         }
     });
     let key = environment.values.remove(KEY).or_else(|| environment.values.remove(ADMIN_KEY));
+    let [key, from_key] = [key, environment.values.remove(FROM_KEY)].map(|variable| Some(Secret::new(variable?.text)));
     ConfigError::check(environment.problems)?;
-    Ok(ClientEnvironment { server, key: key.map(|variable| Secret::new(variable.text)) })
+    Ok(ClientEnvironment { server, key, from_key })
 }
 
 /// Converts the environment to text. Variables of other programs are ignored if they aren't UTF-8.
@@ -142,7 +146,7 @@ impl Environment {
 fn known_names(schema: &Schema) -> BTreeMap<String, String> {
     let systematic = schema.keys().map(|key| (variable_of(key), key.to_owned()));
     let aliases = ALIASES.iter().map(|(name, key)| ((*name).to_owned(), (*key).to_owned()));
-    let client = [SERVER, KEY].into_iter().map(|name| (name.to_owned(), name.to_owned()));
+    let client = [SERVER, KEY, FROM_KEY].into_iter().map(|name| (name.to_owned(), name.to_owned()));
     systematic.chain(aliases).chain(client).collect()
 }
 

@@ -29,6 +29,7 @@ mod id_commands;
 mod id_faults;
 mod ids;
 mod import_csv;
+mod import_from;
 mod import_products;
 mod import_reader;
 mod limits;
