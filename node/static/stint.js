@@ -2,6 +2,8 @@
 //
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
+//   <form data-busy="text">                    shows the text on the pressed button until the next page is there
+//   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
 //   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form
 //   <div data-refresh="10">                    is loaded again every 10 seconds
@@ -73,7 +75,20 @@ document.addEventListener("submit", async (event) => {
   }
 });
 
+document.addEventListener("submit", ({ target, submitter }) => {
+  if (!target.dataset.busy || !submitter || submitter.textContent === target.dataset.busy) return;
+  const label = submitter.textContent;
+  status.textContent = submitter.textContent = target.dataset.busy;
+  // "Back" shows this page as it was left.
+  addEventListener("pagehide", () => submitter.replaceChildren(label), { once: true });
+});
+
 document.addEventListener("change", ({ target }) => {
+  if (target.matches("[data-max-size]")) {
+    const { maxSize, tooLarge } = target.dataset;
+    target.setCustomValidity(target.files[0]?.size > Number(maxSize) ? tooLarge : "");
+    target.reportValidity();
+  }
   if (target.matches("[data-submit]")) target.form.requestSubmit();
   if (target.matches("[data-tick]")) {
     for (const box of target.form.querySelectorAll(`input[name="${target.dataset.tick}"]`)) box.checked = target.checked;

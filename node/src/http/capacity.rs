@@ -26,6 +26,8 @@ pub struct Capacity {
     pub(super) password_checks: Shares,
     /// Answers that take milliseconds to compute.
     computing: Shares,
+    /// Uploaded files that are being read. A large workbook takes a second.
+    reading: Shares,
 }
 
 impl Capacity {
@@ -35,6 +37,14 @@ impl Capacity {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Busy> {
         self.computing.compute(account::party(), PATIENCE, work).await
+    }
+
+    /// The same for reading an uploaded file.
+    pub(super) async fn read_file<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Busy> {
+        self.reading.compute(account::party(), PATIENCE, work).await
     }
 }
 
@@ -50,6 +60,7 @@ impl Default for Capacity {
             streams: shares("streams", [1000, 32, 32, 32]),
             password_checks: shares("password checks", [64, 4, 64, 4]),
             computing: shares("QR codes and long lists of IDs", [3, 1, 1, 1]),
+            reading: shares("imports", [2, 1, 1, 1]),
         }
     }
 }

@@ -13,7 +13,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use stint_idgen::allocator::NamespaceName;
 
-pub(super) use self::body::{JsonBody, content_type, parse_object, read_body, read_json, wrong_content_type};
+pub(super) use self::body::{
+    JsonBody, content_type, parse_object, read_body, read_json, read_upload, wrong_content_type,
+};
 use super::account;
 use super::error::{Problem, ProblemKind};
 use super::limits::Sender;

@@ -53,6 +53,8 @@ const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The route for creating many links.
 const BULK: &str = "/api/v1/links/bulk";
+/// The page that does the same.
+const IMPORT: &str = "/ui/import";
 /// The time limit for creating many links. Receiving the body has its own limits.
 const BULK_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -121,7 +123,7 @@ pub(super) fn handle_route<'a, F: Future<Output = Response>>(
 ) -> impl Future<Output = Response> {
     let client = api.clients.client(&request);
     let layers = Layers::begin(api, route, &mut request, client);
-    if route == BULK {
+    if route == BULK || route == IMPORT {
         request.extensions_mut().insert(RequestId(layers.exchange.id().to_owned()));
     }
     if let Some(sender) = layers.sender {
@@ -255,7 +257,7 @@ const fn elsewhere(api: &IdApi, kind: ProblemKind) -> Option<&TargetUrl> {
 fn time_limit(api: &IdApi, route: &str) -> Duration {
     let limit = api.settings.request_timeout;
     match route {
-        BULK => limit.max(BULK_TIMEOUT),
+        BULK | IMPORT => limit.max(BULK_TIMEOUT),
         route if route.starts_with(MEMBERS) => limit.max(MEMBER_CHANGE_TIMEOUT),
         _ => limit,
     }

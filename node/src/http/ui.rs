@@ -6,6 +6,7 @@ mod abuse;
 mod cluster;
 mod home;
 mod ids;
+mod import;
 mod link;
 mod links;
 mod login;
@@ -26,6 +27,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .merge(login::routes())
         .merge(links::routes())
         .merge(link::routes())
+        .merge(import::routes())
         .merge(ids::routes())
         .merge(cluster::routes())
         .merge(report::routes())

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::import_page::BITLY;
 use crate::support::{Chromium, Client, Program, TestNode, eventually};
 
 /// Pastes what was copied (Ctrl+V).
@@ -160,6 +161,55 @@ async fn an_owner_deletes_a_link_and_creates_it_again_with_the_same_name() {
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }
 
+#[tokio::test]
+async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript() {
+    let node = TestNode::start().await;
+    let dir = tempfile::tempdir().unwrap();
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.devtools("Browser.setDownloadBehavior", &json!({ "behavior": "allow", "downloadPath": dir.path() })).await;
+    browser.open("/login").await;
+    browser.sign_in(&node.key).await;
+    for (has_scripts, name) in [(true, "café"), (false, "größe")] {
+        browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
+        // In Windows-1252, which a form would damage if it carried the file as text.
+        let table = format!("url;alias;expires\r\nhttps://example.com/;{name};03/04/2031\r\n");
+        let file = dir.path().join("links.csv");
+        std::fs::write(&file, encoding_rs::WINDOWS_1252.encode(&table).0).unwrap();
+        browser.press("Links").await;
+        browser.press("Import").await;
+        browser.choose("Choose a file", &file).await;
+        browser.press("Show preview").await;
+        browser.sees("Choose the order of dates below.").await;
+        browser
+            .run("document.querySelector('#dates').value = 'day'; document.querySelector('.primary').click()", &[])
+            .await;
+        browser.press("Import 1 link").await;
+        browser.press("Save the results").await;
+        let saved = dir.path().join("import-results.csv");
+        eventually("the results are saved", || async {
+            std::fs::read_to_string(&saved).is_ok_and(|table| table.contains("\"created\""))
+        })
+        .await;
+        std::fs::remove_file(saved).unwrap();
+        browser.open(&format!("/{name}+")).await;
+        browser.sees("Apr").await;
+
+        browser.open("/").await;
+        let list = format!("https://a.example/{has_scripts}\nhttps://b.example/{has_scripts}\n");
+        browser.fill("Your long link", "").await;
+        browser.run("document.querySelector('#url').focus()", &[]).await;
+        browser
+            .devtools("Input.insertText", &json!({ "text": list.replace('\n', if has_scripts { " " } else { "" }) }))
+            .await;
+        browser.press("Shorten").await;
+        browser.press("Import them all").await;
+        browser.press("Import 2 links").await;
+        browser.sees("Imported 2 links").await;
+        browser.sees(&format!("b.example/{has_scripts}")).await;
+    }
+    assert_eq!(browser.end(&["/", "/#result"]).await, [""; 0]);
+}
+
 /// Creates links, of which one has the longest texts that are allowed, and a namespace.
 async fn fill_pages(client: &Client) -> String {
     let long = "x".repeat(64);
@@ -181,6 +231,30 @@ async fn fill_pages(client: &Client) -> String {
     }
     eventually("the clicks are counted", || async { client.get("/api/v1/stats").await.json()["people"] == 2 }).await;
     long
+}
+
+/// Goes through the steps of an import.
+async fn inspect_import(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&str)) {
+    browser.open("/").await;
+    browser.fill("Your long link", &format!("https://a.example/{long} https://b.example/")).await;
+    browser.press("Shorten").await;
+    browser.sees("That looks like 2 links").await;
+    inspect("several links on the front page").await;
+    let row = format!("https://bit.ly/y{},,https://example.com/{long},{long},,,\n", &long[1..]);
+    for (list, text) in [
+        (format!("url,expires,{long}\nhttps://example.com/,03/04/2031,x\n"), "The import can’t begin yet"),
+        (format!("{BITLY}{row}"), "Rows that will be left out"),
+    ] {
+        browser.open("/ui/import").await;
+        browser.run("document.querySelector('#list').value = arguments[0]", &[json!(list)]).await;
+        browser.press("Show preview").await;
+        browser.sees(text).await;
+        browser.run("for (const part of document.querySelectorAll('details')) part.open = true", &[]).await;
+        inspect(text).await;
+    }
+    browser.press("Import 3 links").await;
+    browser.sees("Imported 3 links").await;
+    inspect("the results of an import").await;
 }
 
 /// `.ci/pages` runs this test with axe-core, which then also looks for barriers.
@@ -218,6 +292,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     for path in [
         "/ui/links",
         "/ui/links?q=nothing",
+        "/ui/import",
         "/ui/statistics",
         "/ui/ids?quota=orders",
         "/ui/cluster",
@@ -234,10 +309,11 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     browser.press("Disable…").await;
     browser.sees("Visitors will see a page instead").await;
     inspect("the question before disabling").await;
+    inspect_import(&browser, &long, &inspect).await;
     let errors = ["/missing", "/blocked", "/locked"];
     for path in errors {
         browser.open(path).await;
         inspect(path).await;
     }
-    assert_eq!(browser.end(&errors).await, [""; 0]);
+    assert_eq!(browser.end(&[&errors[..], &["/", "/#result"]].concat()).await, [""; 0]);
 }

@@ -30,6 +30,7 @@ mod id_faults;
 mod ids;
 mod import_csv;
 mod import_from;
+mod import_page;
 mod import_products;
 mod import_reader;
 mod limits;

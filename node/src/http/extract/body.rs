@@ -1,6 +1,7 @@
 //! Reads the body of a request within the limits on size, time and memory, and parses it as JSON.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
@@ -15,6 +16,8 @@ use crate::shares::Busy;
 
 /// How many characters of a parser's message are returned. The message may quote the request.
 const LONGEST_DETAIL: usize = 300;
+/// How long a browser may take to send a file.
+const UPLOAD_TIME: Duration = Duration::from_mins(2);
 
 /// A JSON body.
 pub(in crate::http) struct JsonBody<T>(pub(in crate::http) T);
@@ -43,10 +46,24 @@ pub(in crate::http) async fn read_json<T: DeserializeOwned>(
 }
 
 /// Reads a whole body of at most `limit` bytes, within the time and memory limits.
-pub(in crate::http) async fn read_body(api: &IdApi, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+pub(in crate::http) async fn read_body(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     // Half of the request's time limit. The rest is for processing it.
-    let reading = tokio::time::timeout(api.settings.request_timeout / 2, collect(api, body, limit)).await;
-    reading.unwrap_or_else(|_| {
+    within(api.settings.request_timeout / 2, collect(api, &mut body, limit)).await
+}
+
+/// The same for a form with a file, which may take longer.
+pub(in crate::http) async fn read_upload(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+    let whole = within(UPLOAD_TIME, collect(api, &mut body, limit)).await;
+    if whole.as_ref().is_err_and(|problem| problem.kind() == ProblemKind::BodyTooLarge) {
+        // A browser that can't send the rest shows a network error instead of the answer.
+        let dropping = async { while let Some(Ok(_)) = body.frame().await {} };
+        let _ = tokio::time::timeout(api.settings.request_timeout / 2, dropping).await;
+    }
+    whole
+}
+
+async fn within(time: Duration, reading: impl Future<Output = Result<Vec<u8>, Problem>>) -> Result<Vec<u8>, Problem> {
+    tokio::time::timeout(time, reading).await.unwrap_or_else(|_| {
         Err(Problem::new(
             ProblemKind::BodyTooSlow,
             "the body did not arrive in time; check your connection, or send a smaller body",
@@ -54,7 +71,7 @@ pub(in crate::http) async fn read_body(api: &IdApi, body: Body, limit: usize) ->
     })
 }
 
-async fn collect(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let (mut whole, mut length, mut total_weight) = (Ok(Vec::new()), 0, 0);
     while let Some(frame) = body.frame().await {
         let cut_short = |_| Problem::new(ProblemKind::MalformedBody, "the body ended before it was complete");

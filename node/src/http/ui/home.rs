@@ -1,5 +1,7 @@
 //! `/`: the front page. Visitors shorten a link, and get it with its QR code.
 
+mod several;
+
 use std::sync::Arc;
 
 use askama::Template;
@@ -38,6 +40,8 @@ struct Home {
     /// What the visitor has entered.
     form: NewLink,
     created: Option<ShortLink>,
+    /// The links that the visitor has pasted, if there seem to be several.
+    several: Vec<String>,
     /// The field that can't be used, and what to change.
     error: Option<(String, String)>,
     /// The beginning of short URLs as people write them.
@@ -52,6 +56,8 @@ struct NewLink {
     alias: String,
     expires_at: String,
     tags: String,
+    /// Not empty if the visitor has confirmed that `url` is one link.
+    single: String,
     csrf: String,
 }
 
@@ -99,6 +105,13 @@ async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Result<Respon
         None if !form.csrf.is_empty() => return Ok(sign_in_first(&api, &parts)),
         None => {}
     }
+    let several = several::split(&form.url);
+    if several.len() > 1 && form.single.is_empty() {
+        return Ok(page(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            &Home { several, ..Home::new(&api, session.as_ref(), form) },
+        ));
+    }
     let outcome = create(&api, creator.author, &HeaderMap::new(), form.request()).await;
     let mut home = Home::new(&api, session.as_ref(), form);
     let status = match outcome {
@@ -123,6 +136,7 @@ impl Home {
             can_create: session.map_or(api.settings.anonymous_create, may_create),
             form,
             created: None,
+            several: Vec::new(),
             error: None,
             short_base: without_scheme(&api.settings.public_url).to_owned(),
         }

@@ -59,6 +59,12 @@ impl Chromium {
         self.command(&format!("/element/{}/value", id(&element)), &json!({ "text": text })).await;
     }
 
+    /// Chooses a file in the field with this label.
+    pub(crate) async fn choose(&self, label: &str, file: &std::path::Path) {
+        let element = self.find(&format!("//*[@id=//label[normalize-space()='{label}']/@for]")).await;
+        self.command(&format!("/element/{}/value", id(&element)), &json!({ "text": file })).await;
+    }
+
     /// Submits the form to sign in, which must be open.
     pub(crate) async fn sign_in(&self, key: &str) {
         self.fill("API key", key).await;

@@ -5,6 +5,7 @@
 //! fails, the others are kept.
 
 mod answer;
+pub(in crate::http) mod prepared;
 mod refusals;
 mod rows;
 
@@ -155,19 +156,8 @@ pub(in crate::http) async fn create_links(
         rows: Some(Rows::new(shape, api.settings.max_body_size)),
         ready: VecDeque::new(),
     };
-    let bulk = Arc::new(Bulk {
-        api: Arc::clone(&api),
-        creator,
-        idempotency_key,
-        gave_up: AtomicBool::new(false),
-        allowance: Mutex::default(),
-        hashing: tokio::sync::Mutex::default(),
-        refusals: Mutex::default(),
-    });
-    let admitting = Arc::clone(&bulk);
-    let rows = reader.into_rows().enumerate().ready_chunks(ADMITTED_TOGETHER);
-    let rows = rows.then(move |rows| Arc::clone(&admitting).admit(rows)).flat_map(stream::iter);
-    let mut outcomes: Vec<_> = rows.map(|(index, row)| bulk.outcome(index, row)).buffered(IN_FLIGHT).collect().await;
+    let bulk = Bulk::new(Arc::clone(&api), creator, idempotency_key);
+    let mut outcomes = Arc::clone(&bulk).create_all(reader.into_rows().enumerate()).await;
     log_first_failure(&api, &outcomes, &request_id);
     match outcomes.as_mut_slice() {
         // The only result is an error about the body, so the whole request fails.
@@ -188,6 +178,14 @@ fn is_about_the_body(problem: &Problem) -> bool {
     matches!(problem.kind(), ProblemKind::MalformedBody | ProblemKind::BodyTooLarge | ProblemKind::BodyTooSlow)
 }
 
+impl BufferedRow {
+    /// Waits until there is memory for the row.
+    async fn new(api: &Api, party: Party, text: Vec<u8>) -> Self {
+        let memory = api.capacity.bulk_rows.take(party, account::weight(&text).max(LEAST_WEIGHT)).await;
+        Self { text, memory }
+    }
+}
+
 impl BodyReader {
     fn into_rows(self) -> impl Stream<Item = Result<BufferedRow, Problem>> {
         let rows = stream::unfold(self, async |mut reader| Some((reader.next().await?, reader)));
@@ -206,11 +204,7 @@ impl BodyReader {
             }
         }
         match self.ready.pop_front()? {
-            Ok(text) => {
-                let memory =
-                    self.api.capacity.bulk_rows.take(self.party, account::weight(&text).max(LEAST_WEIGHT)).await;
-                Some(Ok(BufferedRow { text, memory }))
-            }
+            Ok(text) => Some(Ok(BufferedRow::new(&self.api, self.party, text).await)),
             Err(problem) => Some(Err(problem)),
         }
     }
@@ -249,6 +243,29 @@ fn too_many() -> Problem {
 }
 
 impl Bulk {
+    fn new(api: Arc<Api>, creator: Creator, idempotency_key: Option<String>) -> Arc<Self> {
+        Arc::new(Self {
+            api,
+            creator,
+            idempotency_key,
+            gave_up: AtomicBool::new(false),
+            allowance: Mutex::default(),
+            hashing: tokio::sync::Mutex::default(),
+            refusals: Mutex::default(),
+        })
+    }
+
+    /// Creates the links of these rows, each of which comes with its index. The outcomes have the same order.
+    async fn create_all(
+        self: Arc<Self>,
+        rows: impl Stream<Item = (usize, Result<BufferedRow, Problem>)>,
+    ) -> Vec<Outcome> {
+        let admitting = Arc::clone(&self);
+        let rows = rows.ready_chunks(ADMITTED_TOGETHER);
+        let rows = rows.then(move |rows| Arc::clone(&admitting).admit(rows)).flat_map(stream::iter);
+        rows.map(|(index, row)| self.outcome(index, row)).buffered(IN_FLIGHT).collect().await
+    }
+
     /// Takes as many of these rows from the caller's allowance as it has left, and none once a row was rejected. Rows
     /// that an earlier request with the same `Idempotency-Key` created are free. A revoked API key gets none.
     async fn admit(self: Arc<Self>, rows: Vec<(usize, Result<BufferedRow, Problem>)>) -> Vec<(usize, Row)> {

@@ -1,0 +1,79 @@
+//! Finds out whether a field for one URL has several. Browsers replace the line breaks of a pasted list with spaces, or
+//! drop them. A URL can contain spaces and other URLs too, so this is a guess that the visitor can overrule.
+
+use crate::domain::target_url::TargetUrl;
+use crate::http::html::format::without_scheme;
+
+/// After these characters, a URL is a part of the one before it, as in `?next=https://…` or `git+https://…`.
+const EMBEDDING: [char; 5] = ['=', '?', '#', ':', '+'];
+/// Its URLs end with the URL of the page that they show.
+const ARCHIVE: &str = "web.archive.org/";
+
+/// The URLs in the text.
+pub(super) fn split(text: &str) -> Vec<String> {
+    let mut urls: Vec<String> = Vec::new();
+    let mut has_path = false;
+    for word in text.split_whitespace().flat_map(cut_before_schemes) {
+        match urls.last_mut() {
+            Some(last) if !begins_url(word, has_path) => last.extend([" ", word]),
+            _ => {
+                has_path = without_scheme(word).contains('/');
+                urls.push(word.to_owned());
+            }
+        }
+    }
+    urls.iter().map(|url| url.trim_end_matches([',', ';', ' ']).to_owned()).collect()
+}
+
+/// After a path, a word such as `report.pdf` is the rest of a file's name, and no domain.
+fn begins_url(word: &str, is_after_path: bool) -> bool {
+    (!is_after_path || word.contains('/') || word.starts_with("www."))
+        && word.trim_end_matches([',', ';']).parse::<TargetUrl>().is_ok_and(|url| url.is_web())
+}
+
+fn cut_before_schemes(word: &str) -> Vec<&str> {
+    let (mut parts, mut start) = (Vec::new(), 0);
+    for (at, _) in word.match_indices("http") {
+        let (before, rest) = (&word[start..at], &word[at..]);
+        let is_embedded = before.is_empty() || before.ends_with(EMBEDDING) || is_archive(before);
+        if (rest.starts_with("http://") || rest.starts_with("https://")) && !is_embedded {
+            parts.push(before);
+            start = at;
+        }
+    }
+    parts.push(&word[start..]);
+    parts
+}
+
+fn is_archive(url: &str) -> bool {
+    ["", "http://", "https://"].iter().any(|scheme| url.strip_prefix(scheme).is_some_and(|it| it.starts_with(ARCHIVE)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pasted_list_is_split_whatever_became_of_its_line_breaks() {
+        let urls = ["https://a.example/", "http://b.example/x?y=1", "https://c.example", "https://d.example/é"];
+        for separator in ["", " ", "  ", "\r\n", "\t", ",", ", ", " ; "] {
+            assert_eq!(split(&urls.join(separator)), urls, "{separator:?}");
+        }
+        let bare = ["a.example", "b.example", "c.example/my report.pdf", "www.d.example", "e.example/x"];
+        assert_eq!(split(&bare.join(" ")), bare);
+    }
+
+    #[test]
+    fn a_url_with_spaces_or_another_url_in_it_is_one() {
+        for url in [
+            "example.com/annual report v1.2 final.pdf",
+            "https://a.example/login?next=https://b.example/",
+            "https://web.archive.org/web/2020/https://b.example/",
+            "git+https://a.example/repository",
+            "https://a.example/about-http",
+            "mailto:a@example.com?subject=Re: hello",
+        ] {
+            assert_eq!(split(url), [url]);
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! `/ui/import`: imports a pasted list or a file, with the same reader as `stint links import`.
+//!
+//! Links are created only from a form whose preview the visitor has seen. Submitting it again creates none twice.
+
+mod form;
+mod preview;
+mod reading;
+mod results;
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+
+use self::form::{MAX_INPUT, Upload};
+use self::preview::PreviewPage;
+use self::reading::{MAX_ROWS, Obstacle, Reading};
+use crate::domain::permit::WriteLinks;
+use crate::http::account;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::Creator;
+use crate::http::html::format::number;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{Session, refuse_other_sites};
+use crate::http::state::{Api, RequestId};
+
+/// The routes of this page.
+pub(super) fn routes() -> Router<Arc<Api>> {
+    // The form has its own limit.
+    Router::new().route("/ui/import", get(show).post(submit).layer(DefaultBodyLimit::disable()))
+}
+
+/// The first step.
+#[derive(Template)]
+#[template(path = "import.html")]
+struct Start {
+    layout: Layout,
+    /// What the visitor has pasted.
+    list: String,
+    error: Option<String>,
+}
+
+impl Start {
+    fn limits() -> String {
+        format!("{} MB or {} links", MAX_INPUT >> 20, number(MAX_ROWS as u64))
+    }
+
+    fn too_large() -> String {
+        format!("That is more than {}. Divide it, or import it with the command “stint links import”.", Self::limits())
+    }
+}
+
+async fn show(State(api): State<Arc<Api>>, session: Session) -> Result<Response, Problem> {
+    session.permit::<WriteLinks>()?;
+    let layout = Layout::new(&api, Some(&session), Section::Links);
+    Ok(page(StatusCode::OK, &Start { layout, list: String::new(), error: None }))
+}
+
+async fn submit(State(api): State<Arc<Api>>, request: Request) -> Response {
+    let (mut parts, body) = request.into_parts();
+    if let Err(problem) = refuse_other_sites(&api, &parts.headers) {
+        return problem.into_response();
+    }
+    match <Session as FromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, &api).await {
+        Ok(session) => next_step(&api, &session, parts, body).await.into_response(),
+        Err(response) => response,
+    }
+}
+
+/// Shows the preview, or imports the links if the visitor has seen it.
+async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Body) -> Result<Response, Problem> {
+    let creator = Creator::from_request_parts(&mut parts, api).await?;
+    let request_id = parts.extensions.get::<RequestId>().cloned().unwrap_or_default();
+    let _place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
+    let layout = || Layout::new(api, Some(session), Section::Links);
+    let begin_again = |status, list, error| Ok(page(status, &Start { layout: layout(), list, error: Some(error) }));
+    let upload = match Upload::read(api, parts, body, session).await {
+        Err(problem) if problem.kind() == ProblemKind::BodyTooLarge => {
+            return begin_again(StatusCode::PAYLOAD_TOO_LARGE, String::new(), Start::too_large());
+        }
+        upload => upload?,
+    };
+    if let Some(error) = upload.mistake() {
+        return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, error.to_owned());
+    }
+    let (input, choices) = (upload.input.clone(), upload.choices.clone());
+    let reading = match api.capacity.read_file(move || Reading::of(&input, &choices)).await? {
+        Err(Obstacle::TooLarge) => return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large()),
+        Err(Obstacle::Unreadable { cause, names_setting: false }) if upload.choices.fields().is_empty() => {
+            return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, cause);
+        }
+        reading => reading,
+    };
+    // A workbook can have far more than its size.
+    account::charge_body(&api.capacity.memory, reading.as_ref().map_or(0, Reading::weight))?;
+    match reading {
+        Ok(reading) if reading.stop.is_none() && upload.confirmed == upload.choices.fingerprint() => {
+            Ok(page(StatusCode::OK, &results::import(api, layout(), creator, &request_id, upload, &reading).await))
+        }
+        reading => Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, reading))),
+    }
+}

@@ -1,0 +1,198 @@
+//! The form of the import. It carries the whole input from step to step, because each may reach another node.
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes};
+use axum::extract::multipart::MultipartError;
+use axum::extract::{FromRequest as _, Multipart, Request};
+use axum::http::request::Parts;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use percent_encoding::percent_decode_str;
+use serde::Deserialize;
+use sha2::{Digest as _, Sha256};
+use url::form_urlencoded::byte_serialize;
+
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::{content_type, read_upload, wrong_content_type};
+use crate::http::html::session::{LARGEST_FORM, Session, check_token, parse_fields};
+use crate::http::state::Api;
+use crate::import::{DateOrder, DecimalMark, Field, Folder, Format, Options};
+
+/// The largest file or list, in bytes.
+pub(super) const MAX_INPUT: usize = 2 << 20;
+/// Enough for the largest input in Base64, and the other fields.
+const MAX_BODY: usize = 3 << 20;
+/// What a workbook may unpack to, in bytes.
+const MAX_UNPACKED: u64 = 16 << 20;
+
+/// A submitted form.
+#[derive(Default)]
+pub(super) struct Upload {
+    /// The file, or else the pasted list.
+    pub(super) input: Bytes,
+    /// The pasted list, if this is the first step.
+    pub(super) list: String,
+    /// Empty for a pasted list.
+    pub(super) file_name: String,
+    pub(super) choices: Choices,
+    /// The [`Choices::fingerprint`] of the preview in which the visitor has pressed "Import".
+    pub(super) confirmed: String,
+}
+
+/// How to read the input. An empty value leaves that to the reader.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Choices {
+    pub(super) format: String,
+    pub(super) dates: String,
+    pub(super) decimal_mark: String,
+    pub(super) folder: String,
+    pub(super) time_zone: String,
+    pub(super) sheet: String,
+    /// The name of the column with the targets.
+    pub(super) target: String,
+    /// The names of the columns, percent-encoded, because browsers change line breaks in forms.
+    column: Vec<String>,
+    /// What each of them becomes.
+    becomes: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Step {
+    file_name: String,
+    confirmed: String,
+}
+
+impl Upload {
+    /// Reads a form that was made for this session.
+    pub(super) async fn read(api: &Arc<Api>, parts: Parts, body: Body, session: &Session) -> Result<Self, Problem> {
+        let media_type = content_type(&parts.headers);
+        if media_type.as_deref() != Some("multipart/form-data") {
+            return Err(wrong_content_type(media_type.as_deref(), "the form as multipart/form-data"));
+        }
+        let request = Request::from_parts(parts, read_upload(api, body, MAX_BODY).await?.into());
+        let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
+        let (mut upload, fields) = Self::split(multipart).await.map_err(|error| malformed(error.body_text()))??;
+        check_token(fields.as_bytes(), session)?;
+        let Step { file_name, confirmed } = parse_fields(fields.as_bytes())?;
+        if upload.file_name.is_empty() {
+            upload.file_name = file_name;
+        }
+        upload.file_name = upload.file_name.chars().take(100).collect();
+        Ok(Self { choices: parse_fields(fields.as_bytes())?, confirmed, ..upload })
+    }
+
+    /// Separates the input from the other fields, which are returned as a URL-encoded form.
+    async fn split(mut multipart: Multipart) -> Result<Result<(Self, String), Problem>, MultipartError> {
+        let (mut upload, mut fields) = (Self::default(), String::new());
+        while let Some(field) = multipart.next_field().await? {
+            let (name, file_name) = (field.name().unwrap_or_default().to_owned(), field.file_name().map(str::to_owned));
+            let value = field.bytes().await?;
+            match name.as_str() {
+                "file" => (upload.input, upload.file_name) = (value, file_name.unwrap_or_default()),
+                "input" => match STANDARD.decode(value) {
+                    Ok(input) => upload.input = input.into(),
+                    Err(error) => return Ok(Err(malformed(error.to_string()))),
+                },
+                "list" => upload.list = String::from_utf8_lossy(&value).into_owned(),
+                _ if fields.len() + name.len() + value.len() > LARGEST_FORM => return Ok(Err(too_large())),
+                _ => fields
+                    .extend(byte_serialize(name.as_bytes()).chain(["="]).chain(byte_serialize(&value)).chain(["&"])),
+            }
+        }
+        if upload.file_name.is_empty() && upload.input.is_empty() {
+            upload.input = upload.list.clone().into();
+        }
+        Ok(if upload.input.len() > MAX_INPUT { Err(too_large()) } else { Ok((upload, fields)) })
+    }
+
+    /// What is wrong with the first step.
+    pub(super) fn mistake(&self) -> Option<&'static str> {
+        match (self.file_name.is_empty(), self.input.trim_ascii().is_empty()) {
+            (true, true) => Some("Choose a file, or paste a list."),
+            (false, true) => Some("That file is empty."),
+            (false, false) if !self.list.trim().is_empty() => Some("Choose a file or paste a list, but not both."),
+            _ => None,
+        }
+    }
+
+    /// The input for the hidden field of the next step.
+    pub(super) fn encoded(&self) -> String {
+        STANDARD.encode(&self.input)
+    }
+
+    /// The same whenever this input is imported, so that a row creates one link even if it is read in another way.
+    pub(super) fn idempotency_key(&self) -> String {
+        let hash = Sha256::new_with_prefix(Sha256::digest(&self.input)).chain_update(self.choices.sheet.trim());
+        format!("upload-{}", hex::encode(&hash.finalize()[..16]))
+    }
+}
+
+impl Choices {
+    /// The options for the reader, or what to change.
+    pub(super) fn options(&self) -> Result<Options, String> {
+        let given = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
+        let time_zone = given(&self.time_zone).map(|name| jiff::tz::TimeZone::get(&name)).transpose();
+        let target = given(&self.target).map(|name| (name, Field::Url));
+        Ok(Options {
+            format: pick(&self.format, [("text", Format::Text), ("csv", Format::Csv)]).unwrap_or_default(),
+            keep_codes: true,
+            may_restore: true,
+            dates: pick(&self.dates, [("day", DateOrder::DayFirst), ("month", DateOrder::MonthFirst)]),
+            time_zone: time_zone.map_err(|_| "That time zone is unknown. Write it like Europe/Berlin.")?,
+            decimal_mark: pick(&self.decimal_mark, [("point", DecimalMark::Point), ("comma", DecimalMark::Comma)]),
+            folder: pick(&self.folder, [("keep", Folder::Keep), ("drop", Folder::Drop), ("both", Folder::Both)]),
+            columns: self.columns().chain(target).collect(),
+            sheet: given(&self.sheet),
+            max_unpacked: Some(MAX_UNPACKED),
+            finds_duplicates: true,
+            ..Options::default()
+        })
+    }
+
+    /// The columns for which the visitor has chosen a field.
+    pub(super) fn columns(&self) -> impl Iterator<Item = (String, Field)> {
+        let chosen = self.column.iter().zip(&self.becomes);
+        chosen.filter_map(|(name, field)| {
+            Some((percent_decode_str(name).decode_utf8_lossy().into(), field.parse().ok()?))
+        })
+    }
+
+    /// The fields of a form that makes the same choices.
+    pub(super) fn fields(&self) -> Vec<(&'static str, &str)> {
+        let Self { format, dates, decimal_mark, folder, time_zone, sheet, target, column, becomes } = self;
+        let settings = [
+            ("format", format),
+            ("dates", dates),
+            ("decimal_mark", decimal_mark),
+            ("folder", folder),
+            ("time_zone", time_zone),
+            ("sheet", sheet),
+            ("target", target),
+        ];
+        let columns = column.iter().zip(becomes).filter(|(_, field)| !field.is_empty());
+        let fields =
+            settings.into_iter().chain(columns.flat_map(|(name, field)| [("column", name), ("becomes", field)]));
+        fields.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name, value.as_str())).collect()
+    }
+
+    /// Differs if the input would be read in another way.
+    pub(super) fn fingerprint(&self) -> String {
+        let choices = serde_json::to_vec(&self.fields()).expect("texts and lists are valid JSON");
+        hex::encode(&Sha256::digest(choices)[..8])
+    }
+}
+
+fn pick<T, const N: usize>(value: &str, options: [(&str, T); N]) -> Option<T> {
+    options.into_iter().find(|(name, _)| *name == value).map(|(_, option)| option)
+}
+
+fn malformed(cause: String) -> Problem {
+    Problem::new(ProblemKind::MalformedBody, cause)
+}
+
+fn too_large() -> Problem {
+    Problem::new(ProblemKind::BodyTooLarge, format!("send at most {MAX_INPUT} bytes"))
+}

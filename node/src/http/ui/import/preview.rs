@@ -1,0 +1,189 @@
+//! The second step: what an import would do, and the choices that change it.
+
+use askama::Template;
+use serde_json::Value;
+
+use super::form::Upload;
+use super::reading::{Obstacle, Reading, advice, in_own_words, notes, reason, shown};
+use crate::domain::timestamp::UnixMs;
+use crate::http::html::format::{day, number, sentence, without_scheme};
+use crate::http::html::layout::Layout;
+use crate::import::{Field, Record, Remedy, Stop};
+
+/// How many links are shown as examples.
+const EXAMPLES: usize = 5;
+/// How many columns, and how many refused rows, are listed.
+pub(super) const LISTED: usize = 100;
+/// A column with a longer name is listed, but can't be given another field.
+const LONGEST_NAME: usize = 300;
+
+/// The template of the page.
+#[derive(Template)]
+#[template(path = "import_preview.html")]
+pub(super) struct PreviewPage {
+    layout: Layout,
+    upload: Upload,
+    /// Why the import can't begin, and what to do.
+    obstacle: Option<String>,
+    /// Whether that is to choose a field for one of `columns`.
+    is_about_column: bool,
+    found: Option<Found>,
+}
+
+/// What the input has.
+struct Found {
+    source: String,
+    /// What the numbers of rows count.
+    unit: String,
+    links: u64,
+    refused: u64,
+    examples: Vec<Example>,
+    columns: Vec<Column>,
+    notes: Vec<String>,
+    refusals: Vec<(u64, String)>,
+}
+
+/// A link as it would be created.
+struct Example {
+    names: Vec<String>,
+    /// `None` for a deleted link.
+    url: Option<String>,
+    title: Option<String>,
+    facts: Vec<String>,
+}
+
+struct Column {
+    /// Empty if it is too long for the form.
+    name: String,
+    shown: String,
+    field: Field,
+    /// Whether the visitor has chosen the field.
+    is_chosen: bool,
+}
+
+impl PreviewPage {
+    pub(super) fn new(layout: Layout, upload: Upload, reading: Result<Reading, Obstacle>) -> Self {
+        let explain = |Stop { place, refusal }: &Stop| {
+            let advice = refusal.remedy.as_ref().map(advice).unwrap_or_default();
+            format!("{} {} {advice}", sentence(&format!("look at {place}")), reason(refusal))
+        };
+        let (obstacle, stop) = match &reading {
+            Ok(reading) => (reading.stop.as_ref().map(explain), reading.stop.as_ref()),
+            Err(Obstacle::Unclear(stop)) => (Some(explain(stop)), None),
+            Err(Obstacle::Unreadable { cause, .. }) => (Some(cause.clone()), None),
+            Err(Obstacle::TooLarge) => (Some(super::Start::too_large()), None),
+        };
+        let is_about_column = stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(_))));
+        let found = reading.ok().map(|reading| Found::new(&reading, &upload));
+        Self { layout, upload, obstacle, is_about_column, found }
+    }
+
+    /// The fields that a column can become, with their labels.
+    fn fields() -> impl Iterator<Item = (Field, &'static str)> {
+        Field::all().map(|field| (field, label(field)))
+    }
+}
+
+impl Found {
+    fn new(reading: &Reading, upload: &Upload) -> Self {
+        let Reading { layout, rows, refusals, summary, stop: _ } = reading;
+        let accepted = rows.iter().filter(|row| !refusals.contains_key(&row.line));
+        let chosen: Vec<_> = upload.choices.columns().map(|(name, _)| name).collect();
+        let columns = layout.columns.iter().take(LISTED).map(|column| Column {
+            name: if column.name.len() <= LONGEST_NAME { column.name.clone() } else { String::new() },
+            shown: shown(&column.name),
+            field: column.field,
+            is_chosen: chosen.contains(&column.name),
+        });
+        let mut notes = notes(summary, layout);
+        notes.extend((layout.columns.len() > LISTED).then(|| format!("Only the first {LISTED} columns are listed.")));
+        Self {
+            source: shown(&in_own_words(&layout.source)),
+            unit: heading(layout.unit),
+            links: summary.created + summary.reused,
+            refused: summary.refused,
+            examples: accepted
+                .filter_map(|row| row.link.as_ref().ok()?.as_ref())
+                .take(EXAMPLES)
+                .map(Example::new)
+                .collect(),
+            columns: columns.collect(),
+            notes,
+            refusals: refusals.iter().take(LISTED).map(|(line, refusal)| (*line, reason(refusal))).collect(),
+        }
+    }
+
+    /// The names of the columns that aren't imported.
+    fn dropped(&self) -> String {
+        let dropped = self.columns.iter().filter(|column| column.field == Field::Ignore);
+        dropped.map(|column| format!("“{}”", column.shown)).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl Example {
+    fn new(link: &Record) -> Self {
+        let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
+        let date = |value: Option<&Value>| Some(day(value?.as_str()?.parse::<UnixMs>().ok()?));
+        let former = restored("former_codes").and_then(Value::as_array).into_iter().flatten();
+        let names = link.get("alias").into_iter().chain(restored("drawn_code")).chain(former);
+        let facts = [
+            date(restored("created_at")).map(|day| format!("created {day}")),
+            restored("clicks").and_then(Value::as_u64).map(|clicks| count(clicks, "click")),
+            date(link.get("valid_from")).map(|day| format!("works from {day}")),
+            date(link.get("expires_at")).map(|day| format!("expires {day}")),
+            link.get("max_visits").and_then(Value::as_u64).map(|limit| format!("at most {}", count(limit, "visit"))),
+            link.get("password").or_else(|| restored("password_hash")).map(|_| "needs a password".to_owned()),
+            link.get("disabled").map(|_| "disabled".to_owned()),
+        ];
+        Self {
+            names: names.filter_map(Value::as_str).map(shown).collect(),
+            url: link.get("url").and_then(Value::as_str).filter(|url| !url.is_empty()).map(without_scheme).map(shown),
+            title: link.get("title").and_then(Value::as_str).map(shown),
+            facts: facts.into_iter().flatten().collect(),
+        }
+    }
+}
+
+impl Column {
+    fn label(&self) -> &'static str {
+        label(self.field)
+    }
+}
+
+/// Such as `1 link` or `1,200 links`.
+pub(super) fn count(count: u64, thing: &str) -> String {
+    format!("{} {thing}{}", number(count), if count == 1 { "" } else { "s" })
+}
+
+/// The words with a capital letter at their beginning.
+pub(super) fn heading(words: &str) -> String {
+    sentence(words).trim_end_matches('.').to_owned()
+}
+
+const fn label(field: Field) -> &'static str {
+    match field {
+        Field::Url => "Long link",
+        Field::Alias => "Name",
+        Field::ShortUrl => "Name, from a short link",
+        Field::FormerCodes => "Further names",
+        Field::DrawnCode => "Generated code",
+        Field::Title => "Title",
+        Field::Tags => "Tags",
+        Field::CreatedAt => "Creation date",
+        Field::Clicks => "Clicks",
+        Field::ValidFrom => "Works from",
+        Field::ExpiresAt => "Works until",
+        Field::MaxVisits => "Visit limit",
+        Field::Visits => "Visits used",
+        Field::Password => "Password",
+        Field::Disabled => "Whether it is disabled",
+        Field::Enabled => "Whether it is enabled",
+        Field::Deleted => "Whether it was deleted",
+        Field::Status => "Status",
+        Field::ForwardQuery => "Pass on the query",
+        Field::ForwardPath => "Pass on a longer path",
+        Field::Rules => "Rules",
+        Field::HasOptions => "Whether it has options",
+        Field::Ignore => "Not imported",
+    }
+}

@@ -1,0 +1,136 @@
+//! Reads an upload into memory, within the limits of the page. This takes too long for the threads that serve requests.
+
+use std::collections::BTreeMap;
+use std::io::Cursor;
+
+use axum::body::Bytes;
+
+use super::form::Choices;
+use crate::http::html::format::sentence;
+use crate::import::{Layout, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary};
+
+/// The most rows of an input.
+pub(super) const MAX_ROWS: usize = 10_000;
+/// The most bytes of all rows together. The cells of a small workbook can repeat a long text.
+const MAX_SIZE: usize = 4 << 20;
+/// Roughly how much memory a row takes besides its texts.
+const ROW_WEIGHT: usize = 1 << 10;
+/// How many characters of a text from the input are shown.
+const SHOWN: usize = 400;
+
+/// An input that was read to its end.
+pub(super) struct Reading {
+    pub(super) layout: Layout,
+    pub(super) rows: Vec<Row>,
+    /// The rows that are refused without asking the store, by their lines.
+    pub(super) refusals: BTreeMap<u64, Refusal>,
+    /// What would become of the rows.
+    pub(super) summary: Summary,
+    /// Why the import must not begin.
+    pub(super) stop: Option<Stop>,
+}
+
+/// Why an input wasn't read.
+pub(super) enum Obstacle {
+    TooLarge,
+    Unreadable {
+        /// A sentence.
+        cause: String,
+        names_setting: bool,
+    },
+    /// The visitor has to choose how to read it.
+    Unclear(Box<Stop>),
+}
+
+impl Reading {
+    pub(super) fn of(input: &Bytes, choices: &Choices) -> Result<Self, Obstacle> {
+        let open = || Cursor::new(input.clone());
+        let options = choices.options().map_err(|cause| Obstacle::Unreadable { cause, names_setting: true })?;
+        // Only this has limits, so it comes first.
+        drop(rows(input, &options)?);
+        let options = Preview::of(open(), &options, |_, _| {})?.options;
+        let mut refusals = BTreeMap::new();
+        let keep = |line, refusal: &Refusal| drop(refusals.insert(line, refusal.clone()));
+        let Preview { layout, summary, stop, .. } = Preview::of(open(), &options, keep)?;
+        Ok(Self { layout, rows: rows(input, &options)?, refusals, summary, stop })
+    }
+
+    /// Roughly how much memory the rows take until their results are shown.
+    pub(super) fn weight(&self) -> usize {
+        self.rows.iter().map(|row| ROW_WEIGHT + 4 * row.size).sum()
+    }
+}
+
+fn rows(input: &Bytes, options: &Options) -> Result<Vec<Row>, Obstacle> {
+    let (mut rows, mut size) = (Vec::new(), 0);
+    for row in Reader::open(Cursor::new(input.clone()), options)? {
+        let row = row?;
+        size += row.size;
+        if rows.len() == MAX_ROWS || size > MAX_SIZE {
+            return Err(Obstacle::TooLarge);
+        }
+        rows.push(row);
+    }
+    Ok(rows)
+}
+
+impl From<ReadError> for Obstacle {
+    fn from(error: ReadError) -> Self {
+        let cause = match error {
+            ReadError::Unclear(stop) => return Self::Unclear(stop),
+            ReadError::Io(error) => error.to_string(),
+            ReadError::Unreadable(cause) => cause,
+        };
+        let own = in_own_words(&cause);
+        Self::Unreadable { cause: sentence(&shown(&own)), names_setting: cause.contains("--") }
+    }
+}
+
+/// The beginning of a text from the input, without control characters.
+pub(super) fn shown(text: &str) -> String {
+    let start = text.chars().take(SHOWN).map(|character| if character.is_control() { ' ' } else { character });
+    start.chain(text.chars().nth(SHOWN).map(|_| '…')).collect()
+}
+
+/// Why a row is refused, as a sentence with the name of its column.
+pub(super) fn reason(refusal: &Refusal) -> String {
+    let column =
+        refusal.column.as_ref().map(|name| format!("column “{}”: ", shown(&name.replace("\" or \"", "” or “"))));
+    sentence(&format!("{}{}", column.unwrap_or_default(), shown(&in_own_words(&refusal.cause))))
+}
+
+/// What to do so that the import can begin.
+pub(super) fn advice(remedy: &Remedy) -> String {
+    match remedy {
+        Remedy::Dates => "Choose the order of dates below.".to_owned(),
+        Remedy::DecimalMark => "Choose below how numbers are written.".to_owned(),
+        Remedy::Folder => "Choose below whether folders are a part of the names.".to_owned(),
+        Remedy::Format => "Choose below whether this is a list or a table.".to_owned(),
+        Remedy::Column(name) | Remedy::Key(name) => format!("Choose below what the column “{}” becomes.", shown(name)),
+        Remedy::Target(name) => format!("Enter the column with the long links below. It may be “{}”.", shown(name)),
+    }
+}
+
+/// What the links don't keep as it was, and what else isn't imported.
+pub(super) fn notes(summary: &Summary, layout: &Layout) -> Vec<String> {
+    let notes = layout.remarks.iter().cloned().chain(summary.notes(layout.unit));
+    notes.map(|note| sentence(&shown(&in_own_words(&note)))).collect()
+}
+
+/// The reader names the options of the command, and quotes as in a terminal.
+pub(super) fn in_own_words(text: &str) -> String {
+    const WORDS: [(&str, &str); 9] = [
+        ("number them as in --column 1=url --column 2=alias", "enter the number of the column with the long links"),
+        ("--format text", "the format “A list of long links”"),
+        ("--format csv", "the format “A table”"),
+        ("--format", "the format"),
+        (", without --time-zone", ", because none is set"),
+        ("--folder", "the setting “Folders”"),
+        ("--sheet", "the setting “Sheet”"),
+        (" (--encoding sets another)", ""),
+        (", or use --encoding", ""),
+    ];
+    let text = WORDS.iter().fold(text.to_owned(), |text, (option, words)| text.replace(option, words));
+    let quotes = std::iter::once("").chain(["“", "”"].into_iter().cycle());
+    quotes.zip(text.split('`')).flat_map(<[&str; 2]>::from).collect()
+}

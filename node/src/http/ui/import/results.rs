@@ -1,0 +1,141 @@
+//! The last step: creates the links, and shows what became of each row. The table with all results is a part of the
+//! page, so that no node has to keep it.
+
+use std::sync::Arc;
+
+use askama::Template;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use csv::{QuoteStyle, WriterBuilder};
+use serde_json::Value;
+
+use super::form::Upload;
+use super::preview::{LISTED, count, heading};
+use super::reading::{Reading, notes, reason, shown};
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::Creator;
+use crate::http::html::format::{number, sentence, without_scheme};
+use crate::http::html::layout::Layout;
+use crate::http::routes::links::bulk::prepared::{Made, create_rows};
+use crate::http::spreadsheet::{safe, safe_url};
+use crate::http::state::{Api, RequestId};
+use crate::import::{Outcome, Record, Row, Summary};
+
+/// How many new links the page shows.
+const SHOWN_LINKS: usize = 20;
+
+/// The template of the page.
+#[derive(Template)]
+#[template(path = "import_results.html")]
+pub(super) struct ResultsPage {
+    layout: Layout,
+    upload: Upload,
+    summary: Summary,
+    unit: String,
+    notes: Vec<String>,
+    /// The first short URLs, with their targets.
+    links: Vec<(String, String)>,
+    refusals: Vec<(u64, String)>,
+    /// How many rows may succeed at another attempt, and why the first one didn't.
+    postponed: Option<(u64, String)>,
+    /// The table with all results, in Base64.
+    table: String,
+}
+
+/// Creates the links of all rows that weren't refused.
+pub(super) async fn import(
+    api: &Arc<Api>,
+    layout: Layout,
+    creator: Creator,
+    request_id: &RequestId,
+    upload: Upload,
+    reading: &Reading,
+) -> ResultsPage {
+    let requests = reading.rows.iter().enumerate();
+    let requests = requests.filter_map(|(index, row)| Some((index, request(reading, row)?.to_string().into_bytes())));
+    let requests = requests.collect();
+    let mut results = create_rows(api, creator, upload.idempotency_key(), request_id, requests).await.into_iter();
+    let (mut summary, mut outcomes, mut postponed) = (Summary::default(), Vec::new(), None);
+    for row in &reading.rows {
+        let result = request(reading, row).and_then(|_| results.next());
+        if let Some(Err(problem)) = &result
+            && is_temporary(problem.kind().status().as_u16())
+        {
+            postponed.get_or_insert_with(|| (0, sentence(problem.detail()))).0 += 1;
+        }
+        let outcome = result.map(|result| outcome(api, row, result));
+        let outcome = outcome.or_else(|| reading.refusals.get(&row.line).cloned().map(Outcome::Refused));
+        summary.add(row, outcome.as_ref());
+        outcomes.extend(outcome.map(|outcome| (row.line, target(row, &outcome), outcome)));
+    }
+    let links = outcomes.iter().filter_map(|(_, url, outcome)| match outcome {
+        Outcome::Made { short_url, .. } if !url.is_empty() => Some((short_url.clone(), shown(url))),
+        _ => None,
+    });
+    let refusals = outcomes.iter().filter_map(|(line, _, outcome)| match outcome {
+        Outcome::Refused(refusal) if !is_temporary(refusal.status) => Some((*line, reason(refusal))),
+        _ => None,
+    });
+    let (links, refusals) = (links.take(SHOWN_LINKS).collect(), refusals.take(LISTED).collect());
+    let (unit, notes) = (heading(reading.layout.unit), notes(&summary, &reading.layout));
+    let table = STANDARD.encode(table(reading.layout.unit, &outcomes));
+    ResultsPage { layout, upload, summary, unit, notes, links, refusals, postponed, table }
+}
+
+impl ResultsPage {
+    const fn imported(&self) -> u64 {
+        self.summary.created + self.summary.reused
+    }
+
+    /// How many rows are refused for good.
+    fn refused(&self) -> u64 {
+        self.summary.refused - self.postponed.as_ref().map_or(0, |(rows, _)| *rows)
+    }
+}
+
+/// The create request of a row, unless it is skipped or refused.
+fn request<'a>(reading: &Reading, row: &'a Row) -> Option<&'a Record> {
+    row.link.as_ref().ok()?.as_ref().filter(|_| !reading.refusals.contains_key(&row.line))
+}
+
+const fn is_temporary(status: u16) -> bool {
+    matches!(status, 429 | 500..)
+}
+
+fn outcome(api: &Api, row: &Row, result: Result<Made, Arc<Problem>>) -> Outcome {
+    match result {
+        Ok(Made { code, created }) => {
+            Outcome::Made { status: if created { 201 } else { 200 }, short_url: api.short_url(&code), code }
+        }
+        Err(problem) => {
+            let detail = match problem.kind() {
+                ProblemKind::IdempotencyKeyReused => "it was imported before with other settings, and stays as it is",
+                _ => problem.detail(),
+            };
+            row.refused(problem.kind().status().as_u16(), "", problem.invalid_field(), detail)
+        }
+    }
+}
+
+/// The target as the input has it.
+fn target(row: &Row, outcome: &Outcome) -> String {
+    row.entry(outcome).get("url").and_then(Value::as_str).unwrap_or_default().to_owned()
+}
+
+/// The results as CSV, in which no cell is a formula.
+fn table(unit: &str, outcomes: &[(u64, String, Outcome)]) -> Vec<u8> {
+    const WRITABLE: &str = "memory can always be written";
+    // The byte order mark tells Excel that the text is UTF-8.
+    let titles = format!("\u{feff}{unit},short_url,url,result,problem\n").into_bytes();
+    let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(titles);
+    for (line, url, outcome) in outcomes {
+        let (short_url, result, problem) = match outcome {
+            Outcome::Made { status: 201, short_url, .. } => (short_url.as_str(), "created", String::new()),
+            Outcome::Made { short_url, .. } => (short_url.as_str(), "existed", String::new()),
+            Outcome::Refused(refusal) => ("", "not imported", reason(refusal)),
+        };
+        let cells = [line.to_string(), short_url.to_owned(), safe_url(url), result.to_owned(), problem];
+        table.write_record(cells.map(|cell| safe(&cell))).expect(WRITABLE);
+    }
+    table.into_inner().expect(WRITABLE)
+}

@@ -1,0 +1,195 @@
+//! The import in the browser: the preview, the import itself, its results, and what it refuses.
+
+use std::fmt::Write as _;
+
+use axum::body::Body;
+use axum::http::Method;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use html_escape::decode_html_entities;
+use serde_json::json;
+
+use crate::support::fleet::Fleet;
+use crate::support::{Browser, Client, Response, TestNode};
+
+const LINKS: [&str; 2] = ["links:read", "links:write"];
+/// An export of Bitly, with a name that Stint reserves, and a name that the file has twice.
+pub(crate) const BITLY: &str = "Bitlink,Custom Link,Long URL,Title,Created,Clicks,Campaign\n\
+    https://bit.ly/3xAb1Cd,https://bit.ly/menu,https://example.com/menu,<b>Menu</b>,2023-03-01T10:00:00Z,1520,spring\n\
+    https://bit.ly/3xAb2Ef,https://bit.ly/spring-sale,https://example.com/sale,Sale,2023-03-02T10:00:00Z,7,\n\
+    https://bit.ly/docs,,https://example.com/docs,,2023-03-03T10:00:00Z,1,\n\
+    https://bit.ly/3xAb1Cd,,https://example.com/other,,2023-03-04T10:00:00Z,1,\n";
+
+/// Somebody who has signed in, and has no admin key.
+#[derive(Clone)]
+struct Person {
+    client: Client,
+    cookie: String,
+    csrf: String,
+}
+
+impl Person {
+    async fn of(admin: &Client, scopes: &[&str]) -> Self {
+        let key = admin.post("/api/v1/keys", &json!({ "name": "k", "owner": "marketing", "scopes": scopes })).await;
+        let key = key.json()["key"].as_str().unwrap().to_owned();
+        let browser = Browser::signed_in(admin, &key).await;
+        let csrf = value(&browser.open("/").await, "csrf");
+        Self { client: admin.with_key(Some(&key)), cookie: browser.cookie, csrf }
+    }
+
+    async fn submit_from(&self, site: &str, fields: &[(&str, &str)]) -> Response {
+        let mut body = String::new();
+        for (name, value) in [&[("csrf", self.csrf.as_str())], fields].concat() {
+            let file = if name == "file" { "; filename=\"links.csv\"" } else { "" };
+            write!(body, "--b\r\nContent-Disposition: form-data; name=\"{name}\"{file}\r\n\r\n{value}\r\n").unwrap();
+        }
+        let headers = [
+            ("accept", "text/html"),
+            ("content-type", "multipart/form-data; boundary=b"),
+            ("cookie", &self.cookie),
+            ("sec-fetch-site", site),
+        ];
+        let client = self.client.with_key(None);
+        client.send(client.request(Method::POST, "/ui/import", &headers, Body::from(body + "--b--\r\n"))).await
+    }
+
+    async fn submit(&self, fields: &[(&str, &str)]) -> Response {
+        self.submit_from("same-origin", fields).await
+    }
+
+    /// Presses the button that imports, on a page that has it.
+    async fn confirm(&self, page: &Response, choices: &[(&str, &str)]) -> Response {
+        let (input, confirmed) = (value(page, "input"), value(page, "confirmed"));
+        self.submit(&[&[("input", input.as_str()), ("confirmed", &confirmed)], choices].concat()).await
+    }
+
+    async fn links(&self) -> usize {
+        self.client.get("/api/v1/links").await.json()["links"].as_array().unwrap().len()
+    }
+}
+
+#[track_caller]
+fn after(page: &Response, start: &str) -> String {
+    let (_, rest) = page.text().split_once(start).unwrap_or_else(|| panic!("no {start} in {}", page.text()));
+    decode_html_entities(rest.split('"').next().unwrap()).into_owned()
+}
+
+#[track_caller]
+fn value(page: &Response, field: &str) -> String {
+    after(page, &format!("name=\"{field}\" value=\""))
+}
+
+/// The file behind "Save the results".
+fn results(page: &Response) -> String {
+    String::from_utf8(STANDARD.decode(after(page, ";base64,")).unwrap()).unwrap()
+}
+
+/// Also checks that the page names no option of the command.
+#[track_caller]
+fn says(page: &Response, status: u16, text: &str) {
+    let html = decode_html_entities(page.text());
+    assert!(page.status == status && html.contains(text) && !html.contains(" --"), "{}: {html}", page.status);
+}
+
+#[tokio::test]
+async fn an_owner_previews_an_export_on_one_node_and_imports_it_once_on_another() {
+    let fleet = Fleet::small(2).await;
+    let first = Person::of(&fleet.client(0), &LINKS).await;
+    let second = Person { client: fleet.client(1), ..first.clone() };
+    let file =
+        format!("{BITLY},,https://example.com/new,No name,,,\n,,=HYPERLINK(1),,,,\n,,https://a.example/;=1,,,,\n");
+    let preview = first.submit(&[("file", &file)]).await;
+    for text in ["Bitly", "4 links can be imported", "3 rows will be left out", "“Campaign”", "1,520 clicks"] {
+        says(&preview, 200, text);
+    }
+    assert!(!preview.text().contains("<b>"));
+    assert_eq!(first.links().await, 0);
+
+    let (done, again) = tokio::join!(second.confirm(&preview, &[]), first.confirm(&preview, &[]));
+    says(&done, 200, "Imported 4 links");
+    // Each of these nodes has its own address in its short URLs.
+    let on_any_node = |page| results(page).replace(&fleet.nodes[0].base, &fleet.nodes[1].base);
+    assert_eq!((on_any_node(&again), first.links().await), (results(&done), 4));
+    for (name, path) in [("menu", "menu"), ("3xAb1Cd", "menu"), ("spring-sale", "sale"), ("3xAb2Ef", "sale")] {
+        assert_eq!(second.client.location(name).await, format!("https://example.com/{path}"));
+    }
+    let menu = &first.client.get("/api/v1/links?sort=clicks").await.json()["links"][0];
+    assert!(menu["clicks"].as_u64() >= Some(1520) && menu["created_at"].as_str().unwrap().starts_with("2023-03-01"));
+    let table = results(&done);
+    let lines: Vec<_> = table.lines().collect();
+    assert_eq!((lines[0], lines.len()), ("\u{feff}line,short_url,url,result,problem", 8));
+    assert!(lines[1].ends_with(r#"/menu","https://example.com/menu","created","""#), "{table}");
+    assert!(lines[3].contains(r#""not imported","Column “Bitlink”"#), "{table}");
+    assert!(lines[6].contains("\"'=HYPERLINK(1)\"") && lines[7].contains("/%3B=1"), "{table}");
+}
+
+#[tokio::test]
+async fn nothing_is_imported_until_the_visitor_has_seen_how_it_is_read() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let file = "url,Poster name,expires\nhttps://example.com/a,fair,03/04/2031\n";
+    let unclear = person.submit(&[("file", file)]).await;
+    says(&unclear, 200, "The import can’t begin yet");
+    assert!(!unclear.text().contains("name=\"confirmed\""));
+    let choices = |dates| [("dates", dates), ("column", "Poster%20name"), ("becomes", "alias")];
+    let input = value(&unclear, "input");
+    let preview = person.submit(&[&[("input", input.as_str())], &choices("month")[..]].concat()).await;
+    says(&preview, 200, "expires 4 March");
+    let changed = person.confirm(&preview, &choices("day")).await;
+    says(&changed, 200, "expires 3 April");
+    assert_eq!(person.links().await, 0);
+    says(&person.confirm(&changed, &choices("day")).await, 200, "Imported 1 link");
+    says(&person.confirm(&preview, &choices("month")).await, 200, "imported before with other settings");
+    let link = person.client.get("/api/v1/links/fair").await.json();
+    assert!(link["expires_at"].as_str().unwrap().starts_with("2031-04-0"), "{link}");
+}
+
+#[tokio::test]
+async fn the_rest_of_an_import_can_follow_when_the_rate_limit_allows_it() {
+    let node = TestNode::start_with(&[("http.limits.create", "2/1h")]).await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let list = "url\ttitle\nhttps://a.example/\tA\nhttps://b.example/\tB\nhttps://c.example/\tC\n";
+    let partly = person.confirm(&person.submit(&[("list", list)]).await, &[]).await;
+    says(&partly, 200, "1 link couldn’t be imported yet");
+    assert_eq!(person.links().await, 2);
+    // Each key has its own allowance.
+    let later = Person::of(&node.client(), &LINKS).await;
+    says(&later.confirm(&partly, &[]).await, 200, "Imported 3 links");
+    assert_eq!(person.links().await, 3);
+}
+
+#[tokio::test]
+async fn a_form_that_is_foreign_empty_or_too_large_imports_nothing() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let preview = person.submit(&[("list", "https://example.com/")]).await;
+    let (input, confirmed) = (value(&preview, "input"), value(&preview, "confirmed"));
+    let form = [("input", input.as_str()), ("confirmed", &confirmed)];
+    assert_eq!(person.submit_from("cross-site", &form).await.status, 403);
+    assert_eq!(Person { csrf: "wrong".to_owned(), ..person.clone() }.submit(&form).await.status, 403);
+    assert_eq!(Person::of(&node.client(), &["links:read"]).await.submit(&form).await.status, 403);
+    let signed_out = Person { cookie: String::new(), ..person.clone() }.submit(&form).await;
+    assert!(signed_out.header("location").starts_with("/login?next=%2Fui%2Fimport"), "{signed_out:?}");
+
+    says(&person.submit(&[("list", " \r\n")]).await, 422, "Choose a file, or paste a list.");
+    says(&person.submit(&[("file", "")]).await, 422, "That file is empty.");
+    says(&person.submit(&[("file", BITLY), ("list", "a.example")]).await, 422, "not both");
+    says(&person.submit(&[("file", BITLY), ("time_zone", "Mars")]).await, 200, "That time zone is unknown.");
+    assert_eq!(person.submit(&[("input", "no Base64")]).await.status, 400);
+    for file in ["https://a.example/\n".repeat(10_001), "x".repeat((2 << 20) + 1), "x".repeat(8 << 20)] {
+        says(&person.submit(&[("file", &file)]).await, 413, "more than 2 MB or 10,000 links");
+    }
+    assert_eq!(person.links().await, 0);
+}
+
+#[tokio::test]
+async fn several_urls_on_the_front_page_become_one_link_only_if_the_visitor_says_so() {
+    let node = TestNode::start().await;
+    let mut visitor = Browser::new(&node.client());
+    let url = "https://a.example/https://b.example/";
+    says(&visitor.submit("/", &[("url", url)]).await, 422, "Sign in and import");
+    let all = async || node.client().get("/api/v1/links?owner=all").await.json()["links"].take();
+    assert_eq!(all().await, json!([]));
+    says(&visitor.submit("/", &[("url", url), ("single", "yes")]).await, 200, "Your short link is ready");
+    assert_eq!(all().await[0]["url"], url);
+}
