@@ -68,6 +68,7 @@ OTHER_LINKS: list[Json] = [
     {"url": "http://192.168.0.1/router"},
     {"url": "https://bit.ly/example"},
     {"url": "https://blocked.example/page"},
+    {"alias": "imported", "restore": {"created_at": "2020-02-03T04:05:06Z", "clicks": 1520, "former_codes": ["poster"]}},
 ]
 NAMESPACES: list[Json] = [
     {"name": "orders"},
