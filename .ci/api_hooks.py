@@ -18,7 +18,7 @@ RULES = [
     r"use a time in the future|between the years",
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` must be",
     # One field depends on another.
-    r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from): (?!invalid)",
+    r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
     r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
     r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`",
 ]

@@ -152,7 +152,7 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples:
-          - {labels: '{alertname="StintWorkerIdsLow",pool="billing",severity="ticket"}', value: 1}
+          - {labels: '{alertname="StintWorkerIdsLow",severity="ticket"}', value: 1}
 
   # The quota is doubled after 20 minutes.
   - name: StintNamespaceNearlyUsed

@@ -23,9 +23,10 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             );
             Problem::new(ProblemKind::Unavailable, detail)
         }
-        Refusal::LeaseNotLive(_) => {
-            Problem::new(ProblemKind::LeaseNotFound, "the lease has ended; get a new one with POST /api/v1/workers")
-        }
+        Refusal::LeaseNotLive(_) => Problem::new(
+            ProblemKind::LeaseNotFound,
+            "the lease has ended, or can't be renewed; get a new one with POST /api/v1/workers",
+        ),
         Refusal::UnknownPool(_) => Problem::new(
             ProblemKind::PoolNotFound,
             format!("{refusal}; an admin can create it with `stint pools create`"),
