@@ -108,7 +108,7 @@ pub enum DataDirError {
         path: PathBuf,
     },
     /// Another process uses the directory.
-    #[error("the data directory {path} is in use by another process")]
+    #[error("the data directory {path} is in use by another process: stop that one first")]
     InUse {
         /// The directory.
         path: PathBuf,

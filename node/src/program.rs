@@ -302,7 +302,13 @@ async fn move_to_fleet(loaded: &Loaded, args: &MoveArgs) -> anyhow::Result<ExitC
     let (config, secrets_dir) = (&loaded.config, args.secrets_dir.as_deref());
     let job =
         Move { config, secrets_dir, clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), say: &print_error };
-    print_output(&Box::pin(job.run()).await?)
+    let mut signals = take_signals()?;
+    // Dropping the move deletes its copy of the directory.
+    let summary = tokio::select! {
+        summary = Box::pin(job.run()) => summary?,
+        () = signals.next() => anyhow::bail!("the move was interrupted; run the same command again to continue it"),
+    };
+    print_output(&summary)
 }
 
 async fn allocator(loaded: &Loaded, args: &AllocatorArgs) -> anyhow::Result<ExitCode> {

@@ -136,7 +136,7 @@ impl Move<'_> {
     async fn transfer(&self, cargo: &mut Cargo, fleet: &mut Fleet) -> anyhow::Result<Vec<String>> {
         let Cargo { copy, source, tables } = cargo;
         fleet.database.commit().await?;
-        (self.say)("marked the directory as moved: `stint dev` refuses it from now on");
+        (self.say)("the directory is marked as moved: `stint dev` refuses it from now on");
         let mut notes = Vec::new();
         if let Some(allocators) = &fleet.allocators {
             fleet.database.begin_step().await?;

@@ -51,10 +51,12 @@ pub(super) async fn transfer(source: &[NamespaceStatus], allocators: &dyn Alloca
         );
         if uncounted > 0 && !name.is_links() {
             let quota = spec.quota.map(|quota| format!(", so its quota is now {quota}")).unwrap_or_default();
-            notes.push(format!("The totals of `{name}` leave out the {uncounted} IDs that it had granted{quota}."));
+            notes.push(format!(
+                "The totals of `{name}` begin at 0, without the {uncounted} IDs that were reserved so far{quota}."
+            ));
         }
         if moved.floor >= spec.counter_limit() {
-            notes.push(format!("`{name}` has no IDs left."));
+            notes.push(format!("`{name}` has no IDs left: all were issued, or became gaps when `stint dev` stopped."));
         }
     }
     Ok(notes)

@@ -35,8 +35,7 @@ pub(super) fn finished(dir: &Path, fleet: &Fleet, cargo: &Cargo, secrets: &Secre
     let admin_key =
         |file: &Path| format!("     Give every node the admin key: STINT_ADMIN_KEY_FILE={}", file.display());
     lines.extend(secrets.admin_key.as_deref().map(admin_key));
-    lines
-        .push("  2. Send your visitors there. Searches may be slow until the nodes have indexed the links.".to_owned());
+    lines.push("  2. Send your visitors there. Searches can fail until the nodes have indexed the links.".to_owned());
     lines.push(
         "  3. Back up the database. Never start a backup of the old directory: it would repeat IDs.\n".to_owned(),
     );
