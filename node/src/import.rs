@@ -20,6 +20,7 @@ mod preview;
 mod reader;
 mod record;
 mod row;
+mod seconds;
 mod shape;
 mod sql;
 mod summary;

@@ -10,8 +10,8 @@ const PLACEHOLDERS: [&str; 20] = [
     "N/A", "n/a", "#N/A", "n.a.", "NA", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "\\N", "None", "(none)", "TBD",
     "-", "--", "–", "—", "?",
 ];
-const YES: [&str; 9] = ["true", "t", "yes", "y", "1", "1.0", "on", "x", "wahr"];
-const NO: [&str; 9] = ["false", "f", "no", "n", "0", "0.0", "off", "none", "falsch"];
+const YES: [&str; 10] = ["true", "t", "yes", "y", "1", "1.0", "on", "x", "wahr", "ja"];
+const NO: [&str; 10] = ["false", "f", "no", "n", "0", "0.0", "off", "none", "falsch", "nein"];
 
 /// Why a cell has no value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -91,8 +91,8 @@ const NAMES: [(Field, &str, &str); 23] = [
     (
         Field::Url,
         "",
-        "longurl destinationurl destination targeturl target originalurl original url link longlink originallink \
-         destinationlink redirecturl redirectto",
+        "longurl destinationurl destination targeturl target originalurl original redirectsto redirectto \
+         forwardsto url link longlink originallink destinationlink redirecturl finalurl landingpage landingpageurl",
     ),
     (
         Field::Alias,
@@ -116,7 +116,7 @@ const NAMES: [(Field, &str, &str); 23] = [
         Field::ExpiresAt,
         "",
         "expiresat expires expirationdate expirydate validuntil metavaliduntil expirein expireat expireson expiry \
-         expiration expirationat",
+         expiration expirationat enddate endsat validto activeuntil",
     ),
     (Field::MaxVisits, "", "maxvisits maxclicks visitlimit clicklimit clickslimit metamaxvisits"),
     (Field::Visits, "", "visits"),

@@ -7,15 +7,17 @@ use indexmap::IndexMap;
 use serde_json::{Map, Value, json};
 
 use super::cells::{Unclear, count, flag, is_any, is_placeholder, list};
-use super::columns::{Column, Field, Mapping, Product, chosen};
+use super::columns::{Column, Field, Mapping, Product, chosen, plain};
 use super::dates::{Dates, is_never};
-use super::doubts::Doubt;
+use super::doubts::{Doubt, short_host};
 use super::formula::unquote;
 use super::labels::{fit_tags, fit_title, one_line};
 use super::names::{NameReader, Names};
 use super::options::Options;
 use super::record::Record;
 use super::row::{Note, Origin, Refusal, Remedy, Row, quote};
+use super::seconds::Seconds;
+use super::xlsx::UNCALCULATED;
 use crate::domain::disabled::Disabled;
 use crate::domain::link::MAX_RESTORED_CLICKS;
 
@@ -46,6 +48,7 @@ pub(super) struct Converter {
     pub(super) options: Options,
     pub(super) dates: Dates,
     pub(super) names: NameReader,
+    pub(super) seconds: Seconds,
     pub(super) product: Option<Product>,
     /// Whether a row had something that needs [`Options::may_restore`].
     pub(super) has_history: bool,
@@ -72,6 +75,8 @@ struct Draft {
     visits: Option<u64>,
     /// Why the clicks or visits can't be read.
     bad_count: Option<Refusal>,
+    /// Why a cell doesn't give the link its password. Another one still can.
+    lost_password: Option<Refusal>,
 }
 
 impl Converter {
@@ -80,6 +85,7 @@ impl Converter {
             options: options.clone(),
             dates: Dates::default(),
             names: NameReader::default(),
+            seconds: Seconds::default(),
             product: None,
             has_history: false,
             columns: IndexMap::new(),
@@ -121,7 +127,13 @@ impl Converter {
         self.use_columns(mapping);
         let mut draft = Draft::default();
         let names = self.names.read(mapping, cells, &self.options, &mut draft.notes);
-        self.examine(line, cells, names.as_ref().ok());
+        self.examine(line, mapping, cells, names.as_ref().ok());
+        let is_uncalculated =
+            |(column, cell): &(&Column, &Cow<'_, str>)| column.field != Field::Ignore && *cell == UNCALCULATED;
+        if let Some((column, _)) = mapping.columns.iter().zip(cells).find(is_uncalculated) {
+            let cause = "the workbook lacks the result of the formula; open it in a spreadsheet program, and save it";
+            return Row::new(Err(Refusal::invalid(cause).in_column(&column.name)));
+        }
         // All cells are read, because a later one may say that the link was deleted, or show the order of dates.
         let mut refused: Option<Refusal> = None;
         for (column, cell) in mapping.columns.iter().zip(cells) {
@@ -131,6 +143,8 @@ impl Converter {
                 refused = Some(refusal.in_column(&column.name));
             }
         }
+        let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
+        let refused = refused.or(draft.lost_password.take().filter(|_| !has_password));
         let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
         let columns = names.as_ref().ok().and_then(|names| Some((names.first()?.0, names.last()?.0)));
         let size = if draft.link.get("password").is_some() { PASSWORD_SIZE } else { 0 };
@@ -144,13 +158,21 @@ impl Converter {
         Row { size, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
     }
 
-    fn examine(&mut self, line: u64, cells: &[Cow<'_, str>], names: Option<&Names>) {
+    fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], names: Option<&Names>) {
+        self.seconds.examine(mapping, cells, &self.options.columns);
+        let is_vague = |at: &usize| {
+            let heading = &mapping.columns[*at].name;
+            is_any(heading, &["url", "link"]) && chosen(&self.options.columns, heading).is_none()
+        };
+        let target = mapping.find(Field::Url).filter(is_vague).and_then(|at| cells.get(at));
+        let host = target.zip(names).and_then(|(target, names)| short_host(target.trim(), names));
         let places = self.current.iter().flat_map(|(_, places)| places);
         for (place, cell) in places.zip(cells).filter(|(_, cell)| !cell.trim().is_empty()) {
             let Some(place) = place else { continue };
             let seen = &mut self.columns[*place];
             seen.is_filled = true;
             if let Some(names) = names {
+                seen.doubt.compare(line, cell.trim(), host);
                 seen.doubt.examine(line, cell.trim(), names);
             }
         }
@@ -164,6 +186,9 @@ impl Converter {
         product: Option<Product>,
     ) -> Result<(), Refusal> {
         let (cell, field) = (text.trim(), column.field);
+        if field == Field::Password && is_any(cell, &["none", "-", "--", "?", "TBD"]) {
+            draft.notes.push(Note::NoPassword);
+        }
         let is_label = matches!(field, Field::Title | Field::Tags);
         if cell.is_empty()
             || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
@@ -177,7 +202,7 @@ impl Converter {
             Field::Tags => draft.tags(cell, product),
             Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
             Field::Clicks | Field::Visits | Field::MaxVisits => self.number(draft, column, cell)?,
-            Field::Password => draft.password(cell, &column.name)?,
+            Field::Password => draft.password(cell, &column.name),
             Field::Disabled => match Disabled::from_stored(&unquote(text)) {
                 Some(disabled) => draft.disable(if disabled.is_legal() { 451 } else { 410 }, disabled.reason()),
                 None if self.has_happened(cell, column)? => draft.disable(410, None),
@@ -191,6 +216,9 @@ impl Converter {
                 let rules: Vec<Value> = serde_json::from_str(&unquote(cell))
                     .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
                 draft.link.set("rules", rules);
+            }
+            Field::Ignore if flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" => {
+                draft.notes.push(Note::RedirectRules);
             }
             Field::HasOptions if flag(cell) != Some(false) => {
                 return Err(Refusal::invalid(
@@ -355,8 +383,8 @@ impl Draft {
     }
 
     /// No message shows the cell.
-    fn password(&mut self, cell: &str, heading: &str) -> Result<(), Refusal> {
-        let heading = heading.to_lowercase();
+    fn password(&mut self, cell: &str, column: &str) {
+        let heading = column.to_lowercase();
         let is_hash = heading.contains("hash")
             || cell.starts_with('$') && cell.matches('$').count() > 2
             || cell.len() >= 32 && cell.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -370,14 +398,13 @@ impl Draft {
             () if is_hash || is_hidden => {
                 let has = if is_hidden { "doesn't have it" } else { "has only a hash that Stint can't check" };
                 let cause = format!(
-                    "the link would lose its password, because the file {has}; write the password into a column \
-                     `password` instead"
+                    "the link would lose its password, because the file {has}; put the password itself into a column \
+                     `password`, in place of what that has"
                 );
-                return Err(Refusal::invalid(cause));
+                self.lost_password = Some(Refusal::invalid(cause).in_column(column));
             }
             () => self.link.set("password", cell),
         }
-        Ok(())
     }
 }
 

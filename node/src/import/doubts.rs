@@ -1,4 +1,4 @@
-//! Watches a column that isn't imported, because it may have names or protection under a heading that isn't known.
+//! Watches a column that isn't imported, because it may have names, targets or protection under an unknown heading.
 
 use std::collections::HashSet;
 
@@ -20,6 +20,16 @@ const HARMLESS: &str = "note comment descr campaign categor owner author user cu
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
 /// Parts of headings of columns with protection.
 const PROTECTING: &str = "passw expir ablauf banned disabled deleted archived protected";
+/// Whole headings of columns with protection, and the fields that they can be.
+const PROTECTING_WORDS: [(&str, &str); 5] = [
+    ("end ends ende endson endtime until deadline gültigbis gueltigbis enddatum", "expires_at"),
+    ("start starts startson starttime golive golivedate launch launchdate gültigab gueltigab startdatum", "valid_from"),
+    ("pin passcode passphrase kennwort pwd", "password"),
+    ("private isprivate hidden locked offline gesperrt deaktiviert", "disabled"),
+    (OPENING, "enabled or valid_from"),
+];
+/// Whole headings of columns in which "no" protects a link.
+const OPENING: &str = "live islive public ispublic published online aktiv";
 /// The longest text that is taken for a code without such a heading. Longer ones are the IDs of databases.
 const LONGEST_CODE: usize = 23;
 
@@ -33,6 +43,44 @@ pub(super) struct Doubt {
     /// Whether a cell is more than a plain word or number.
     has_code: bool,
     is_certain: bool,
+    /// The answer that leaves a link open.
+    open: bool,
+    rival: Rival,
+}
+
+/// Whether a column has the real targets, while the one that is taken for them has short URLs.
+#[derive(Debug)]
+enum Rival {
+    Unseen,
+    /// The first row that looks so, and the host of the short URLs.
+    Since(u64, String),
+    No,
+}
+
+fn is_among(heading: &str, words: &str) -> bool {
+    words.split_ascii_whitespace().any(|word| word == heading)
+}
+
+/// The fields that a column with this heading probably is.
+pub(super) fn fitting_fields(heading: &str) -> &'static str {
+    let heading = plain(heading);
+    let has = |parts: &str| parts.split_ascii_whitespace().any(|part| heading.contains(part));
+    match PROTECTING_WORDS.into_iter().find(|(words, _)| is_among(&heading, words)) {
+        Some((_, fields)) => fields,
+        None if has("passw protected") => "password",
+        None if has("expir ablauf") => "expires_at",
+        None if has("deleted") => "deleted",
+        None if has(PROTECTING) => "disabled",
+        None if has("status") => "title or tags",
+        None => "alias, short_url or url",
+    }
+}
+
+/// The host of a target that could be a short URL of a link with the names `kept`.
+pub(super) fn short_host<'a>(target: &'a str, kept: &Names) -> Option<&'a str> {
+    let (host, path) = host_and_path(target);
+    let is_name = is_well_formed(path) && !path.contains(['/', '.']) && !target.contains('?');
+    host.filter(|_| is_name && kept.iter().all(|(_, name)| name == path))
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,20 +99,38 @@ impl Doubt {
         let kind = match () {
             () if is_settled || has(HARMLESS) => Kind::Harmless,
             () if has(PROTECTING) => Kind::Protecting,
+            () if PROTECTING_WORDS.iter().any(|(words, _)| is_among(&heading, words)) => Kind::Protecting,
             () if has(NAMING) => Kind::Naming,
             () => Kind::Unknown,
         };
-        Self { kind, first: None, names: HashSet::new(), has_code: false, is_certain: false }
+        let (open, rival) =
+            (is_among(&heading, OPENING), if kind == Kind::Harmless { Rival::No } else { Rival::Unseen });
+        Self { kind, first: None, names: HashSet::new(), has_code: false, is_certain: false, open, rival }
+    }
+
+    /// Compares a cell with the [`short_host`] of its row's target.
+    pub(super) fn compare(&mut self, line: u64, cell: &str, short_host: Option<&str>) {
+        if matches!(self.rival, Rival::No) || is_placeholder(cell) {
+            return;
+        }
+        let is_elsewhere = |short: &&str| {
+            cell.contains("://") && host_and_path(cell).0.is_some_and(|host| host != *short && !is_shortener(host))
+        };
+        match (&self.rival, short_host.filter(is_elsewhere)) {
+            (Rival::Unseen, Some(host)) => self.rival = Rival::Since(line, host.to_owned()),
+            (Rival::Since(_, first), Some(host)) if first == host => {}
+            _ => self.rival = Rival::No,
+        }
     }
 
     /// Looks at a cell of a row whose link keeps the names `kept`.
     pub(super) fn examine(&mut self, line: u64, cell: &str, kept: &Names) {
         let is_done = self.kind == Kind::Harmless || self.is_certain || self.names.len() >= SAMPLE;
-        if is_done || is_placeholder(cell) || flag(cell) == Some(false) {
+        if is_done || is_placeholder(cell) || flag(cell) == Some(self.open) {
             return;
         }
         if self.kind == Kind::Protecting {
-            self.is_certain = !is_never(cell);
+            self.is_certain = self.open || !is_never(cell);
             self.first = Some((line, String::new()));
             return;
         }
@@ -92,6 +158,12 @@ impl Doubt {
 
     /// The first row that would lose something, if the column seems to have names or protection.
     pub(super) fn verdict(&self, heading: &str) -> Option<(u64, Refusal)> {
+        let remedy = Remedy::Column(heading.to_owned());
+        if let Rival::Since(line, host) = &self.rival {
+            let cause =
+                format!("it may have the real targets, because those of all links look like short URLs of {host}");
+            return Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)));
+        }
         let (line, cell) = self.first.as_ref()?;
         let has_names = self.is_certain || self.kind == Kind::Naming || self.has_code && self.names.len() > 1;
         let cause = match self.kind {
@@ -103,6 +175,6 @@ impl Doubt {
             }
             _ => return None,
         };
-        Some((*line, Refusal::invalid(cause).in_column(heading).with(Remedy::Column(heading.to_owned()))))
+        Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)))
     }
 }

@@ -103,6 +103,14 @@ impl NameReader {
             return Err(Refusal::new(422, "invalid-alias", cause));
         }
         if !is_url {
+            // pandas writes the numbers of a column with gaps as `4711.0`. But `2.0` can be a version.
+            let is_number = |text: &&str| text.parse::<u64>().is_ok() && product != Some(Product::Stint);
+            if let Some(number) = path.strip_suffix(".0").filter(is_number)
+                && (number.len() > 2 || options.may_restore)
+            {
+                notes.push(Note::WholeNumber);
+                return Some(&*path).filter(|_| number.len() <= 2).into_iter().chain([number]).map(check).collect();
+            }
             return Ok(vec![check(&path)?]);
         }
         let is_end = |name: &str| path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));

@@ -66,6 +66,11 @@ impl Objects {
     }
 
     fn convert(&mut self, number: u64, object: Record, format: Format) -> Row {
+        let is_column = |value: &Value| value.get("0").is_some();
+        if object.fields().any(|(name, value)| is_column(value) && Field::named(name) == Some(Field::Url)) {
+            let cause = "this is a table by columns; in pandas, write it with to_json(orient=\"records\")";
+            return Row::new(Err(Refusal::invalid(cause)));
+        }
         if !self.converter.options.columns.is_empty() && object.get("owner_id").is_none() || !is_own(&object, format) {
             return self.foreign(number, &object);
         }

@@ -17,6 +17,7 @@ use super::sql::{Dump, Values, is_dump};
 use super::summary::Layout;
 use super::text::{self, Charset, Opened, first_line};
 use super::{MAX_ROW, xlsx};
+use crate::domain::target_url::TargetUrl;
 
 /// The rows of an input. It reads no further than it must, so the rows of a slow stream don't wait for later ones.
 pub struct Reader {
@@ -113,11 +114,12 @@ impl Reader {
 
     /// The options, with those that the rows so far have settled.
     pub(super) fn settled(&self) -> Options {
-        let Converter { options, dates, names, .. } = &self.objects.converter;
+        let Converter { options, dates, names, seconds, .. } = &self.objects.converter;
         Options {
             dates: options.dates.or(dates.settled()),
             folder: options.folder.or_else(|| names.settled()),
             encoding: options.encoding.or_else(|| self.charset.settled()),
+            columns: options.columns.iter().cloned().chain(seconds.dropped()).collect(),
             ..options.clone()
         }
     }
@@ -136,11 +138,12 @@ impl Reader {
     }
 
     fn read(&mut self) -> Result<Option<Row>, ReadError> {
-        let Self { source, objects, charset, .. } = self;
+        let Self { source, objects, charset, sheets, .. } = self;
         let refused = |refusal| Row::new(Err(refusal));
         Ok(match source {
             Source::Lines(lines, shape) => next_line(lines, shape)?.map(|Line { number, end, bytes }| {
                 let row = decode(charset, &bytes).and_then(|text| read_line(objects, shape, number, &text));
+                let row = if sheets.is_some() { row.map(explain_hyperlink) } else { row };
                 row.unwrap_or_else(refused).at(number, end, bytes.len())
             }),
             Source::Json(document) => document.next()?.map(|bytes| {
@@ -229,6 +232,18 @@ fn read_line(objects: &mut Objects, shape: &Shape, number: u64, text: &str) -> R
             None => Row::new(Ok(None)),
         }),
     }
+}
+
+/// Refuses a row of a workbook whose target is a text such as "Our shop", which may have a hyperlink.
+fn explain_hyperlink(mut row: Row) -> Row {
+    let url = row.link.iter().flatten().find_map(|link| link.get("url")?.as_str());
+    if let Some(error) =
+        url.filter(|url| !url.is_empty() && !url.contains("://")).and_then(|url| url.parse::<TargetUrl>().err())
+    {
+        let cause = format!("{error}; a cell's hyperlink isn't read, so write the address as its text");
+        row.link = Err(Refusal { column: row.column_of("url"), ..Refusal::new(422, "invalid-url", cause) });
+    }
+    row
 }
 
 fn read_values(converter: &mut Converter, charset: &mut Charset, number: u64, values: &Values) -> Result<Row, Refusal> {

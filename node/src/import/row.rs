@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
+use super::doubts::fitting_fields;
 use super::record::Record;
 use crate::domain::alias::AliasError;
 use crate::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
@@ -70,6 +71,8 @@ pub struct Refusal {
     pub cause: String,
     /// The choice that settles it.
     pub remedy: Option<Remedy>,
+    /// Whether the link exists all the same, and only lacks a further name.
+    pub link_exists: bool,
 }
 
 /// What a user has to choose so that a row can be read.
@@ -142,6 +145,12 @@ pub enum Note {
     NoTimeZone,
     /// It has a name with and without the folder.
     BothFolders,
+    /// A name was written as a number with a fraction.
+    WholeNumber,
+    /// The cell for its password has a placeholder.
+    NoPassword,
+    /// It had rules in Shlink.
+    RedirectRules,
 }
 
 impl Row {
@@ -157,7 +166,27 @@ impl Row {
     /// The outcome if the server refuses the link because of `field`. It names the field's column.
     pub fn refused(&self, status: u16, kind: &str, field: Option<&str>, detail: &str) -> Outcome {
         let column = field.and_then(|field| self.column_of(field));
-        Outcome::Refused(Refusal { status, kind: kind.to_owned(), column, cause: detail.to_owned(), remedy: None })
+        let lacking = detail.split('`').nth(1).filter(|name| status == 409 && self.has_further_name(name));
+        let (cause, link_exists) = match self.field("alias").and_then(Value::as_str).zip(lacking) {
+            Some((alias, name)) if alias != name => {
+                (format!("the link exists as `{alias}`, but lacks the name `{name}`: {detail}"), true)
+            }
+            _ => (detail.to_owned(), false),
+        };
+        Outcome::Refused(Refusal { status, kind: kind.to_owned(), column, cause, remedy: None, link_exists })
+    }
+
+    fn field(&self, name: &str) -> Option<&Value> {
+        self.link.iter().flatten().find_map(|link| link.get(name))
+    }
+
+    /// The server adds these names after it has created the link.
+    fn has_further_name(&self, name: &str) -> bool {
+        self.field("restore").is_some_and(|restore| {
+            restore["former_codes"]
+                .as_array()
+                .is_some_and(|names| names.iter().chain([&restore["drawn_code"]]).any(|it| it == name))
+        })
     }
 
     pub(super) fn column_of(&self, field: &str) -> Option<String> {
@@ -176,10 +205,10 @@ impl Row {
 
     /// The row's entry in the results file.
     pub fn entry(&self, outcome: &Outcome) -> Record {
-        let url = self.link.iter().flatten().find_map(|link| link.get("url")).cloned();
+        let url = self.field("url").cloned();
         let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
         let line = Value::from(self.line);
-        match outcome {
+        let mut entry = match outcome {
             Outcome::Made { status, code, short_url } => Record::from_iter([
                 ("line", line),
                 ("status", (*status).into()),
@@ -194,13 +223,24 @@ impl Row {
                 ("detail", refusal.to_string().into()),
                 ("url", url),
             ]),
+        };
+        if let (Outcome::Refused(Refusal { link_exists: true, .. }), Some(alias)) = (outcome, self.field("alias")) {
+            entry.set("code", alias.clone());
         }
+        entry
     }
 }
 
 impl Refusal {
     pub(super) fn new(status: u16, problem: &str, cause: impl Into<String>) -> Self {
-        Self { status, kind: format!("/docs/problems/{problem}"), column: None, cause: cause.into(), remedy: None }
+        Self {
+            status,
+            kind: format!("/docs/problems/{problem}"),
+            column: None,
+            cause: cause.into(),
+            remedy: None,
+            link_exists: false,
+        }
     }
 
     pub(super) fn invalid(cause: impl Into<String>) -> Self {
@@ -253,8 +293,9 @@ impl fmt::Display for Remedy {
             Self::Format => f.write_str("use --format text or --format csv"),
             Self::Column(name) => write!(
                 f,
-                "say what it contains with --column '{name}=FIELD' (such as alias, short_url or expires_at), or drop \
-                 it with --column '{name}=ignore'"
+                "say what it contains with --column '{name}=FIELD' (such as {}), or drop it with --column \
+                 '{name}=ignore'",
+                fitting_fields(name)
             ),
             Self::Target(name) => write!(f, "name that column `url`, or use for example --column '{name}=url'"),
             Self::Key(name) => {
@@ -283,6 +324,9 @@ impl fmt::Display for Note {
             Self::BadDate => f.write_str("the creation date can't be read, so it is lost"),
             Self::BadClicks => f.write_str("the clicks are no whole number, so they are lost"),
             Self::NoTimeZone => f.write_str("a time without a zone is read as UTC, without --time-zone"),
+            Self::WholeNumber => f.write_str("a name such as 4711.0 is a number, so it works as 4711"),
+            Self::NoPassword => f.write_str("a placeholder such as `none` or `-` is no password, so the link is open"),
+            Self::RedirectRules => f.write_str("the link loses its redirect rules, and keeps its default target"),
             Self::BothFolders => {
                 f.write_str("all short URLs have the same folder, so each name works with and without it; see --folder")
             }

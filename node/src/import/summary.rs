@@ -36,8 +36,11 @@ pub struct Summary {
     pub created: u64,
     /// Rows whose link existed.
     pub reused: u64,
-    /// Rows without a link.
+    /// Rows that failed.
     pub refused: u64,
+    /// Those of them whose link exists, but lacks a name.
+    #[serde(default)]
+    pub incomplete: u64,
     /// The numbers of the first refused rows, with the reasons.
     pub first_refusals: Vec<(u64, String)>,
     /// How many rows have each note, and the numbers of the first ones.
@@ -54,6 +57,7 @@ impl Summary {
             Some(Outcome::Made { .. }) => self.created += 1,
             Some(Outcome::Refused(refusal)) => {
                 self.refused += 1;
+                self.incomplete += u64::from(refusal.link_exists);
                 if self.first_refusals.len() < REFUSALS {
                     self.first_refusals.push((row.line, refusal.to_string()));
                 }
@@ -88,7 +92,9 @@ impl Summary {
     /// The source, the columns, the notes and the first refusals, as lines of text.
     pub fn report(&self, layout: &Layout) -> Vec<String> {
         let Layout { source, unit, columns, remarks, .. } = layout;
-        let (dropped, kept): (Vec<_>, Vec<_>) = columns.iter().partition(|column| column.field == Field::Ignore);
+        let (mut dropped, kept): (Vec<_>, Vec<_>) = columns.iter().partition(|column| column.field == Field::Ignore);
+        // Stint's own table has all that this column tells in other ones.
+        dropped.retain(|column| column.name != "has_options");
         let width = kept.iter().map(|column| column.name.chars().count()).max().unwrap_or(0);
         let mut lines = vec![format!("source: {source}")];
         lines.extend(kept.iter().map(|Column { name, field }| format!("  {name:<width$}  ->  {field}")));
@@ -105,9 +111,14 @@ impl Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { created, reused, refused, .. } = self;
+        let Self { created, reused, refused, incomplete, .. } = self;
         let total = created + reused + refused;
         let lines = if total == 1 { "line" } else { "lines" };
-        write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")
+        let refused = refused.saturating_sub(*incomplete);
+        write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")?;
+        if *incomplete > 0 {
+            write!(f, ", {incomplete} with a link that lacks a name")?;
+        }
+        Ok(())
     }
 }

@@ -49,7 +49,7 @@ impl Table {
         let (mut row, mut read) = (first.clone(), Vec::new());
         loop {
             match lines.next()? {
-                Some(next) if row.bytes.len() + next.bytes.len() < MAX_ROW => {
+                Some(next) if row.bytes.len() + next.bytes.len() < MAX_ROW && !self.opens_cell(&next.bytes) => {
                     row.bytes.push(b'\n');
                     row.bytes.extend_from_slice(&next.bytes);
                     row.end = next.end;
@@ -64,6 +64,17 @@ impl Table {
                 }
             }
         }
+    }
+
+    /// Whether text follows the quote that would close a cell of an earlier line. Then that quote opens another cell.
+    fn opens_cell(&self, line: &[u8]) -> bool {
+        let mut bytes = line.iter().peekable();
+        while let Some(byte) = bytes.next() {
+            if *byte == b'"' && bytes.next_if_eq(&&b'"').is_none() {
+                return bytes.find(|byte| **byte != b' ').is_some_and(|byte| *byte != self.delimiter);
+            }
+        }
+        false
     }
 
     /// Whether a quoted cell continues on the next line. `inside` tells whether this line began inside a quoted cell.

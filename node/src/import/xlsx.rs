@@ -20,6 +20,8 @@ const MAX_ROWS: u32 = 1 << 20;
 const MAX_COLUMNS: u32 = 1 << 14;
 /// How many sheets are searched for a URL.
 const MAX_SHEETS: usize = 16;
+/// Stands for a formula whose result isn't in the workbook, as when a script has written it.
+pub(super) const UNCALCULATED: &str = "#UNCALCULATED!";
 
 type Workbook = Xlsx<BufReader<File>>;
 
@@ -107,8 +109,10 @@ fn write_sheet(workbook: &mut Workbook, name: &str, file: &File, budget: &mut u6
     let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
     let (mut text, mut has_urls) = (BufWriter::new(file), false);
     let (mut row, mut column) = (0, 0);
-    while let Some(cell) = cells.next_cell().map_err(damaged)? {
-        let (value, (at_row, at_column)) = (text_of(cell.get_value()), cell.get_position());
+    while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(damaged)? {
+        let is_uncalculated = cell.formula.is_some() && matches!(cell.value, DataRef::Empty);
+        let value = if is_uncalculated { UNCALCULATED.to_owned() } else { text_of(&cell.value) };
+        let (at_row, at_column) = cell.pos;
         *budget = budget.checked_sub(1).ok_or(None)?;
         if value.is_empty() {
             continue;

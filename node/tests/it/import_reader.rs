@@ -3,6 +3,7 @@
 mod cells;
 mod files;
 mod products;
+mod tables;
 
 use std::io::{Cursor, Write};
 

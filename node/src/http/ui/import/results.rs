@@ -132,6 +132,7 @@ fn table(unit: &str, outcomes: &[(u64, String, Outcome)]) -> Vec<u8> {
         let (short_url, result, problem) = match outcome {
             Outcome::Made { status: 201, short_url, .. } => (short_url.as_str(), "created", String::new()),
             Outcome::Made { short_url, .. } => (short_url.as_str(), "existed", String::new()),
+            Outcome::Refused(refusal) if refusal.link_exists => ("", "lacks a name", reason(refusal)),
             Outcome::Refused(refusal) => ("", "not imported", reason(refusal)),
         };
         let cells = [line.to_string(), short_url.to_owned(), safe_url(url), result.to_owned(), problem];
