@@ -10,6 +10,7 @@ mod convert;
 mod dates;
 mod doubts;
 pub(crate) mod formula;
+mod headings;
 mod json;
 mod labels;
 mod lines;

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::cells::{flag, is_placeholder};
 use super::columns::plain;
 use super::dates::is_never;
+use super::headings::{OPENING, PROTECTING, PROTECTING_WORDS, is_among};
 use super::names::{Names, decode, host_and_path};
 use super::row::{Refusal, Remedy, quote};
 use crate::domain::alias::is_well_formed;
@@ -18,18 +19,6 @@ const HARMLESS: &str = "note comment descr campaign categor owner author user cu
                         expiredurl contact hasoptions channel medium team";
 /// Parts of headings of columns with names.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
-/// Parts of headings of columns with protection.
-const PROTECTING: &str = "passw expir ablauf banned disabled deleted archived protected";
-/// Whole headings of columns with protection, and the fields that they can be.
-const PROTECTING_WORDS: [(&str, &str); 5] = [
-    ("end ends ende endson endtime until deadline gültigbis gueltigbis enddatum", "expires_at"),
-    ("start starts startson starttime golive golivedate launch launchdate gültigab gueltigab startdatum", "valid_from"),
-    ("pin passcode passphrase kennwort pwd", "password"),
-    ("private isprivate hidden locked offline gesperrt deaktiviert", "disabled"),
-    (OPENING, "enabled or valid_from"),
-];
-/// Whole headings of columns in which "no" protects a link.
-const OPENING: &str = "live islive public ispublic published online aktiv";
 /// The longest text that is taken for a code without such a heading. Longer ones are the IDs of databases.
 const LONGEST_CODE: usize = 23;
 
@@ -55,25 +44,6 @@ enum Rival {
     /// The first row that looks so, and the host of the short URLs.
     Since(u64, String),
     No,
-}
-
-fn is_among(heading: &str, words: &str) -> bool {
-    words.split_ascii_whitespace().any(|word| word == heading)
-}
-
-/// The fields that a column with this heading probably is.
-pub(super) fn fitting_fields(heading: &str) -> &'static str {
-    let heading = plain(heading);
-    let has = |parts: &str| parts.split_ascii_whitespace().any(|part| heading.contains(part));
-    match PROTECTING_WORDS.into_iter().find(|(words, _)| is_among(&heading, words)) {
-        Some((_, fields)) => fields,
-        None if has("passw protected") => "password",
-        None if has("expir ablauf") => "expires_at",
-        None if has("deleted") => "deleted",
-        None if has(PROTECTING) => "disabled",
-        None if has("status") => "title or tags",
-        None => "alias, short_url or url",
-    }
 }
 
 /// The host of a target that could be a short URL of a link with the names `kept`.

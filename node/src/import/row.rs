@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
-use super::doubts::fitting_fields;
+use super::headings::fitting_fields;
 use super::record::Record;
 use crate::domain::alias::AliasError;
 use crate::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
