@@ -53,7 +53,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("ids.min_block", ids.min_block == 0, &"must be at least 1");
     let is_small = ids.max_block < ids.min_block;
     check("ids.max_block", is_small, &format_args!("must be at least `ids.min_block` ({})", ids.min_block));
-    let is_own = ids.warm.iter().any(|name| name.is_links() || name.as_str() == "snowflake");
+    let is_own = ids.warm.iter().any(|name| name.is_links() || name.is_snowflake());
     check("ids.warm", is_own, &"can't contain `links` or `snowflake`: nodes prepare these by themselves");
     check("resp.cert", resp.cert.is_none() && resp.key.is_some(), &"is missing: TLS needs `cert` and `key`");
     check("resp.key", resp.key.is_none() && resp.cert.is_some(), &"is missing: TLS needs `cert` and `key`");

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Refusal};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
 use stint_idgen::{IdRange, Key};
 
-use super::coordination::CoordinationError;
+use super::coordination::{Allocator, CoordinationError};
 use super::link_store::StoreError;
 use crate::domain::timestamp::UnixMs;
 
@@ -231,6 +231,17 @@ pub enum SnowflakeError {
     /// The node is stopping.
     #[error("this node is stopping")]
     Stopping,
+}
+
+/// Submits a command to the allocators, and returns their reply unless it is a refusal.
+///
+/// # Errors
+/// [`IdError`] if they refuse it, or don't respond.
+pub async fn submit(allocator: &dyn Allocator, command: Command) -> Result<Reply, IdError> {
+    match allocator.submit(command).await? {
+        Reply::Refused(refusal) => Err(IdError::Refused(refusal)),
+        reply => Ok(reply),
+    }
 }
 
 impl IdError {

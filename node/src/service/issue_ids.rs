@@ -76,7 +76,7 @@ impl IssueIds {
         count: u64,
         as_ranges: bool,
     ) -> Result<Vec<IdRun>, IssueError> {
-        let is_snowflake = namespace.as_str() == SNOWFLAKE;
+        let is_snowflake = namespace.is_snowflake();
         check(sender, namespace, count, if as_ranges && !is_snowflake { MAX_COUNT_IN_RANGES } else { MAX_COUNT })?;
         let runs = if is_snowflake {
             let issuer = self.snowflakes.as_ref().ok_or(IssueError::NoSnowflakes)?;
@@ -112,7 +112,7 @@ impl IssueIds {
     /// Those of a request for IDs, except that the namespace may be used up.
     pub async fn prepare(&self, sender: &Identity, namespace: &NamespaceName) -> Result<(), IssueError> {
         check(sender, namespace, 1, 1)?;
-        if namespace.as_str() == SNOWFLAKE {
+        if namespace.is_snowflake() {
             return if self.has_snowflakes() { Ok(()) } else { Err(IssueError::NoSnowflakes) };
         }
         self.issuer.warm_up(namespace).await?;

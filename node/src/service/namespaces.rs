@@ -12,7 +12,7 @@ use super::audit::AuditLog;
 use crate::domain::identity::{ForeignNamespace, Identity};
 use crate::domain::permit::{Administer, Permit};
 use crate::ports::coordination::{Allocator, CoordinationError, NamespaceStatus};
-use crate::ports::id_source::{IdError, NamespaceSource, SNOWFLAKE};
+use crate::ports::id_source::{IdError, NamespaceSource, submit};
 
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceSettings, check_quota};
 pub use supply::Supply;
@@ -117,9 +117,8 @@ impl ManageNamespaces {
         let spec = self.get(by, name).await?.spec;
         let floor = spec.counter_from(id).ok_or(BadSetting::Floor { limit: spec.limit })?;
         let raising = async {
-            match self.allocator.submit(Command::RaiseFloor { namespace: name.clone(), floor }).await? {
+            match submit(&*self.allocator, Command::RaiseFloor { namespace: name.clone(), floor }).await? {
                 Reply::Floor(floor) => Ok(NamespaceStatus { floor, ..self.get(by, name).await? }),
-                Reply::Refused(refusal) => Err(IdError::Refused(refusal).into()),
                 reply => unreachable!("unexpected reply to a change of a floor: {reply:?}"),
             }
         };
@@ -176,5 +175,5 @@ impl ManageNamespaces {
 /// # Errors
 /// [`NamespaceError::Own`]
 pub fn refuse_own(name: &NamespaceName) -> Result<(), NamespaceError> {
-    if name.is_links() || name.as_str() == SNOWFLAKE { Err(NamespaceError::Own(name.clone())) } else { Ok(()) }
+    if name.is_links() || name.is_snowflake() { Err(NamespaceError::Own(name.clone())) } else { Ok(()) }
 }

@@ -9,7 +9,7 @@ use super::audit::AuditLog;
 use crate::domain::identity::{ForeignNamespace, Identity};
 use crate::domain::permit::{Administer, Permit};
 use crate::ports::coordination::Allocator;
-use crate::ports::id_source::IdError;
+use crate::ports::id_source::{IdError, submit};
 
 /// Why a pool can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
@@ -98,7 +98,7 @@ impl ManagePools {
         let pool = self.get(by, name).await?;
         let before = pool.status.workers;
         let range = WorkerRange::new(first.unwrap_or(before.first()), size.unwrap_or(before.size()))?;
-        // First, because the allocators can refuse only this.
+        // First, because the allocators refuse a later epoch, but no valid range.
         if let Some(unix_ms) = epoch_ms {
             pool.epoch.ok_or(PoolError::NoEpoch)?;
             let command = Command::MoveEpoch { epoch: Epoch::new(unix_ms)? };
@@ -142,12 +142,6 @@ impl ManagePools {
         details: String,
         command: Command,
     ) -> Result<Reply, IdError> {
-        let submitting = async {
-            match self.allocator.submit(command).await? {
-                Reply::Refused(refusal) => Err(IdError::Refused(refusal)),
-                reply => Ok(reply),
-            }
-        };
-        self.audit.record_for_allocators(by, action, details, submitting).await
+        self.audit.record_for_allocators(by, action, details, submit(&*self.allocator, command)).await
     }
 }

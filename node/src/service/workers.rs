@@ -12,7 +12,7 @@ use stint_idgen::snowflake::{Epoch, WorkerId};
 use crate::domain::identity::{ForeignNamespace, Identity};
 use crate::ports::coordination::Allocator;
 use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::id_source::IdError;
+use crate::ports::id_source::{IdError, submit};
 
 /// Leases, renews and releases worker IDs.
 #[derive(Debug)]
@@ -95,10 +95,7 @@ impl LeaseWorkers {
     }
 
     async fn submit(&self, pool: &NamespaceName, action: PoolAction) -> Result<Reply, IdError> {
-        match self.allocator.submit(Command::for_pool(pool.clone(), action)).await? {
-            Reply::Refused(refusal) => Err(IdError::Refused(refusal)),
-            reply => Ok(reply),
-        }
+        submit(&*self.allocator, Command::for_pool(pool.clone(), action)).await
     }
 }
 
