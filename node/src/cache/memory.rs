@@ -37,7 +37,8 @@ pub struct MemoryLinkCache {
     links: Cache<Key, Packed, BySize>,
     /// Unpacked copies of the most followed links. Each takes three times as much memory.
     popular: Cache<Key, Entry, BySize>,
-    aliases: Cache<Alias, Key>,
+    /// By their bytes, so that a name that was put together needs no check that it is text.
+    aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
     floors: Mutex<Floors>,
     ttl: Duration,
@@ -142,13 +143,13 @@ impl MemoryLinkCache {
     }
 
     /// The key of an alias. An alias always keeps its key.
-    pub fn alias(&self, alias: &str) -> Option<Key> {
-        self.aliases.get(alias)
+    pub fn alias(&self, alias: &(impl AsRef<[u8]> + ?Sized)) -> Option<Key> {
+        self.aliases.get(alias.as_ref())
     }
 
     /// Stores the key of an alias.
     pub fn remember_alias(&self, alias: &Alias, key: Key) {
-        self.aliases.insert(alias.clone(), key);
+        self.aliases.insert(alias.as_str().as_bytes().into(), key);
     }
 
     /// The link with which an owner last shortened a target, and the link's version at that time. Use the link only if

@@ -75,8 +75,8 @@ pub fn trim_punctuation(name: &str) -> &str {
     name.trim_end_matches(|last: char| last.is_whitespace() || PUNCTUATION.contains(last))
 }
 
-/// Calls `find` with the text of [`Alias::on`], without allocating it. `None` if the name is too long for that.
-pub fn with_name_on<T>(domain: DomainId, name: &str, find: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+/// Calls `find` with the bytes of [`Alias::on`], without allocating them. `None` if the name is too long for that.
+pub fn with_name_on<T>(domain: DomainId, name: &str, find: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
     /// Where the name begins: after the longest number and its space.
     const NAME: usize = 11;
     let mut text = [b' '; NAME + MAX_ALIAS_LENGTH];
@@ -87,7 +87,7 @@ pub fn with_name_on<T>(domain: DomainId, name: &str, find: impl FnOnce(&str) -> 
         text[start] = b"0123456789"[(number % 10) as usize];
         number /= 10;
     }
-    find(str::from_utf8(&text[start..NAME + name.len()]).ok()?)
+    find(&text[start..NAME + name.len()])
 }
 
 fn first_segment(name: &str) -> &str {
@@ -203,7 +203,7 @@ mod tests {
         for domain in [1, 10, 907, i32::MAX].map(|number| DomainId::new(number).unwrap()) {
             let stored = alias.on(Some(domain)).to_string();
             assert!(!is_well_formed(&stored));
-            assert_eq!(with_name_on(domain, alias.as_str(), |text| Some(text.to_owned())), Some(stored));
+            assert_eq!(with_name_on(domain, alias.as_str(), |text| Some(text.to_vec())), Some(stored.into_bytes()));
         }
     }
 
