@@ -1,7 +1,7 @@
 //! Combines requests into batches without a timer: when the store is free, all waiting requests go to it together.
 //!
-//! While a batch is in progress, another one starts only if it is full. So batches are as large as the load allows, and
-//! each request pays only a small part of the cost of a commit. The queue is bounded. If it is full, a request is
+//! While a batch is in progress, another one starts only if many requests wait. So each request pays only a small part
+//! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded. If it is full, a request is
 //! refused at once.
 
 pub mod portion;
@@ -22,6 +22,8 @@ const QUEUE_LENGTH: usize = 8192;
 /// The maximum number of requests in a batch. It is large enough to make the cost of a commit small for each request,
 /// and small enough to commit within milliseconds.
 const LARGEST_BATCH: usize = 512;
+/// So many requests don't wait for a batch that is in progress. A commit costs them less than a tenth.
+const WORTH_A_BATCH: usize = 128;
 
 /// Why a batched request has no result.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -105,8 +107,8 @@ async fn run<I, O, W, F>(
     let mut next = Vec::new();
     let mut is_open = true;
     loop {
-        let is_full = next.len() == LARGEST_BATCH;
-        let can_start = in_progress.is_empty() || (is_full && in_progress.len() < max_concurrent);
+        let are_many = next.len() >= WORTH_A_BATCH;
+        let can_start = in_progress.is_empty() || (are_many && in_progress.len() < max_concurrent);
         if can_start && !next.is_empty() {
             in_progress.push(carry_out(std::mem::take(&mut next), &work));
         }
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn while_a_batch_is_in_progress_another_one_starts_only_if_it_is_full() {
+    async fn while_a_batch_is_in_progress_another_one_starts_only_if_many_wait() {
         let (started, gate) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Semaphore::new(0)));
         let (noted, waiting) = (Arc::clone(&started), Arc::clone(&gate));
         let (batcher, worker) = Batcher::new(CancellationToken::new(), 2, move |items: Vec<usize>| {
@@ -201,19 +203,19 @@ mod tests {
         });
         let mut worker = pin!(worker);
         let mut requests = Vec::new();
-        for (count, expected) in [(1, &[1][..]), (10, &[1]), (LARGEST_BATCH, &[1, LARGEST_BATCH])] {
+        for (count, expected) in [(1, &[1][..]), (10, &[1]), (WORTH_A_BATCH - 10, &[1, WORTH_A_BATCH]), (LARGEST_BATCH + 1, &[1, WORTH_A_BATCH])] {
             let mut more = join_all((0..count).map(|item| batcher.submit(item)));
             assert!(poll!(&mut more).is_pending() && poll!(&mut worker).is_pending());
             assert_eq!(*started.lock(), expected);
             requests.push(more);
         }
-        gate.add_permits(3);
+        gate.add_permits(4);
         let outcomes = tokio::select! {
             outcomes = join_all(requests) => outcomes,
             () = worker => unreachable!("it never ends"),
         };
         assert!(outcomes.into_iter().flatten().all(|outcome| outcome.is_ok()));
-        assert_eq!(*started.lock(), [1, LARGEST_BATCH, 10]);
+        assert_eq!(*started.lock(), [1, WORTH_A_BATCH, LARGEST_BATCH, 1]);
     }
 
     #[tokio::test]
