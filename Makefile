@@ -11,6 +11,9 @@ CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 WITHOUT_SERVERS = --skip postgres --skip redis --skip ids::conformance::fallback --skip limits::shared
 # Tests often wait for servers, so more of them run at once than there are cores.
 export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
+# The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
+IN_MEMORY = $(shell [ -z "$$TMPDIR" ] && [ "$$(df -k --output=avail /dev/shm 2>/dev/null | tail -1)" -gt 4000000 ] 2>/dev/null && \
+	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo TMPDIR=/dev/shm)
 
 ## Lists the targets. This is what `make` does without a target.
 help:
@@ -25,7 +28,7 @@ quick:
 
 ## Installs what the tests need, and runs all tests. Some of them: make test ONLY=links::  With more data: LONG=1
 test: tools
-	$(if $(LONG),TEST_ALL_URLS=1 )cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
+	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
 	$(if $(ONLY),,$(MAKE) test-loadtest)
 
 ## Runs the tests of the load tester, which `make test` includes.
@@ -47,7 +50,7 @@ lint-files: tools
 checks:
 	.ci/kubernetes
 	idgen/clients/test/packages
-	.ci/pages
+	$(if $(TEST_AXE),,.ci/pages)
 	.ci/api
 	.ci/package --quick
 	$(MAKE) chaos-short

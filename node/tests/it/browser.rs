@@ -345,7 +345,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with_flags(dir.path(), &[], &SINGLE_SIGN_ON).await;
     let long = fill_pages(&program.client()).await;
-    let axe = std::env::var_os("STINT_AXE").map(|file| std::fs::read_to_string(file).unwrap());
+    let axe = std::env::var_os("TEST_AXE").map(|file| std::fs::read_to_string(file).unwrap());
     let browser = Chromium::start(&program.base).await;
     let inspect = async |page: &str| {
         if let Some(axe) = &axe {
