@@ -23,6 +23,7 @@ RULES = [
     r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
     r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
     r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`|a `tag` on a `domain`",
+    r"either `from` or `days`|`from` and `until` with|`tagged=now` can't|such a light colour",
 ]
 
 

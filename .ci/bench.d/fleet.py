@@ -39,7 +39,7 @@ class Fleet:
         run([stint, "migrate"], env={"PATH": os.environ["PATH"], "DATABASE_URL": self.postgres.url("stint")})
         self.urls = real_urls()
         (work / "urls").write_text("\n".join(self.urls))
-        self.links, self.codes = 0, []
+        self.links, self.codes, self.has_clicks = 0, [], False
         began = time.monotonic()
         self.fill(size)
         print(f"  created after {time.monotonic() - began:.0f} s", flush=True)
@@ -81,7 +81,10 @@ class Fleet:
         (self.work / "codes").write_text("\n".join(self.codes))
 
     def click(self, node):
-        """Lets browsers follow links, and then turns their clicks into the history of a year."""
+        """Lets browsers follow links, and then turns their clicks into the history of a year. It does so only once."""
+        if self.has_clicks:
+            return
+        self.has_clicks = True
         wrk(node.port, "popular", 3, self.work)
         time.sleep(1)
         deadline = time.monotonic() + 120

@@ -91,13 +91,13 @@ class RedisBenchmark:
         return count, count / self.rate
 
 
-def response_times(port, path, seconds):
+def response_times(port, path, seconds, headers):
     """Sends requests one after the other. Returns the response times in milliseconds, in ascending order."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
     times, began = [], time.perf_counter()
     while not times or time.perf_counter() - began < seconds:
         started = time.perf_counter()
-        connection.request("GET", path, headers={"X-Api-Key": ADMIN_KEY})
+        connection.request("GET", path, headers=headers)
         response = connection.getresponse()
         response.read()
         times.append((time.perf_counter() - started) * 1000)

@@ -203,7 +203,12 @@ mod tests {
         });
         let mut worker = pin!(worker);
         let mut requests = Vec::new();
-        for (count, expected) in [(1, &[1][..]), (10, &[1]), (WORTH_A_BATCH - 10, &[1, WORTH_A_BATCH]), (LARGEST_BATCH + 1, &[1, WORTH_A_BATCH])] {
+        for (count, expected) in [
+            (1, &[1][..]),
+            (10, &[1]),
+            (WORTH_A_BATCH - 10, &[1, WORTH_A_BATCH]),
+            (LARGEST_BATCH + 1, &[1, WORTH_A_BATCH]),
+        ] {
             let mut more = join_all((0..count).map(|item| batcher.submit(item)));
             assert!(poll!(&mut more).is_pending() && poll!(&mut worker).is_pending());
             assert_eq!(*started.lock(), expected);

@@ -31,6 +31,7 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
+use ::http::HeaderName;
 use serde::{Deserialize, Serialize};
 
 pub use auth::{AnonymousCreate, AuthConfig};
@@ -164,6 +165,9 @@ pub struct ClicksConfig {
     /// The file with the countries of networks.
     #[serde(with = "text::optional")]
     pub country_database: Option<String>,
+    /// The header in which a trusted proxy names the visitor's country.
+    #[serde(with = "text::optional")]
+    pub country_header: Option<HeaderName>,
 }
 
 impl Config {

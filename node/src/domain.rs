@@ -6,6 +6,7 @@ pub mod admission;
 pub mod alias;
 pub mod bin;
 pub mod claims;
+pub mod color;
 pub mod disabled;
 pub mod history;
 pub mod hosts;

@@ -15,6 +15,7 @@ pub mod people_store;
 pub mod rate_limiter;
 pub mod record_store;
 pub mod shared_cache;
+pub mod shared_stats;
 pub mod short_domain_store;
 
 pub use stint_allocator::ports::{clock, coordination, entropy, error_chain, file_lock, spawn, timeline, trace};

@@ -25,6 +25,7 @@ pub mod people;
 pub mod pools;
 pub mod reports;
 pub mod resolve;
+pub mod shared_stats;
 pub mod short_domains;
 mod single_flight;
 pub mod sso;

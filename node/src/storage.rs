@@ -1,5 +1,6 @@
 //! Implementations of the storage ports. Only this module knows which database is used.
 
+mod click_leaders;
 mod click_sums;
 mod columns;
 #[cfg(test)]

@@ -5,17 +5,29 @@
 //   <form data-busy="text">                    shows the text on the pressed button until the next page is there
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
-//   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form
+//   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
 //   <div data-refresh="10">                    is loaded again every 10 seconds
 //   <p data-stale hidden>                      is shown there while the server doesn't answer
 //   <strong data-live="address">               always shows the latest number of clicks from this stream
 //   <div data-time-zone="UTC">                 is loaded again with the browser's time zone, if that is another one
+//   <div data-empty>                           is loaded again when that number has changed
+//   <nav data-zone-cookie="path">              tells the pages below the path the browser's time zone
+//   <select data-own-zone>                     gets the browser's time zone
 
 // Screen readers say what appears here.
 const status = document.createElement("p");
 status.className = "unseen";
 status.role = "status";
 document.body.append(status);
+
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+const cookiePath = document.querySelector("[data-zone-cookie]")?.dataset.zoneCookie;
+if (zone && cookiePath) document.cookie = `stint_zone=${zone}; Path=${cookiePath}; Max-Age=2592000; SameSite=Lax`;
+const chooseZone = () => {
+  const list = document.querySelector("[data-own-zone]");
+  if (zone && list && list.value !== zone) list.add(new Option(zone, zone, true, true), 0);
+};
+chooseZone();
 
 const load = async (address, options) => {
   const response = await fetch(address, { headers: { Accept: "text/html" }, ...options });
@@ -68,6 +80,7 @@ document.addEventListener("submit", async (event) => {
     document.title = page.title;
     document.querySelector("main").replaceWith(page.querySelector("main"));
     const changed = document.querySelector("main [aria-invalid=true]") ?? document.querySelector("main [tabindex='-1']");
+    chooseZone();
     changed?.focus();
   } catch {
     // The browser shows what is wrong.
@@ -93,6 +106,8 @@ document.addEventListener("change", ({ target }) => {
   if (target.matches("[data-tick]")) {
     for (const box of target.form.querySelectorAll(`input[name="${target.dataset.tick}"]`)) box.checked = target.checked;
   }
+  const all = target.form?.querySelector(`[data-tick="${CSS.escape(target.name)}"]`);
+  if (all && !target.checked) all.checked = false;
 });
 
 const refresh = async () => {
@@ -112,6 +127,13 @@ const refresh = async () => {
 const seconds = document.querySelector("[data-refresh]")?.dataset.refresh;
 if (seconds) setInterval(refresh, seconds * 1000);
 
+const loadStatistics = async () => {
+  const address = new URL(location.href);
+  if (zone && !address.searchParams.get("tz")) address.searchParams.set("tz", zone);
+  const fresh = (await load(address).catch(() => null))?.getElementById("statistics");
+  if (fresh) document.getElementById("statistics").replaceWith(fresh);
+};
+
 const live = document.querySelector("[data-live]");
 let stream;
 const watch = () => {
@@ -119,9 +141,11 @@ const watch = () => {
   // Browsers open only six connections to a server, so hidden tabs must not keep any.
   if (document.hidden) return;
   stream = new EventSource(live.dataset.live);
-  stream.onmessage = ({ data }) => {
+  stream.onmessage = async ({ data }) => {
     const { clicks } = JSON.parse(data);
-    live.textContent = `${clicks.toLocaleString("en")} ${clicks === 1 ? "click" : "clicks"}`;
+    const text = `${clicks.toLocaleString("en")} ${clicks === 1 ? "click" : "clicks"}`;
+    if (text !== live.textContent && document.querySelector("[data-empty]:not(:focus-within)")) await loadStatistics();
+    live.textContent = text;
   };
 };
 if (live) {
@@ -129,12 +153,5 @@ if (live) {
   watch();
 }
 
-const statistics = document.querySelector("[data-time-zone]");
-const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-if (statistics && zone && zone !== statistics.dataset.timeZone) {
-  const address = new URL(location.href);
-  address.searchParams.set("tz", zone);
-  const page = await load(address).catch(() => null);
-  const local = page?.querySelector("[data-time-zone]");
-  if (local) statistics.replaceWith(local);
-}
+const shownZone = document.querySelector("[data-time-zone]")?.dataset.timeZone;
+if (zone && shownZone && zone !== shownZone) await loadStatistics();

@@ -41,6 +41,7 @@ use crate::ports::link_search::LinkSearch;
 use crate::ports::link_store::{CreateOutcome, Edit, Editor, LinkStore, NewLink, VisitOutcome};
 use crate::ports::people_store::PeopleStore;
 use crate::ports::record_store::RecordStore;
+use crate::ports::shared_stats::SharedStatsStore;
 use crate::ports::short_domain_store::ShortDomainStore;
 use crate::ports::spawn::Spawn;
 use crate::problem::Failures;
@@ -67,8 +68,9 @@ use crate::service::people::ManagePeople;
 use crate::service::pools::ManagePools;
 use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
+use crate::service::shared_stats::ShareStats;
 use crate::service::short_domains::ShortDomains;
-use crate::service::stats::LinkStats;
+use crate::service::stats::{LinkStats, RankLinks};
 use crate::service::tiers::Tiers;
 use crate::service::warm_up::WarmUp;
 use crate::service::workers::LeaseWorkers;
@@ -81,12 +83,29 @@ const DOMAINS_READ_WITHIN: Duration = Duration::from_secs(2);
 
 /// Everything that a database stores, except clicks.
 pub(super) trait Database:
-    LinkStore + RecordStore + LinkSearch + KeyStore + PeopleStore + AbuseStore + AuditStore + ShortDomainStore
+    LinkStore
+    + RecordStore
+    + LinkSearch
+    + KeyStore
+    + PeopleStore
+    + AbuseStore
+    + AuditStore
+    + ShortDomainStore
+    + SharedStatsStore
 {
 }
 
-impl<S: LinkStore + RecordStore + LinkSearch + KeyStore + PeopleStore + AbuseStore + AuditStore + ShortDomainStore>
-    Database for S
+impl<
+    S: LinkStore
+        + RecordStore
+        + LinkSearch
+        + KeyStore
+        + PeopleStore
+        + AbuseStore
+        + AuditStore
+        + ShortDomainStore
+        + SharedStatsStore,
+> Database for S
 {
 }
 
@@ -229,18 +248,15 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
     let LinkParts { code_key, mut settings, database, tiers, .. } = links;
     let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
     let (store, background) = (|| Arc::clone(&database), parts.background);
-    let codec = Arc::new(KeyCodec::new(code_key));
-    let audit = AuditLog { store: Some(store()), clock: clock() };
+    let (codec, audit) = (Arc::new(KeyCodec::new(code_key)), AuditLog { store: Some(store()), clock: clock() });
     let keys = Arc::new(ManageKeys::new(store(), audit.clone(), clock(), entropy()));
     let cluster = InspectCluster::new(links.known, Arc::clone(&parts.allocator), parts.health.clone(), clock());
-    let sessions = Sessions::new(code_key, entropy());
-    let people = Arc::new(KnownPeople::new(store(), clock()));
+    let (sessions, people) = (Sessions::new(code_key, entropy()), Arc::new(KnownPeople::new(store(), clock())));
     let shared = DatabaseParts { keys: keys.clone(), people: people.clone(), codec: codec.clone(), sessions, audit };
-    let known_domains = Some(Arc::clone(&settings.targets.own_host.domains));
-    let common = IdApi { known_domains, ..id_api(parts, Some(shared), runtime) };
+    let domains = Arc::clone(&settings.targets.own_host.domains);
+    let common = IdApi { known_domains: Some(Arc::clone(&domains)), ..id_api(parts, Some(shared), runtime) };
     let Workers { writes, edits, visits } =
         start_workers(&(store() as _), &tiers, links.write_batches, background, &common.link_metrics);
-    let resolve = ResolveLinks::new(store(), tiers.clone(), Arc::clone(&codec), visits, settings.ignore_case, clock());
     background.start_endless("key uses", tasks::save_key_uses(Arc::clone(&keys)));
     settings.watch_files(background, &common.link_metrics.broken_lists);
     let create = Arc::new(CreateLinks {
@@ -249,34 +265,37 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         writes,
         edits,
         shares: WriteShares::default(),
-        domains: Arc::new(ShortDomains::new(Arc::clone(&settings.targets.own_host.domains), store(), &tiers, clock())),
+        domains: Arc::new(ShortDomains::new(domains, store(), &tiers, clock())),
+        resolve: ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock()).into(),
         tiers,
-        resolve: Arc::new(resolve),
         codec: Arc::clone(&codec),
         targets: Arc::clone(&settings.targets),
-        knows_countries: settings.countries.is_some(),
+        knows_countries: settings.countries.is_some() || common.settings.country_header.is_some(),
         passwords: Passwords::new(entropy()),
         clock: clock(),
         entropy: entropy(),
     });
     let (audit, reads) = (common.audit.clone(), Arc::new(LongReads::new(links.connections)));
+    let ranks = RankLinks { store: links.click_store, lists: start_lists(&create, store(), background), reads };
     Api {
         tokens: Tokens::new(code_key, common.callers.clone(), Arc::clone(&keys)),
         people: ManagePeople::new(store(), people, common.callers.clone(), audit.clone(), entropy()),
         common: Arc::new(common),
-        links: start_links(&create, &database, &audit, &reads, background),
+        links: start_links(&create, &database, &audit, &ranks, background),
         resolve: Arc::clone(&create.resolve),
         passwords: create.passwords.clone(),
-        lists: ReadLists { lists: start_lists(&create, store(), background), reads: Arc::clone(&reads) },
+        lists: ReadLists { lists: Arc::clone(&ranks.lists), reads: Arc::clone(&ranks.reads) },
         manage_short_domains: ManageShortDomains::new(&create, store(), audit.clone()),
         short_domains: Arc::clone(&create.domains),
         domains: start_domains(&create, store(), audit.clone(), background).await,
         create,
         targets: settings.targets,
         countries: settings.countries,
-        reports: ManageReports::new(store(), store(), audit),
+        reports: ManageReports::new(store(), store(), audit.clone()),
         clicks: links.clicks,
-        stats: LinkStats::new(links.click_store, reads, clock()),
+        stats: LinkStats::new(Arc::clone(&ranks.store), Arc::clone(&ranks.reads), clock()),
+        shared_stats: ShareStats { store: store(), ranks: ranks.clone(), audit, entropy: entropy() },
+        ranks,
         keys,
         codec,
         sso: settings.sso.map(|sso| sso.build(code_key, runtime)),
@@ -301,12 +320,12 @@ fn start_links(
     create: &Arc<CreateLinks>,
     database: &Arc<dyn Database>,
     audit: &AuditLog,
-    reads: &Arc<LongReads>,
+    ranks: &RankLinks,
     background: &Tasks,
 ) -> ManageLinks {
     let (records, teams) = (Arc::clone(database), Arc::clone(database));
-    let links =
-        ManageLinks { create: Arc::clone(create), audit: audit.clone(), records, teams, reads: Arc::clone(reads) };
+    let (clicks, reads) = (Arc::clone(&ranks.store), Arc::clone(&ranks.reads));
+    let links = ManageLinks { create: Arc::clone(create), audit: audit.clone(), records, clicks, teams, reads };
     background.start("bin cleanup", tasks::empty_bin(links.clone(), background.stopping()));
     links
 }
@@ -435,6 +454,8 @@ pub(super) fn http_settings(config: &Config, role: Role, public_url: &str) -> an
         unknown_url: config.links.unknown_url.clone(),
         expired_url: config.links.expired_url.clone(),
         anonymous_create: config.anonymous_create(role),
+        lists_anonymous: role == Role::Dev,
+        country_header: config.clicks.country_header.clone(),
         sso_label: config.sso.issuer.is_some().then(|| config.sso.label.to_string()),
         max_body_size: config.http.max_body_size.as_usize(),
         request_timeout: config.http.request_timeout.get(),

@@ -25,6 +25,8 @@ const MAX_VISITS: usize = 65_536;
 const MAX_BYTES: usize = 32 << 20;
 /// The longest text of each kind, in bytes. Longer ones are cut.
 const MAX_TEXT: usize = 512;
+/// How many UTM parameters of a target are looked at. Five of them count.
+const MAX_UTM: usize = 10;
 
 /// Takes the visits of this process.
 #[derive(Debug)]
@@ -43,6 +45,8 @@ pub struct Visit<'a> {
     pub at: UnixMs,
     /// What the visitor asked for.
     pub target: Target,
+    /// The query of the URL to which they were sent. Its UTM parameters count, unless the short URL has its own.
+    pub target_query: &'a str,
     /// False if it can't have come from a person, such as a HEAD request. Otherwise the profile's `User-Agent` decides.
     pub is_person: bool,
     /// What the client said. `None` for people who don't want to be tracked.
@@ -63,6 +67,8 @@ pub enum Target {
 pub struct Profile<'a> {
     /// The address that sent the request.
     pub sender: Option<IpAddr>,
+    /// The country that a trusted proxy has named, in capital letters.
+    pub country: Option<[u8; 2]>,
     /// The header `User-Agent`.
     pub agent: &'a [u8],
     /// The header `Referer`.
@@ -80,6 +86,8 @@ pub(super) struct Collected<'a> {
     pub(super) clicked: Clicked,
     /// The link's tags, each followed by a comma.
     tags: &'a [u8],
+    /// The UTM parameters of the target, as a query.
+    pub(super) utm: &'a [u8],
     pub(super) is_person: bool,
     pub(super) profile: Option<Profile<'a>>,
 }
@@ -103,6 +111,7 @@ struct StoredVisit {
     at: UnixMs,
     clicked: Clicked,
     tags_length: usize,
+    utm_length: usize,
     is_person: bool,
     profile: Option<StoredProfile>,
 }
@@ -110,6 +119,7 @@ struct StoredVisit {
 #[derive(Debug)]
 struct StoredProfile {
     sender: Option<IpAddr>,
+    country: Option<[u8; 2]>,
     /// The lengths of the texts, in the order of the fields of [`Profile`].
     lengths: [usize; 4],
 }
@@ -173,7 +183,7 @@ impl Visits {
                 self.texts.extend_from_slice(text);
                 text.len()
             });
-            StoredProfile { sender: profile.sender, lengths }
+            StoredProfile { sender: profile.sender, country: profile.country, lengths }
         });
         let tags_start = self.texts.len();
         let clicked = match visit.target {
@@ -187,7 +197,21 @@ impl Visits {
             Target::Missing(code) => Clicked::Missing(code),
         };
         let tags_length = self.texts.len() - tags_start;
-        self.list.push(StoredVisit { at: visit.at, clicked, tags_length, is_person: visit.is_person, profile });
+        if !visit.target_query.is_empty() {
+            for parameter in visit.target_query.split('&').filter(|it| it.starts_with("utm_")).take(MAX_UTM) {
+                self.texts.extend_from_slice(&parameter.as_bytes()[..parameter.len().min(MAX_TEXT)]);
+                self.texts.push(b'&');
+            }
+        }
+        let utm_length = self.texts.len() - tags_start - tags_length;
+        self.list.push(StoredVisit {
+            at: visit.at,
+            clicked,
+            tags_length,
+            utm_length,
+            is_person: visit.is_person,
+            profile,
+        });
     }
 
     /// Passes each visit to `read`, in the order in which they were added. Other tasks get their turn in between.
@@ -200,12 +224,19 @@ impl Visits {
             text
         };
         for (number, stored) in (1..).zip(self.list) {
-            let profile = stored.profile.map(|StoredProfile { sender, lengths }| {
+            let profile = stored.profile.map(|StoredProfile { sender, country, lengths }| {
                 let [agent, referrer, language, query] = lengths.map(&mut next_text);
-                Profile { sender, agent, referrer, language, query }
+                Profile { sender, country, agent, referrer, language, query }
             });
-            let StoredVisit { at, clicked, tags_length, is_person, .. } = stored;
-            read(Collected { at, clicked, tags: next_text(tags_length), is_person, profile });
+            let StoredVisit { at, clicked, tags_length, utm_length, is_person, .. } = stored;
+            read(Collected {
+                at,
+                clicked,
+                tags: next_text(tags_length),
+                utm: next_text(utm_length),
+                is_person,
+                profile,
+            });
             if number % AT_ONCE == 0 {
                 tokio::task::yield_now().await;
             }
@@ -224,7 +255,13 @@ mod tests {
     static LONG: [u8; 2 * MAX_TEXT] = [b'x'; 2 * MAX_TEXT];
 
     fn visit(ms: i64) -> Visit<'static> {
-        Visit { at: UnixMs::new(ms).unwrap(), target: Target::Missing("x".into()), is_person: true, profile: None }
+        Visit {
+            at: UnixMs::new(ms).unwrap(),
+            target: Target::Missing("x".into()),
+            target_query: "",
+            is_person: true,
+            profile: None,
+        }
     }
 
     async fn taken(collector: &Collector) -> Vec<i64> {
@@ -240,6 +277,7 @@ mod tests {
         let collector = Collector::new(Counter::noop());
         let profile = Profile {
             sender: Some([192, 0, 2, 7].into()),
+            country: Some(*b"DE"),
             agent: b"Mozilla/5.0",
             referrer: &LONG,
             language: b"",
@@ -261,7 +299,7 @@ mod tests {
                 let Visit { at, is_person, profile, .. } = recorded[found];
                 assert_eq!(
                     visit,
-                    Collected { at, clicked: Clicked::Missing("x".into()), tags: b"", is_person, profile }
+                    Collected { at, clicked: Clicked::Missing("x".into()), tags: b"", utm: b"", is_person, profile }
                 );
                 found += 1;
             };
@@ -287,7 +325,7 @@ mod tests {
     #[tokio::test]
     async fn long_texts_fill_a_list_sooner() {
         let collector = Collector::new(Counter::noop());
-        let profile = Profile { sender: None, agent: &LONG, referrer: &LONG, language: &LONG, query: &LONG };
+        let profile = Profile { agent: &LONG, referrer: &LONG, language: &LONG, query: &LONG, ..Profile::default() };
         for ms in 0..20_000 {
             collector.record(Visit { profile: Some(profile), ..visit(ms) });
         }

@@ -26,7 +26,7 @@ use crate::domain::short_domain::DomainId;
 use crate::domain::statistics::period::{Period, Quarter};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::Tally;
-use crate::domain::statistics::values::{Kind, Values};
+use crate::domain::statistics::values::Kind;
 use crate::ports::click_store::{Count, KnowsDomains};
 
 /// The memory for visitors, referrers and other details, in bytes. Above this, clicks count without them.
@@ -138,9 +138,7 @@ impl Digest {
                 if is_person {
                     tally.values.count(Kind::Code, code.to_string());
                 }
-                if let Some((profile, agent)) = person {
-                    self.describer.describe(tally, quarter, &profile, agent);
-                }
+                self.describer.describe(tally, quarter, person, b"");
                 return;
             }
         };
@@ -162,9 +160,9 @@ impl Digest {
             }
         };
         link.tally.count(is_person);
-        if let Some((profile, agent)) = person.filter(|_| self.details.allows(owner.details)) {
+        if is_person && self.details.allows(owner.details) {
             let before = link.tally.memory();
-            self.describer.describe(&mut link.tally, quarter, &profile, agent);
+            self.describer.describe(&mut link.tally, quarter, person, visit.utm);
             let after = link.tally.memory();
             owner.details = owner.details + after - before;
             self.details.used = self.details.used + after - before;
@@ -222,12 +220,18 @@ impl Digest {
 }
 
 impl Describer {
-    fn describe(&self, tally: &mut Tally, quarter: Quarter, profile: &Profile<'_>, agent: Agent) {
+    /// The campaign of a target says nothing about the visitor, so it also counts for those who aren't tracked.
+    fn describe(&self, tally: &mut Tally, quarter: Quarter, person: Option<(Profile<'_>, Agent)>, utm: &[u8]) {
+        for (kind, value) in campaign(person.map_or(b"", |(profile, _)| profile.query), utm) {
+            tally.values.count(kind, value);
+        }
+        let Some((profile, agent)) = person else { return };
         if let Some(sender) = profile.sender {
             tally.visitors.insert(self.salts.hash(quarter.day(), sender, profile.agent));
-            if let Some(country) = self.countries.as_ref().and_then(|countries| countries.find(sender)) {
-                tally.values.count(Kind::Country, country);
-            }
+        }
+        let named = profile.country.map(|code| String::from_utf8_lossy(&code).into_owned());
+        if let Some(country) = named.or_else(|| self.countries.as_ref()?.find(profile.sender?)) {
+            tally.values.count(Kind::Country, country);
         }
         for (kind, name) in [(Kind::Browser, agent.browser), (Kind::System, agent.system), (Kind::Device, agent.device)]
         {
@@ -235,16 +239,9 @@ impl Describer {
                 tally.values.count(kind, name);
             }
         }
-        count_origin(&mut tally.values, profile);
-    }
-}
-
-fn count_origin(values: &mut Values, profile: &Profile<'_>) {
-    values.count(Kind::Referrer, referrer(profile.referrer));
-    if let Some(language) = language(profile.language) {
-        values.count(Kind::Language, language);
-    }
-    for (kind, value) in campaign(profile.query) {
-        values.count(kind, value);
+        tally.values.count(Kind::Referrer, referrer(profile.referrer));
+        if let Some(language) = language(profile.language) {
+            tally.values.count(Kind::Language, language);
+        }
     }
 }

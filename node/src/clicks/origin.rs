@@ -1,5 +1,5 @@
 //! Reads where a visitor comes from: the host of `Referer`, the first language of `Accept-Language`, and the UTM
-//! parameters of the short URL.
+//! parameters of the short URL and the target.
 
 use url::form_urlencoded;
 
@@ -35,15 +35,20 @@ pub(super) fn language(header: &[u8]) -> Option<String> {
     is_language.then(|| String::from_utf8_lossy(first).to_ascii_lowercase())
 }
 
-/// The UTM parameters in the query of a short URL.
-pub(super) fn campaign(query: &[u8]) -> impl Iterator<Item = (Kind, String)> {
-    let has_any = query.windows(4).any(|part| part == b"utm_");
-    let pairs = form_urlencoded::parse(if has_any { query } else { b"" });
-    let known = |name: &str| UTM.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind);
-    pairs.filter_map(move |(name, value)| {
-        let value = printable(&value);
-        Some((known(&name)?, value)).filter(|(_, value)| !value.is_empty())
-    })
+/// The UTM parameters of a click. Each counts once: with its first value in the query of the short URL, or else in that
+/// of the target.
+pub(super) fn campaign(own: &[u8], of_target: &[u8]) -> Vec<(Kind, String)> {
+    let mut found: Vec<(Kind, String)> = Vec::new();
+    for query in [own, of_target].into_iter().filter(|query| query.windows(4).any(|part| part == b"utm_")) {
+        for (name, value) in form_urlencoded::parse(query) {
+            let Some((_, kind)) = UTM.into_iter().find(|(known, _)| *known == name) else { continue };
+            let value = printable(&value);
+            if !value.is_empty() && found.iter().all(|(other, _)| *other != kind) {
+                found.push((kind, value));
+            }
+        }
+    }
+    found
 }
 
 /// The text without control characters, which databases and terminals can't take, and without spaces around it.
@@ -91,10 +96,16 @@ mod tests {
 
     #[test]
     fn utm_parameters_are_decoded_and_others_ignored() {
-        let found: Vec<_> =
-            campaign(b"utm_source=news%20letter&x=1&utm_campaign=Fr%C3%BChling+26%00&utm_term=&utm_x=2").collect();
+        let found = campaign(b"utm_source=news%20letter&x=1&utm_campaign=Fr%C3%BChling+26%00&utm_term=&utm_x=2", b"");
         let expected = [(Kind::UtmSource, "news letter"), (Kind::UtmCampaign, "Frühling 26")];
         assert_eq!(found, expected.map(|(kind, value)| (kind, value.to_owned())));
-        assert_eq!(campaign(b"continue=1").count(), 0);
+        assert_eq!(campaign(b"continue=1", b""), []);
+    }
+
+    #[test]
+    fn each_parameter_of_the_short_url_wins_over_that_of_the_target_and_counts_once() {
+        let found =
+            campaign(b"utm_source=poster&utm_source=again&utm_campaign=", b"utm_source=mail&utm_campaign=xmas&");
+        assert_eq!(found, [(Kind::UtmSource, "poster".to_owned()), (Kind::UtmCampaign, "xmas".to_owned())]);
     }
 }

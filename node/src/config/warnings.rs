@@ -22,7 +22,7 @@ const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_pro
      pages.name pages.color pages.logo resp.listen resp.cert resp.key auth.keys_path ids.warm \
      auth.anonymous_create auth.admin_key ids.source ids.fallback ids.headroom ids.min_block ids.max_block \
      cluster.allocators codes.key database.primary_urls cache.redis_url cache.l1_entries cache.l1_ttl \
-     clicks.queue_size clicks.keep_days clicks.country_database trace.endpoint trace.one_in";
+     clicks.queue_size clicks.keep_days clicks.country_database clicks.country_header trace.endpoint trace.one_in";
 /// Settings for single sign-on.
 const SSO_SETTINGS: &str = "sso.issuer sso.client_id sso.client_secret sso.label sso.scopes sso.ca sso.domains \
      sso.groups sso.groups_claim sso.default_team sso.default_role sso.roles sso.operator_groups";

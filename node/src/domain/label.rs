@@ -59,6 +59,18 @@ pub(super) fn check(text: &str, max: usize) -> Result<(), LabelError> {
     Ok(())
 }
 
+/// A tag or campaign in the form in which pages compare it: `xmas` and `Xmas` are the same there.
+pub fn caseless(text: &str) -> String {
+    text.trim().to_lowercase()
+}
+
+/// The chosen tags, and their other spellings among those in use. Each costs a statement, so there are at most 40.
+pub fn spellings(chosen: &[String], in_use: &[String]) -> Vec<String> {
+    let wanted: Vec<String> = chosen.iter().map(|tag| caseless(tag)).collect();
+    let others = in_use.iter().filter(|tag| !chosen.contains(tag) && wanted.contains(&caseless(tag)));
+    chosen.iter().chain(others).take(2 * MAX_TAGS).cloned().collect()
+}
+
 impl Title {
     /// Creates a title from a stored value, which was validated before.
     pub fn from_stored(title: String) -> Self {

@@ -50,6 +50,8 @@ pub enum Administer {}
 pub enum Whose {
     /// The sender's.
     Own,
+    /// The sender's, and those that were made without signing in.
+    OwnAndAnonymous,
     /// Those of this owner.
     Owner(OwnerId),
     /// Everybody's.
@@ -123,9 +125,21 @@ impl Permit<ReadLinks> {
             Whose::Own if self.caller.may_touch(self.caller.owner) => Ok(Some(self.caller.owner)),
             Whose::Own => Err(Denied::Anonymous),
             _ if !self.caller.scopes.allow(Scope::Admin) => Err(Denied::OtherOwners),
+            Whose::OwnAndAnonymous => Ok(Some(self.caller.owner)),
             Whose::Owner(owner) => Ok(Some(owner)),
             Whose::All => Ok(None),
         }
+    }
+
+    /// The same with the anonymous owner, if that is meant too.
+    ///
+    /// # Errors
+    /// [`Denied`].
+    pub fn owners_of(&self, whose: Whose) -> Result<Vec<Option<OwnerId>>, Denied> {
+        let mut owners = vec![self.owner_of(whose)?];
+        owners.extend((whose == Whose::OwnAndAnonymous).then_some(Some(OwnerId::ANONYMOUS)));
+        owners.dedup();
+        Ok(owners)
     }
 }
 

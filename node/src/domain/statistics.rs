@@ -2,6 +2,7 @@
 //! whatever visitors send, and contain nothing by which a person could be recognized.
 
 pub mod calendar;
+pub mod leaders;
 pub mod period;
 pub mod report;
 pub mod subject;

@@ -97,6 +97,11 @@ impl TargetUrl {
         &self.0
     }
 
+    /// The query, without its question mark. Empty if there is none.
+    pub fn query(&self) -> &str {
+        around_query(&self.0).1
+    }
+
     /// The scheme as it is written, without the colon.
     pub fn scheme(&self) -> &str {
         self.0.split_once(':').map_or("", |(scheme, _)| scheme)
@@ -191,6 +196,13 @@ impl TargetUrl {
         let (readable, outcome) = idna::domain_to_unicode(host);
         outcome.is_ok().then_some(readable)
     }
+}
+
+/// Splits a URL into what comes before the question mark, the query, and the fragment with its `#`.
+pub fn around_query(url: &str) -> (&str, &str, &str) {
+    let (start, fragment) = url.split_at(url.find('#').unwrap_or(url.len()));
+    let (path, query) = start.split_once('?').unwrap_or((start, ""));
+    (path, query, fragment)
 }
 
 /// Converts a URL, or a part of one, to the form in which people read it and search for it: in lower case, with

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
+use crate::domain::color::DarkColor;
 use crate::domain::short_domain::{Logo, ShortDomain};
 
 const CSS: &str = "text/css; charset=utf-8";
@@ -23,6 +24,8 @@ pub struct Brand {
     pub name: String,
     /// A hash of all files. Pages add it to the addresses of files, so that browsers can keep them.
     pub version: String,
+    /// The site's colour, if it has one that suits QR codes.
+    pub(super) color: Option<DarkColor>,
     files: Vec<StaticFile>,
 }
 
@@ -44,7 +47,7 @@ impl Brand {
         let files = built_in.chain(style).chain(logo);
         let files: Vec<_> = files.map(|(name, media_type, content)| StaticFile { name, media_type, content }).collect();
         let hash = files.iter().fold(Sha256::new(), |hash, file| hash.chain_update(&file.content));
-        Self { name, version: hex::encode(&hash.finalize()[..8]), files }
+        Self { name, version: hex::encode(&hash.finalize()[..8]), color: color.and_then(|it| it.parse().ok()), files }
     }
 
     /// The look of a further domain: its own name and logo, and nothing of this site's.
@@ -56,7 +59,12 @@ impl Brand {
             media_type: logo.media_type(),
             content: Bytes::from_owner(Arc::clone(logo.image())),
         });
-        Self { name: domain.name(), version, files: self.files.iter().take(FILES.len()).cloned().chain(logo).collect() }
+        Self {
+            name: domain.name(),
+            version,
+            color: None,
+            files: self.files.iter().take(FILES.len()).cloned().chain(logo).collect(),
+        }
     }
 
     /// The file with this name.

@@ -6,3 +6,4 @@ pub(super) mod layout;
 pub(super) mod message;
 pub(super) mod note;
 pub(super) mod session;
+pub(super) mod zone;

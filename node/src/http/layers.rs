@@ -49,6 +49,10 @@ pub(super) const IDS: &str = "/api/v1/ids";
 pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
 /// The front page, whose form creates a link too.
 const HOME: &str = "/";
+/// The form with all options of a new link.
+const NEW: &str = "/ui/new";
+/// The route that changes all links that a list has.
+const SELECTION: &str = "/ui/selection";
 /// The routes for changing the cluster's members.
 const MEMBERS: &str = "/api/v1/cluster/members";
 const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_mins(2);
@@ -265,7 +269,7 @@ fn elsewhere<'a>(api: &'a IdApi, domain: Option<&'a ShortDomain>, kind: ProblemK
 fn time_limit(api: &IdApi, route: &str) -> Duration {
     let limit = api.settings.request_timeout;
     match route {
-        BULK | IMPORT => limit.max(BULK_TIMEOUT),
+        BULK | IMPORT | SELECTION => limit.max(BULK_TIMEOUT),
         route if route.starts_with(MEMBERS) => limit.max(MEMBER_CHANGE_TIMEOUT),
         _ => limit,
     }
@@ -275,7 +279,7 @@ fn time_limit(api: &IdApi, route: &str) -> Duration {
 fn count_timeout(api: &IdApi, route: &str, method: metrics::Method) {
     match route {
         FOLLOW => api.link_metrics.failed.increment(1),
-        LINKS | HOME if method.0 == "POST" => api.link_metrics.create_failed.increment(1),
+        LINKS | HOME | NEW if method.0 == "POST" => api.link_metrics.create_failed.increment(1),
         _ => {}
     }
 }

@@ -57,7 +57,7 @@ fn link_routes() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(links::bin::restore_link))
         .routes(routes!(links::bin::list_bin))
         .routes(routes!(links::owner::hand_over_link))
-        .routes(routes!(links::stats::link_stats))
+        .routes(routes!(links::stats::link_stats, links::stats::reset_link_stats))
         .routes(routes!(links::stats::watch_link))
         .routes(routes!(stats::show_stats))
         .routes(routes!(stats::missing_codes))

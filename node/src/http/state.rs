@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::{HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{CONTROLS, utf8_percent_encode};
 use stint_idgen::{Key, KeyCodec};
 use tokio_util::sync::CancellationToken;
@@ -44,8 +44,9 @@ use crate::service::people::ManagePeople;
 use crate::service::pools::ManagePools;
 use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
+use crate::service::shared_stats::ShareStats;
 use crate::service::short_domains::{KnownDomains, ShortDomains};
-use crate::service::stats::LinkStats;
+use crate::service::stats::{LinkStats, RankLinks};
 use crate::service::targets::TargetPolicy;
 use crate::service::workers::LeaseWorkers;
 use crate::telemetry::traces::Traces;
@@ -131,6 +132,10 @@ pub struct Api {
     pub clicks: Arc<Collector>,
     /// Showing how often links were followed.
     pub stats: LinkStats,
+    /// Finding the top links and tags.
+    pub ranks: RankLinks,
+    /// Sharing statistics.
+    pub shared_stats: ShareStats,
     /// API keys.
     pub keys: Arc<ManageKeys>,
     /// People and teams.
@@ -170,6 +175,10 @@ pub struct HttpSettings {
     pub expired_url: Option<TargetUrl>,
     /// Whether links may be created without a key.
     pub anonymous_create: bool,
+    /// Whether the pages show these links among those of the team `admin`.
+    pub lists_anonymous: bool,
+    /// The header in which a trusted proxy names the visitor's country.
+    pub country_header: Option<HeaderName>,
     /// The name of the provider of single sign-on, if there is one.
     pub sso_label: Option<String>,
     /// The largest body, in bytes.

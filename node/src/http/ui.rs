@@ -15,12 +15,16 @@ mod import;
 mod invitation;
 mod keys;
 mod link;
+mod link_form;
 mod links;
 mod login;
+mod names;
 pub(super) mod other_hosts;
 mod people;
 pub(super) mod problems;
+mod qr;
 mod report;
+mod sharing;
 mod sso;
 pub(super) mod static_files;
 mod statistics;
@@ -31,6 +35,8 @@ use std::sync::Arc;
 use axum::Router;
 
 use super::state::Api;
+use crate::domain::access::{Caller, OwnerId, Scope};
+use crate::domain::permit::Whose;
 
 /// The routes of all pages, except the ones that every node has.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -52,4 +58,11 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .merge(abuse::routes())
         .merge(domains::routes())
         .merge(statistics::routes())
+        .merge(sharing::routes())
+}
+
+/// The links that a visitor sees unless they ask for others. In `stint dev`, people make links before they sign in.
+fn own_links(api: &Api, caller: Caller) -> Whose {
+    let is_founder = caller.owner == OwnerId::ADMIN && caller.scopes.allow(Scope::Admin);
+    if api.settings.lists_anonymous && is_founder { Whose::OwnAndAnonymous } else { Whose::Own }
 }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderValue, header};
 
+use super::state::IdApi;
 use crate::clicks::{Agent, Profile};
 
 /// How many bytes of a referrer a form keeps. The statistics keep fewer.
@@ -50,6 +51,7 @@ pub(super) fn profile<'a>(
     headers: &'a HeaderMap,
     query: Option<&'a str>,
     sender: Option<IpAddr>,
+    country: Option<[u8; 2]>,
 ) -> Option<Profile<'a>> {
     if headers.iter().any(|(name, value)| matches!(name.as_str(), "sec-gpc" | "dnt") && value == "1") {
         return None;
@@ -57,11 +59,22 @@ pub(super) fn profile<'a>(
     let text = |name| headers.get(name).map_or(&b""[..], HeaderValue::as_bytes);
     Some(Profile {
         sender,
+        country,
         agent: text(header::USER_AGENT),
         referrer: text(header::REFERER),
         language: text(header::ACCEPT_LANGUAGE),
         query: query.unwrap_or_default().as_bytes(),
     })
+}
+
+/// The country that a trusted proxy has named, in capital letters. Cloudflare sends `XX` if it doesn't know it.
+#[inline]
+pub(super) fn named_country(api: &IdApi, headers: &HeaderMap, peer: Option<IpAddr>) -> Option<[u8; 2]> {
+    let value = headers
+        .get(api.settings.country_header.as_ref()?)
+        .filter(|_| peer.is_some_and(|it| api.clients.is_proxy(it)))?;
+    let code = <[u8; 2]>::try_from(value.as_bytes()).ok()?.map(|letter| letter.to_ascii_uppercase());
+    (code.iter().all(u8::is_ascii_uppercase) && code != *b"XX").then_some(code)
 }
 
 /// Whether a browser prefetches the link before a click. On the click it sends the request again, unless the prefetch

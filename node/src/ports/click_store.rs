@@ -1,13 +1,16 @@
 //! Stores what is counted about clicks. Each chunk of clicks counts once.
 
+mod history;
+
 use std::collections::HashMap;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
 
+pub use self::history::{HistoryQuery, HistoryRow, HistorySums};
 use super::link_store::StoreError;
-use crate::domain::statistics::calendar::Calendar;
-use crate::domain::statistics::period::{Day, Period, Quarter};
+use crate::domain::statistics::leaders::Leaders;
+use crate::domain::statistics::period::{Day, Period, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::{History, Tally};
 use crate::domain::timestamp::UnixMs;
@@ -53,23 +56,6 @@ pub struct ClickTotals {
     pub days: Vec<(Day, u64)>,
 }
 
-/// Which part of a subject's history to read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HistoryQuery {
-    /// The subject.
-    pub subject: Subject,
-    /// The first day.
-    pub first: Day,
-    /// The last day.
-    pub last: Day,
-    /// The days of which the quarter hours are needed as well. Their values are needed only on the first and last day.
-    pub parts: Vec<Day>,
-}
-
-/// A row of (quarter hour, day, clicks by people, requests by programs, visitors, values). The row of a whole day has
-/// no quarter hour.
-pub type HistoryRow = (Option<i32>, i32, i64, i64, Option<Vec<u8>>, Option<Vec<u8>>);
-
 impl ClickChunk {
     /// The number of clicks by people. Each counts once, although it also belongs to an owner, tags and all links.
     pub fn clicks(&self) -> u64 {
@@ -92,40 +78,6 @@ impl ClickTotals {
         }
         totals.days.sort_unstable_by(|one, next| next.cmp(one));
         Ok(totals)
-    }
-}
-
-impl HistoryQuery {
-    /// What is needed for a report with these intervals.
-    pub fn new(subject: Subject, calendar: &Calendar) -> Self {
-        let parts: Vec<Day> = calendar.days().filter(|day| calendar.position_of_day(*day).is_none()).collect();
-        let mut days = calendar.days();
-        let first = days.next().unwrap_or(Day(0));
-        Self { subject, first, last: days.next_back().unwrap_or(first), parts }
-    }
-}
-
-impl History {
-    /// Converts database rows, in any order. Damaged visitors and values are left out.
-    ///
-    /// # Errors
-    /// [`StoreError::Corrupt`] if a number is invalid.
-    pub fn from_rows(rows: Vec<HistoryRow>) -> Result<Self, StoreError> {
-        let mut history = Self::default();
-        for (quarter, day, people, bots, visitors, values) in rows {
-            let mut tally = Tally::from_stored(visitors.as_deref(), values.as_deref());
-            (tally.people, tally.bots) = (number(people)?, number(bots)?);
-            match quarter {
-                Some(quarter) => {
-                    let quarter = Quarter::new(quarter).ok_or(StoreError::Corrupt { what: "the time of clicks" })?;
-                    history.quarters.push((quarter, tally));
-                }
-                None => history.days.push((valid_day(day)?, tally)),
-            }
-        }
-        history.days.sort_unstable_by_key(|(day, _)| *day);
-        history.quarters.sort_unstable_by_key(|(quarter, _)| *quarter);
-        Ok(history)
     }
 }
 
@@ -163,6 +115,15 @@ pub trait ClickStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Everything that is known about the clicks of some days.
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError>;
+
+    /// How often people clicked each of these subjects within some days. Subjects without clicks can be left out.
+    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError>;
+
+    /// The links with the most clicks on each day from `first` to `last`: those of an owner, or of all.
+    async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError>;
+
+    /// Deletes a link's total and its clicks of one day, and takes these out of the sums of `groups`, in one transaction.
+    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError>;
 
     /// The salts of a day and the next one, which all nodes share. If there are none yet, the `proposed` ones are
     /// stored. The salts of earlier days are deleted.

@@ -65,6 +65,9 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
     /// Finds the key with this hash. `None` if it is unknown or revoked.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
 
+    /// Finds the key with this hash, even if it is revoked.
+    async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError>;
+
     /// The hash of the key with this number, even if it is revoked.
     async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError>;
 

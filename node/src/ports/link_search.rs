@@ -74,6 +74,9 @@ pub trait LinkSearch: Send + Sync + std::fmt::Debug + 'static {
     /// How many live links the owner has, or `most` if it has more.
     async fn count_links(&self, owner: OwnerId, most: u32) -> Result<u64, StoreError>;
 
+    /// The tags of the owner's live links, in order: at most `most`.
+    async fn tags_in_use(&self, owner: OwnerId, most: usize) -> Result<Vec<String>, StoreError>;
+
     /// A page of the live links that were followed at least once, most clicks first, and their clicks.
     async fn list_by_clicks(
         &self,

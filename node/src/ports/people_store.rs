@@ -4,6 +4,7 @@ use async_trait::async_trait;
 
 use super::link_store::StoreError;
 use crate::domain::access::{ApiKeyHash, OwnerId};
+use crate::domain::color::DarkColor;
 use crate::domain::label::Title;
 use crate::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
 use crate::domain::timestamp::UnixMs;
@@ -123,4 +124,10 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Deletes a team's invitation for an address, or those of all teams with `None`.
     async fn withdraw_invitations(&self, address: &Address, team: Option<OwnerId>) -> Result<(), StoreError>;
+
+    /// The colour that a team has chosen for its QR codes.
+    async fn team_color(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError>;
+
+    /// Changes that colour.
+    async fn set_team_color(&self, team: OwnerId, color: DarkColor) -> Result<(), StoreError>;
 }

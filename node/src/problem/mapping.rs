@@ -257,7 +257,7 @@ impl From<CreateError> for Problem {
             CreateError::NoCountries(rule) => Self::field(
                 ProblemKind::InvalidField,
                 format!("rules[{rule}].countries"),
-                format!("{error}; the operator must set clicks.country_database first"),
+                format!("{error}; the operator must set clicks.country_database or clicks.country_header first"),
             ),
             CreateError::EmptyPeriod => {
                 Self::field(ProblemKind::InvalidField, "valid_from", "the link must start before it expires")

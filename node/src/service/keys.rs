@@ -50,6 +50,15 @@ pub struct KeySettings {
     pub expires_at: Option<UnixMs>,
 }
 
+/// Why and since when a key no longer works.
+#[derive(Clone, Copy, Debug)]
+pub enum KeyEnd {
+    /// Somebody has revoked it.
+    Revoked(UnixMs),
+    /// Its time is over.
+    Expired(UnixMs),
+}
+
 /// The API keys that work without a database.
 #[derive(Clone, Debug)]
 pub struct ConfiguredKeys {
@@ -188,6 +197,17 @@ impl ManageKeys {
     async fn working(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let at = self.now();
         Ok(self.store.find_key(hash).await?.filter(|record| record.expires_at.is_none_or(|expiry| at < expiry)))
+    }
+
+    /// Why this key no longer works. Whoever has the key may know that.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn end_of(&self, hash: ApiKeyHash) -> Result<Option<KeyEnd>, StoreError> {
+        let _turn = self.unknown_lookups.acquire().await;
+        let Some(key) = self.store.find_any_key(hash).await? else { return Ok(None) };
+        let expired = key.expires_at.filter(|expiry| *expiry <= self.now()).map(KeyEnd::Expired);
+        Ok(key.revoked_at.map(KeyEnd::Revoked).or(expired))
     }
 
     /// Creates a key. Only its hash is stored, so it can't be shown again.

@@ -3,6 +3,7 @@
 mod bin;
 mod hand_over;
 mod history;
+mod reset;
 
 use std::sync::Arc;
 
@@ -23,6 +24,7 @@ use crate::domain::identity::Identity;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::permit::{Permit, ReadLinks, WriteLinks};
 use crate::domain::timestamp::UnixMs;
+use crate::ports::click_store::ClickStore;
 use crate::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, StoreError};
 use crate::ports::people_store::PeopleStore;
 use crate::ports::record_store::RecordStore;
@@ -92,6 +94,8 @@ pub struct ManageLinks {
     pub audit: AuditLog,
     /// The history of links, and the bin.
     pub records: Arc<dyn RecordStore>,
+    /// Their clicks.
+    pub clicks: Arc<dyn ClickStore>,
     /// The teams to which links can be handed.
     pub teams: Arc<dyn PeopleStore>,
     /// Lets owners take turns when they list the bin.

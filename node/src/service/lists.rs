@@ -2,7 +2,7 @@
 //!
 //! A page ends at its limit of links or of bytes, whichever comes first. Only `next` says whether there is another one.
 
-mod tags;
+mod among;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,11 @@ use parking_lot::Mutex;
 use stint_idgen::KeyCodec;
 use tokio::time::Instant;
 
+pub use self::among::Among;
 use super::long_reads::{LongReads, ReadError};
 use super::resolve::{Located, ResolveLinks};
 use super::targets::TargetPolicy;
-use crate::domain::access::{OwnerId, Scope};
+use crate::domain::access::Scope;
 use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
 use crate::domain::permit::{Permit, ReadLinks, Whose};
@@ -24,16 +25,16 @@ use crate::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 
 /// After this time, a search starts no further statement.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
-/// Counting reads an entry of an index for each link, so it stops here.
-const MAX_COUNTED: u32 = 1_000_000;
+/// How many of an owner's tags are offered as choices.
+pub const MAX_TAGS_IN_USE: usize = 1000;
 
 /// A request for a page of links, newest first.
 #[derive(Clone, Debug)]
 pub struct ListRequest {
     /// Whose links.
     pub whose: Whose,
-    /// Only links with this tag. Not possible for the links of all owners.
-    pub tag: Option<String>,
+    /// Only links with one of these tags, if there are any. Not possible for the links of all owners.
+    pub tags: Vec<String>,
     /// Only links on this domain.
     pub domain: OnDomain,
     /// Only links that contain all words of this text, or that it names.
@@ -98,23 +99,37 @@ impl ReadLists {
     /// # Errors
     /// [`ReadError`].
     pub async fn list(&self, by: &Permit<ReadLinks>, request: ListRequest) -> Result<ListPage, ReadError> {
-        let ListRequest { whose, tag, domain, search, deleted, after, limit } = request;
-        let query = ListQuery { owner: by.owner_of(whose)?, tag, domain, deleted, after, limit };
-        let (owner, lists) = (query.owner, Arc::clone(&self.lists));
-        let read = async move { lists.list(query, &search.unwrap_or_default()).await };
+        let ListRequest { whose, tags, domain, search, deleted, after, limit } = request;
+        let (among, lists) = (Among::new(by, whose, domain, tags)?, Arc::clone(&self.lists));
+        let read = async move { lists.newest(&among, &search.unwrap_or_default(), deleted, after, limit).await };
         let mut page = self.reads.run(by.caller.owner, read).await?;
-        page.links.retain(|link| is_still_owned(link, owner));
         page.links.iter_mut().for_each(|link| hide_hash(link, by));
         Ok(page)
     }
 
-    /// How many links the sender's owner has, up to a million.
+    /// How many links the owners have. Counting reads an entry of an index for each link, so it stops at `most`.
     ///
     /// # Errors
     /// [`ReadError`].
-    pub async fn count(&self, by: &Permit<ReadLinks>) -> Result<u64, ReadError> {
-        let (owner, search) = (by.owner_of(Whose::Own)?.unwrap_or(by.caller.owner), Arc::clone(&self.lists.search));
-        self.reads.run(owner, async move { search.count_links(owner, MAX_COUNTED).await }).await
+    pub async fn count(&self, by: &Permit<ReadLinks>, whose: Whose, most: u32) -> Result<u64, ReadError> {
+        let (owners, search) = (by.owners_of(whose)?, Arc::clone(&self.lists.search));
+        let read = async move {
+            let mut count = 0;
+            for owner in owners.into_iter().flatten() {
+                count += search.count_links(owner, most).await?;
+            }
+            Ok(count.min(most.into()))
+        };
+        self.reads.run(by.caller.owner, read).await
+    }
+
+    /// The tags of the owners' links, in order: at most [`MAX_TAGS_IN_USE`] of each owner.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn tags(&self, by: &Permit<ReadLinks>, whose: Whose) -> Result<Vec<String>, ReadError> {
+        let (owners, lists) = (by.owners_of(whose)?, Arc::clone(&self.lists));
+        self.reads.run(by.caller.owner, async move { lists.tags(&owners).await }).await
     }
 
     /// Returns a page of the links that were followed most.
@@ -129,22 +144,14 @@ impl ReadLists {
         after: Option<ClickPosition>,
         limit: usize,
     ) -> Result<ClickPage, ReadError> {
-        let (owner, search) = (by.owner_of(whose)?, Arc::clone(&self.lists.search));
-        let read = async move { search.list_by_clicks(owner, domain, after, limit).await };
-        let mut links = self.reads.run(by.caller.owner, read).await?;
-        let last = links.last().filter(|_| is_full_page(links.iter().map(|(link, _)| link), limit));
-        let next = last.map(|(link, clicks)| ClickPosition { clicks: *clicks, key: link.key });
-        links.retain(|(link, _)| is_still_owned(link, owner));
-        for (link, _) in &mut links {
+        let (among, lists) = (Among::new(by, whose, domain, Vec::new())?, Arc::clone(&self.lists));
+        let read = async move { lists.most_clicked(&among, after, limit).await };
+        let mut page = self.reads.run(by.caller.owner, read).await?;
+        for (link, _) in &mut page.links {
             hide_hash(link, by);
         }
-        Ok(ClickPage { links, next })
+        Ok(page)
     }
-}
-
-/// Background work that ran during a hand-over may have put the link into an index with its old owner.
-fn is_still_owned(link: &Link, owner: Option<OwnerId>) -> bool {
-    owner.is_none_or(|owner| owner == link.owner)
 }
 
 /// Empties the hash of a link's password, unless the sender could replace the password anyway.

@@ -3,6 +3,7 @@
 //! **Invariant: nobody gains a right through another person.** A team admin changes only their own team, and never an
 //! operator. An invitation sets the password of somebody who exists only if its inviter governs all that they can do.
 
+mod colors;
 pub mod invitations;
 pub mod members;
 mod sign_in;

@@ -1,5 +1,8 @@
 //! The statistics of links: how often, when and by whom they were followed.
 
+mod selection;
+mod top;
+
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,12 +13,14 @@ use jiff::tz::TimeZone;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
 
+pub use self::selection::Selection;
+pub use self::top::{Case, Comparison, MAX_EXACT, RankLinks, Ranked, Top};
 use super::long_reads::{LongReads, ReadError};
 use crate::domain::access::OwnerId;
 use crate::domain::label::Tag;
 use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Administer, Denied, Permit, ReadLinks, Whose};
+use crate::domain::permit::{Denied, Permit, ReadLinks, Whose};
 use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::period::Day;
 use crate::domain::statistics::report::Report;
@@ -75,17 +80,6 @@ impl Visible {
             OnDomain::Further(id) => Self { subject: Subject::domain(owner, Some(id)), ..all },
         })
     }
-
-    /// The codes that don't exist.
-    pub fn missing_codes(by: &Permit<Administer>) -> Self {
-        Self { subject: Subject::MISSING, first_domain: None, viewer: by.caller.owner }
-    }
-
-    /// The codes that don't exist, if these are the links of all owners.
-    pub fn with_missing_codes(self) -> Option<Self> {
-        (self.subject == Subject::ALL && self.first_domain.is_none())
-            .then_some(Self { subject: Subject::MISSING, ..self })
-    }
 }
 
 /// Shows the click statistics of links.
@@ -114,7 +108,7 @@ impl LinkStats {
             // The days are those of UTC, so no quarter hours are needed.
             totals.days.retain(|(day, _)| days.position_of_day(*day).is_some());
         } else {
-            let clicks = self.report(link, days).await?.intervals.into_iter().map(|counts| counts.people);
+            let clicks = self.report(&link.into(), days).await?.intervals.into_iter().map(|counts| counts.people);
             totals.days = days.dates().zip(clicks).filter(|(_, clicks)| *clicks > 0).rev().collect();
         }
         Ok(totals)
@@ -143,25 +137,49 @@ impl LinkStats {
     ///
     /// # Errors
     /// [`ReadError`].
-    pub async fn report(&self, of: Visible, calendar: &Calendar) -> Result<Report, ReadError> {
-        let (store, query) = (Arc::clone(&self.store), HistoryQuery::new(of.subject, calendar));
+    pub async fn report(&self, of: &Selection, calendar: &Calendar) -> Result<Report, ReadError> {
+        let query = HistoryQuery::new(of.subjects.clone(), calendar, of.campaign.as_deref());
+        let (store, first_domain) = (Arc::clone(&self.store), of.first_domain.clone());
         let read = async move {
             let all = store.history(&query).await?;
-            let Some(subjects) = of.first_domain else { return Ok(all) };
-            let [further, first] = subjects.map(|subject| HistoryQuery { subject, ..query.clone() });
+            let Some(subjects) = first_domain else { return Ok(all) };
+            let [further, first] = subjects.map(|subjects| HistoryQuery { subjects, ..query.clone() });
             Ok(all.on_first_domain(&store.history(&further).await?, &store.history(&first).await?))
         };
         let history = self.reads.run(of.viewer, read).await?;
         Ok(Report::new(calendar, &history))
     }
 
-    /// Like [`Visible::links`]. Spaces around the tag are ignored, unless a stored tag with them has clicks.
+    /// A day before which no clicks of these links are kept. `None` if nobody has ever clicked them.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn first_day(&self, of: &Selection) -> Result<Option<Day>, StoreError> {
+        let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
+        let first_of = async |subject| {
+            let ClickTotals { total, days } = self.store.clicks(subject, Day(0)).await?;
+            Ok::<_, StoreError>((total > 0).then(|| days.last().map_or(today, |(day, _)| *day)))
+        };
+        if let Some(links) = &of.tagged {
+            let clicked = self.store.totals(&links.iter().map(|link| link.key).collect::<Vec<_>>()).await?;
+            let created = links.iter().filter(|link| clicked.contains_key(&link.key)).map(|link| link.created_at).min();
+            let of_all = first_of(Subject::ALL).await?.unwrap_or(today);
+            return Ok(created.map(|created| Day::of(created).max(of_all)));
+        }
+        let mut days = Vec::new();
+        for subject in &of.subjects {
+            days.extend(first_of(*subject).await?);
+        }
+        Ok(days.into_iter().min())
+    }
+
+    /// The tag without the spaces around it, unless a stored tag with them has clicks.
     ///
     /// # Errors
     /// [`ReadError`].
-    pub async fn links(&self, by: &Permit<ReadLinks>, whose: Whose, tag: Option<&str>) -> Result<Visible, ReadError> {
-        let (given, trimmed) = (Visible::links(by, whose, tag)?, Visible::links(by, whose, tag.map(Tag::trim))?);
-        Ok(if given.subject != trimmed.subject && self.total(given).await? > 0 { given } else { trimmed })
+    pub async fn spelling<'a>(&self, by: &Permit<ReadLinks>, whose: Whose, tag: &'a str) -> Result<&'a str, ReadError> {
+        let (given, trimmed) = (Visible::links(by, whose, Some(tag))?, Tag::trim(tag));
+        Ok(if tag != trimmed && self.total(given).await? > 0 { tag } else { trimmed })
     }
 
     /// Today's date in a time zone.

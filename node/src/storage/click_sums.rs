@@ -107,6 +107,11 @@ impl TallyRow {
             details: tally.values.to_bytes(),
         }
     }
+
+    fn tally(&self) -> Tally {
+        let (people, bots) = (self.clicks.unsigned_abs(), self.bots.unsigned_abs());
+        Tally { people, bots, ..Tally::from_stored(Some(&self.visitors), Some(&self.details)) }
+    }
 }
 
 /// The rows to insert. If one exists, the database adds the clicks to it, but can't merge the visitors and details.
@@ -115,8 +120,8 @@ pub(super) fn new_rows(tallies: &Tallies) -> Vec<TallyRow> {
 }
 
 /// The rows whose visitors and details must be replaced by merged ones. `stored` are the rows after the insertion.
-pub(super) fn merged_rows(tallies: &Tallies, stored: Vec<TallyRow>) -> Vec<TallyRow> {
-    let merge = |row: TallyRow| {
+pub(super) fn merged_rows(tallies: &Tallies, stored: &[TallyRow]) -> Vec<TallyRow> {
+    let merge = |row: &TallyRow| {
         let key = (Subject::from_number(row.key)?, row.period);
         let added = tallies.get(&key)?;
         // Every row has at least one click, so a row that already existed has more than were added now.
@@ -124,9 +129,32 @@ pub(super) fn merged_rows(tallies: &Tallies, stored: Vec<TallyRow>) -> Vec<Tally
         let mut merged = Tally::from_stored(Some(&row.visitors), Some(&row.details));
         merged.merge(added);
         let merged = TallyRow { clicks: row.clicks, bots: row.bots, ..TallyRow::new(key, &merged) };
-        (existed && merged != row).then_some(merged)
+        (existed && merged != *row).then_some(merged)
     };
-    stored.into_iter().filter_map(merge).collect()
+    stored.iter().filter_map(merge).collect()
+}
+
+/// What is left of the rows of `groups` without the clicks in the rows of one link. Rows without clicks are left out.
+pub(super) fn remainder(groups: &[TallyRow], link: &[TallyRow]) -> Tallies {
+    let removed: HashMap<i32, Tally> = link.iter().map(|row| (row.period, row.tally())).collect();
+    let rest = |row: &TallyRow| {
+        let mut tally = row.tally();
+        if let Some(removed) = removed.get(&row.period) {
+            tally.subtract(removed);
+        }
+        (tally.people + tally.bots > 0).then_some(((Subject::from_number(row.key)?, row.period), tally))
+    };
+    groups.iter().filter_map(rest).collect()
+}
+
+/// The numbers of these subjects.
+pub(super) fn numbers(subjects: &[Subject]) -> Vec<i64> {
+    subjects.iter().map(|subject| subject.number()).collect()
+}
+
+/// Converts database rows of (subject, clicks).
+pub(super) fn by_subject(rows: Vec<(i64, i64)>) -> HashMap<Subject, u64> {
+    rows.into_iter().filter_map(|(key, clicks)| Some((Subject::from_number(key)?, clicks.try_into().ok()?))).collect()
 }
 
 /// The number in the form that databases store. There are never more than 2^63 clicks.
@@ -200,7 +228,7 @@ mod tests {
         rows[1].clicks += 1;
         rows[2].clicks += 1;
         rows[2].visitors = tally(9).visitors.to_bytes();
-        let merged = merged_rows(&tallies, rows);
+        let merged = merged_rows(&tallies, &rows);
         let mut both = tally(3).visitors;
         both.merge(&tally(9).visitors);
         assert_eq!(merged.iter().map(|row| (row.key, &row.visitors)).collect::<Vec<_>>(), [(3, &both.to_bytes())]);

@@ -7,6 +7,7 @@ pub(super) mod counts;
 mod keys;
 mod people;
 pub(super) mod records;
+mod shared_stats;
 pub(super) mod short_domains;
 
 use sqlx::FromRow;

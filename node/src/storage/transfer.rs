@@ -23,7 +23,7 @@ pub(in crate::storage) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(in crate::storage) const COPIED: [(&str, Rows); 22] = [
+pub(in crate::storage) const COPIED: [(&str, Rows); 25] = [
     ("owners", Rows::Data),
     ("api_keys", Rows::Data),
     ("people", Rows::Data),
@@ -39,8 +39,11 @@ pub(in crate::storage) const COPIED: [(&str, Rows); 22] = [
     ("click_totals", Rows::Leftovers),
     ("click_days", Rows::Leftovers),
     ("click_quarters", Rows::Leftovers),
+    ("click_leaders", Rows::Leftovers),
     ("click_chunks", Rows::Leftovers),
     ("visitor_salts", Rows::Leftovers),
+    ("shared_statistics", Rows::Data),
+    ("team_colors", Rows::Data),
     ("domains", Rows::Data),
     ("short_domains", Rows::Data),
     ("reports", Rows::Data),

@@ -75,14 +75,13 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
 
         browser.press("Sign in").await;
         browser.sign_in(&program.key).await;
-        browser.press("Links").await;
-        browser.press("Everyone’s").await;
-        browser.sees("All links").await;
+        browser.sees("My links").await;
         browser.fill("Search", &format!("scripts={has_scripts}")).await;
         browser.press("Show").await;
         browser.find("//tbody[count(tr)=1]").await;
         browser.press(short).await;
         browser.sees("Nobody has clicked yet.").await;
+        browser.press("Settings").await;
         browser.fill("Title", "Spring sale").await;
         browser.press("Save").await;
         browser.sees("Saved").await;
@@ -118,6 +117,7 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     let url = read_qr_code(&browser).await;
     browser.open(&url.replace(&node.node.public_url, "/ui/links")).await;
     browser.sees("https://example.com/my%20page").await;
+    browser.press("Settings").await;
     browser.fill("Leads to", &format!("http://{}", node.node.admin_address)).await;
     browser.fill("Name", "2026/é").await;
     browser.fill("Password", "sesame").await;
@@ -134,7 +134,7 @@ async fn an_owner_renames_and_protects_a_link_and_a_visitor_enters_its_password(
     browser.press("Open the link").await;
     browser.find("//pre[contains(., 'ok')]").await;
 
-    browser.open("/ui/links/2026%2Fé").await;
+    browser.open("/ui/links/2026%2Fé/settings").await;
     browser.run("document.querySelector('#valid_from').value = '2999-01-31'", &[]).await;
     browser.press("Save").await;
     browser.sees("Scheduled").await;
@@ -152,7 +152,7 @@ async fn an_owner_deletes_a_link_for_good_and_creates_it_again_with_the_same_nam
     browser.open("/login").await;
     browser.sign_in(&node.key).await;
     browser.sees("Sign out").await;
-    browser.open("/ui/links/spring-sale").await;
+    browser.open("/ui/links/spring-sale/settings").await;
     browser.press("Delete…").await;
     browser.sees("can be restored for 30 days").await;
     browser.press("Delete").await;
@@ -165,11 +165,9 @@ async fn an_owner_deletes_a_link_for_good_and_creates_it_again_with_the_same_nam
 
     browser.open("/").await;
     browser.fill("Your long link", "https://example.com/new").await;
-    browser.press("Shorten").await;
-    browser.sees("Your short link is ready").await;
-    browser.run("document.querySelector('#result summary').click()", &[]).await;
+    browser.press("More options").await;
     browser.fill("Name", "spring-sale").await;
-    browser.press("Make a custom link").await;
+    browser.press("Make the link").await;
     browser.find("//p[@class='short'][contains(., '/spring-sale')]").await;
     assert_eq!(node.client().get("/api/v1/links/spring-sale").await.json()["url"], "https://example.com/new");
     assert_eq!(browser.end(&[]).await, [""; 0]);
@@ -221,7 +219,7 @@ async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript()
         browser.sees("Imported 2 links").await;
         browser.sees(&format!("b.example/{has_scripts}")).await;
     }
-    assert_eq!(browser.end(&["/", "/#result"]).await, [""; 0]);
+    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
 }
 
 /// Creates links, of which one has the longest texts that are allowed, and a namespace.
@@ -248,7 +246,7 @@ async fn fill_pages(client: &Client) -> String {
     assert_eq!(client.patch("/api/v1/links/blocked", &disabled).await.status, 200);
     assert_eq!(client.post("/api/v1/namespaces", &json!({ "name": "orders", "quota": 1000 })).await.status, 201);
     for _ in 0..2 {
-        client.get_with(&format!("/{long}"), &[("referer", "https://news.example/")]).await;
+        client.get_with(&format!("/{long}?utm_campaign={long}"), &[("referer", "https://news.example/")]).await;
     }
     eventually("the clicks are counted", || async { client.get("/api/v1/stats").await.json()["people"] == 2 }).await;
     long
@@ -329,7 +327,10 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
         "/docs/database",
         "/docs/problems/alias-taken",
         &format!("/{long}+"),
-        &format!("/ui/links/{long}?seen=1"),
+        "/ui/new",
+        &format!("/ui/statistics?tag={}&from=2026-01-01&until=2035-01-01", "t".repeat(50)),
+        &format!("/ui/links/{long}?campaign={long}&period=year&by=day"),
+        &format!("/ui/links/{long}/settings?seen=1&margin=0&color=ffffff"),
     ] {
         browser.open(path).await;
         inspect(path).await;
@@ -337,6 +338,13 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
     browser.press("Disable…").await;
     browser.sees("Visitors will see a page instead").await;
     inspect("the question before disabling").await;
+    browser.open(&format!("/ui/links/{long}")).await;
+    browser.press("Share").await;
+    browser.sees("Everybody with this address").await;
+    inspect("the statistics of a link").await;
+    browser.run("document.querySelector('#share a').click()", &[]).await;
+    browser.sees("Clicks on").await;
+    inspect("shared statistics").await;
 }
 
 /// `.ci/pages` runs this test with axe-core, which then also looks for barriers.
@@ -363,13 +371,16 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
         }
     };
 
+    browser.open("/").await;
+    browser.press("More options").await;
+    inspect("the front page").await;
     browser.open("/login").await;
     inspect("the form to sign in").await;
     browser.sign_in(&program.key).await;
     browser.fill("Your long link", "https://example.com/a/long/address/with/many/words").await;
     browser.press("Shorten").await;
     browser.sees("Your short link is ready").await;
-    browser.run("document.querySelector('details').open = true", &[]).await;
+    browser.press("All tags").await;
     inspect("the new link").await;
     inspect_pages(&browser, &long, &inspect).await;
     inspect_import(&browser, &long, &inspect).await;
@@ -379,5 +390,5 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
         browser.open(path).await;
         inspect(path).await;
     }
-    assert_eq!(browser.end(&[&errors[..], &["/", "/#result", "/ui/people/1"]].concat()).await, [""; 0]);
+    assert_eq!(browser.end(&[&errors[..], &["/ui/new", "/ui/people/1"]].concat()).await, [""; 0]);
 }

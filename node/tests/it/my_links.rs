@@ -75,7 +75,7 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
     let body = json!({ "url": "https://example.com/old", "alias": "menu", "title": LONG, "max_visits": 5,
                        "expires_at": "2999-01-31T12:00:00Z" });
     let before = client.create(&body).await;
-    let page = browser.open("/ui/links/menu").await;
+    let page = browser.open("/ui/links/menu/settings").await;
     assert!(page.status == 200 && page.text().contains("value=\"2999-01-31\""), "{page:?}");
     assert!(page.text().contains("/api/v1/links/menu/qr") && !page.text().contains("<b>"), "{}", page.text());
 
@@ -85,7 +85,7 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
     assert!(wrong.text().contains("aria-invalid=\"true\"") && wrong.text().contains("value=\"a, b\""), "{wrong:?}");
     assert_eq!(client.get("/api/v1/links/menu").await.json(), before, "nothing was changed");
     let saved = browser.submit("/ui/links/menu", &fields("https://example.com/new", "2999-01-31")).await;
-    assert_eq!((saved.status.as_u16(), saved.header("location")), (303, "/ui/links/menu#done"));
+    assert_eq!((saved.status.as_u16(), saved.header("location")), (303, "/ui/links/menu/settings#done"));
     let after = client.get("/api/v1/links/menu").await.json();
     assert_eq!((&after["url"], &after["tags"]), (&json!("https://example.com/new"), &json!(["a", "b"])));
     assert_eq!(after["expires_at"], before["expires_at"], "an expiry that wasn't edited keeps its time");
@@ -96,7 +96,7 @@ async fn a_link_is_edited_on_its_page_and_mistakes_are_explained_there() {
     assert!(missing.status == 404 && !missing.text().contains("what you were given"), "{missing:?}");
 
     let (mut reader, _) = sign_in(&node, "shop", &["links:read"]).await;
-    assert!(!reader.open("/ui/links/menu").await.text().contains("name=\"max_visits\""));
+    assert!(!reader.open("/ui/links/menu/settings").await.text().contains("name=\"max_visits\""));
     assert_eq!(reader.submit("/ui/links/menu", &fields("https://evil.example/", "")).await.status, 403);
     assert_eq!(reader.submit("/ui/links", &[("code", "menu"), ("do", "enable")]).await.status, 403);
     let (stranger, _) = sign_in(&node, "other", &["links:read", "links:write"]).await;

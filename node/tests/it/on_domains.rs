@@ -91,26 +91,27 @@ async fn pages_offer_a_domain_only_if_the_team_has_one_and_act_on_the_link_that_
     let admin = node.client();
     register(&admin, "theirs.test", json!({ "teams": [1] })).await;
     let mut browser = Browser::signed_in(&admin, &new_key(&admin, "ours").await).await;
-    assert_eq!(browser.submit("/", &[("url", "https://example.com/")]).await.status, 200);
-    for page in ["/", "/ui/links", "/ui/statistics"] {
+    assert_eq!(browser.submit("/", &[("url", "https://example.com/")]).await.status, 303);
+    for page in ["/ui/new", "/ui/links", "/ui/statistics"] {
         assert!(!browser.open(page).await.text().contains("name=\"domain\""), "{page}");
     }
     let refused = browser.submit("/", &[("url", "https://example.com/kept"), ("domain", "theirs.test")]).await;
     assert!(refused.status == 403 && refused.text().contains("other teams") && refused.text().contains("/kept"));
 
     register(&admin, GO, json!({})).await;
-    for page in ["/", "/ui/links", "/ui/statistics"] {
+    for page in ["/ui/new", "/ui/links", "/ui/statistics"] {
         let page = browser.open(page).await;
         assert!(page.text().contains("<option value=\"go.test\"") && !page.text().contains("theirs.test"), "{page:?}");
     }
     browser.submit("/", &[("url", "https://example.com/first"), ("alias", "sale")]).await;
-    let made = browser.submit("/", &[("url", "https://example.com/go"), ("alias", "sale"), ("domain", GO)]).await;
-    assert!(made.text().contains("href=\"https://go.test/sale\"") && made.text().contains("\"go.test\" selected"));
+    let made =
+        browser.submit_and_follow("/", &[("url", "https://example.com/go"), ("alias", "sale"), ("domain", GO)]).await;
+    assert!(made.text().contains("href=\"https://go.test/sale\""));
     let qr = async |query: &str| admin.get(&format!("/api/v1/links/sale/qr{query}")).await;
     assert!(qr("?domain=go.test").await.status == 200 && qr("?domain=go.test").await.body != qr("").await.body);
 
     let list = browser.open("/ui/links?domain=go.test").await;
-    assert!(list.text().contains(">go.test/sale<") && !list.text().contains("example.com/first"));
+    assert!(list.text().contains(">go.test/</span><bdi>sale<") && !list.text().contains("example.com/first"));
     let code = list.text().split("name=\"code\" value=\"").nth(1).unwrap().split('"').next().unwrap();
     let asked = browser.submit("/ui/links", &[("do", "disable"), ("code", code)]).await;
     assert!(asked.text().contains("go.test/sale"), "{asked:?}");

@@ -36,12 +36,12 @@ async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
     let entered = browser.submit("/login", &[("key", &node.key)]).await;
     assert_eq!((entered.status.as_u16(), entered.header("location")), (303, "/"));
     let target = "https://example.com/?a=1&b=ü+%20";
-    let made = browser.submit("/", &[("url", target)]).await;
+    let made = browser.submit_and_follow("/", &[("url", target)]).await;
     assert_eq!((made.status.as_u16(), made.header("content-type")), (200, HTML), "{made:?}");
     for page in [&sign_in, &entered, &made] {
         assert!(!format!("{page:?}").contains(&node.key), "the key isn't sent back");
         let forms: Vec<_> = page.text().split("<form").skip(1).map(|form| form.split('>').next().unwrap()).collect();
-        assert!(forms.iter().all(|form| form.contains("method=\"post\"")), "{forms:?}");
+        assert!(forms.iter().all(|form| form.contains("method=\"post\"") || form.contains("search")), "{forms:?}");
     }
     let own = format!("http://{}", node.node.address);
     let short = addresses(&made).into_iter().find(|address| address.starts_with(&own)).expect("the short URL is shown");
@@ -55,7 +55,7 @@ async fn a_custom_link_has_the_name_last_day_and_tags_from_the_form() {
     let node = TestNode::start().await;
     let mut browser = Browser::signed_in(&node.client(), &node.key).await;
     let fields = [("url", "https://a.example/"), ("alias", "spring"), ("expires_at", "2099-05-31"), ("tags", "b, a")];
-    assert_eq!(browser.submit("/", &fields).await.status, 200);
+    assert_eq!(browser.submit("/", &fields).await.status, 303);
     let link = node.client().get("/api/v1/links/spring").await.json();
     assert_eq!((&link["expires_at"], &link["tags"]), (&json!("2099-05-31T23:59:59.999Z"), &json!(["a", "b"])));
     let taken = browser.submit("/", &[("url", "https://b.example/"), fields[1], fields[2]]).await;
@@ -270,7 +270,7 @@ async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
         }
     }
     let front = addresses(&open(&at("/s/")).await);
-    assert!(["/s/#result", "/s/login", "/s/docs/"].iter().all(|known| front.iter().any(|found| found == known)));
+    assert!(["/s/", "/s/login", "/s/docs/"].iter().all(|known| front.iter().any(|found| found == known)));
     let origin = format!("http://{address}");
     let made = signed_in.send("/", &[("origin", &origin)], &[("url", "https://a.example/")]).await;
     assert!(made.text().contains(&public_url), "the form works: {made:?}");

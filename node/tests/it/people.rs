@@ -16,7 +16,7 @@ fn says(page: &Response, status: u16, text: &str) {
 }
 
 async fn creates(browser: &mut Browser) -> bool {
-    browser.submit("/", &[("url", "https://example.com/")]).await.status == 200
+    browser.submit("/", &[("url", "https://example.com/")]).await.header("location").starts_with("/ui/links?made=")
 }
 
 /// An invitation survives being opened and mistakes, and then works exactly once.

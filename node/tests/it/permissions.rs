@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 53] = [
+const OPERATIONS: [(&str, &str, &str); 54] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -44,6 +44,7 @@ const OPERATIONS: [(&str, &str, &str); 53] = [
     ("GET /bin", "links:read", ""),
     ("GET /links/{code}/qr", "", ""),
     ("GET /links/{code}/stats", "links:read", ""),
+    ("DELETE /links/{code}/stats", "links:write", ""),
     ("GET /links/{code}/stats/live", "links:read", ""),
     ("GET /namespaces", "ids", ""),
     ("POST /namespaces", "admin", r#"{"name": "orders"}"#),

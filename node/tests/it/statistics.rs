@@ -22,7 +22,7 @@ async fn start() -> TestNode {
 }
 
 /// Waits until as many people and programs are counted at `path`, and returns the statistics.
-async fn wait_for(client: &Client, path: &str, people: u64, bots: u64) -> Value {
+pub(crate) async fn wait_for(client: &Client, path: &str, people: u64, bots: u64) -> Value {
     let read = async || client.get(path).await.json();
     eventually("the visits are counted", || async {
         let stats = read().await;
@@ -162,6 +162,11 @@ async fn others_see_no_statistics_and_wrong_queries_are_refused() {
         "interval=hour&days=32",
         "until=tomorrow",
         "until=1970-01-02",
+        "days=3661",
+        "from=2026-01-01&days=3",
+        "from=2026-01-02&until=2026-01-01",
+        "from=2016-01-01&until=2026-12-01",
+        "tagged=soon",
         "group=name",
         "limit=0",
         "limit=101",

@@ -33,13 +33,14 @@ fn link(number: i64, owner: i64, tags: &[&str]) -> Arc<Link> {
 fn person(link: &Arc<Link>, last_byte: u8) -> Visit<'static> {
     let profile = Profile {
         sender: Some([192, 0, 2, last_byte].into()),
+        country: None,
         agent: BROWSER,
         referrer: b"https://news.example/today",
         language: b"de-AT",
         query: b"utm_source=mail",
     };
     let target = Target::Link(Arc::clone(link));
-    Visit { at: UnixMs::new(1000).unwrap(), target, is_person: true, profile: Some(profile) }
+    Visit { at: UnixMs::new(1000).unwrap(), target, target_query: "", is_person: true, profile: Some(profile) }
 }
 
 fn digest(max_links: usize) -> Digest {

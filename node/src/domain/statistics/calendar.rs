@@ -1,13 +1,17 @@
-//! Divides a range of days into hours, days or weeks, as people in a time zone see them.
+//! Divides a range of days into hours, days, weeks or months, as people in a time zone see them.
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Zoned};
 
-use super::period::{Day, Quarter};
+use super::period::{Day, Quarter, Window};
 use crate::domain::timestamp::UnixMs;
 
 const EPOCH: Date = Date::constant(1970, 1, 1);
+/// The longest range: ten years.
+pub const MAX_DAYS: u16 = 3660;
+/// The longest range that is divided into hours. It has 744 of them.
+pub const MAX_DAYS_BY_HOUR: u16 = 31;
 
 /// The length of an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +22,32 @@ pub enum Interval {
     Day,
     /// A week. It begins on Monday.
     Week,
+    /// A month.
+    Month,
+}
+
+impl Interval {
+    /// All intervals, the shortest first.
+    pub const ALL: [Self; 4] = [Self::Hour, Self::Day, Self::Week, Self::Month];
+
+    /// The name in requests and tables.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Hour => "hour",
+            Self::Day => "day",
+            Self::Week => "week",
+            Self::Month => "month",
+        }
+    }
+
+    /// The first day of the interval in which `date` is.
+    fn first_day(self, date: Date) -> Option<Date> {
+        match self {
+            Self::Hour | Self::Day => Some(date),
+            Self::Week => date.checked_sub(Span::new().days(date.weekday().to_monday_zero_offset())).ok(),
+            Self::Month => Some(date.first_of_month()),
+        }
+    }
 }
 
 /// Intervals without gaps between them.
@@ -29,27 +59,68 @@ pub struct Calendar {
 }
 
 impl Calendar {
-    /// The `days` days until `last`, divided into intervals. With weeks, the range begins on a Monday, so it can have
-    /// up to 6 days more. `None` if it doesn't lie between the years 1970 and 9999.
+    /// The `days` days until `last`, divided into intervals. The range begins with a whole week or month, so it can have
+    /// more days. `None` if it doesn't lie between the years 1970 and 9999.
     pub fn new(zone: &TimeZone, last: Date, days: u16, interval: Interval) -> Option<Self> {
-        let mut first = last.checked_sub(Span::new().days(i64::from(days.max(1)) - 1)).ok()?;
-        if interval == Interval::Week {
-            first = first.checked_sub(Span::new().days(first.weekday().to_monday_zero_offset())).ok()?;
-        }
+        let first = last.checked_sub(Span::new().days(i64::from(days.max(1)) - 1)).ok()?;
+        Self::between(zone, interval.first_day(first)?, last, interval)
+    }
+
+    /// Exactly the days from `first` to `last`, so the first and the last interval can be shorter than the others.
+    pub fn between(zone: &TimeZone, first: Date, last: Date, interval: Interval) -> Option<Self> {
         let midnight = |date: Date| date.to_zoned(zone.clone()).ok();
         let (mut start, end) = (midnight(first)?, midnight(last.tomorrow().ok()?)?);
         let mut bounds = Vec::new();
         while start < end {
+            let after = |span: Span| midnight(interval.first_day(start.date())?.checked_add(span).ok()?);
             let next = match interval {
                 Interval::Hour => start.checked_add(SignedDuration::from_hours(1)).ok()?,
-                Interval::Day => midnight(start.date().tomorrow().ok()?)?,
-                Interval::Week => midnight(start.date().checked_add(Span::new().days(7)).ok()?)?,
+                Interval::Day => after(Span::new().days(1))?,
+                Interval::Week => after(Span::new().days(7))?,
+                Interval::Month => after(Span::new().months(1))?,
             };
             bounds.push(std::mem::replace(&mut start, next));
         }
         bounds.push(end);
+        Self::with_bounds(bounds)
+    }
+
+    fn with_bounds(bounds: Vec<Zoned>) -> Option<Self> {
         let quarters = bounds.iter().map(quarter).collect::<Option<_>>()?;
-        Some(Self { bounds, quarters })
+        (bounds.len() > 1).then_some(Self { bounds, quarters })
+    }
+
+    /// The same days as one interval.
+    #[must_use]
+    pub fn whole(&self) -> Self {
+        let ends = [0, self.len()];
+        Self {
+            bounds: ends.map(|at| self.bounds[at].clone()).into(),
+            quarters: ends.map(|at| self.quarters[at]).into(),
+        }
+    }
+
+    /// As many days right before these, as one interval. `None` if they would begin before 1970.
+    pub fn before(&self) -> Option<Self> {
+        let (start, first) = (&self.bounds[0], self.first_date());
+        let earlier = first.checked_sub(self.end().date() - first).ok()?;
+        Self::with_bounds(vec![earlier.to_zoned(start.time_zone().clone()).ok()?, start.clone()])
+    }
+
+    /// The first day.
+    pub fn first_date(&self) -> Date {
+        self.bounds[0].date()
+    }
+
+    /// The last day.
+    pub fn last_date(&self) -> Date {
+        self.end().date().saturating_sub(Span::new().days(1))
+    }
+
+    /// The whole range.
+    pub fn window(&self) -> Window {
+        let [first, last] = [self.first_date(), self.last_date()].map(|date| Day((date - EPOCH).get_days()));
+        Window { first, last, start: self.quarters[0], end: self.quarters[self.len()] }
     }
 
     /// The beginning of each interval.
@@ -146,6 +217,20 @@ mod tests {
         assert_eq!(starts(&weeks), ["Mon 16 00:00 +00:00", "Mon 23 00:00 +00:00"]);
         assert_eq!(lengths(&weeks), [7 * 96, 3 * 96]);
         assert_eq!(weeks.end().date().to_string(), "2026-11-26");
+    }
+
+    #[test]
+    fn a_range_between_two_dates_has_no_other_days_and_the_one_before_has_as_many() {
+        let (zone, date) = (TimeZone::get("Europe/Berlin").unwrap(), |text: &str| text.parse::<Date>().unwrap());
+        let months = Calendar::between(&zone, date("2026-01-30"), date("2026-03-02"), Interval::Month).unwrap();
+        assert_eq!(lengths(&months), [2 * 96, 28 * 96, 2 * 96]);
+        let before = months.before().unwrap();
+        assert_eq!(
+            (before.first_date(), before.last_date(), before.len()),
+            (date("2025-12-29"), date("2026-01-29"), 1)
+        );
+        assert_eq!(calendar("UTC", "2026-03-02", 3, Interval::Month).first_date(), date("2026-02-01"));
+        assert!(Calendar::between(&zone, date("2026-03-02"), date("2026-03-01"), Interval::Day).is_none());
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! quarter hour.
 
 use std::fmt;
+use std::ops::Range;
 
 use crate::domain::timestamp::UnixMs;
 
@@ -27,6 +28,42 @@ pub enum Period {
     Quarter(Quarter),
 }
 
+/// Whole days in some time zone. Their clicks are those of the same dates in UTC, corrected by the quarter hours between
+/// the two midnights at each end. So counting them reads hardly more than one row a day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    /// The first date.
+    pub first: Day,
+    /// The last date.
+    pub last: Day,
+    /// The first quarter hour.
+    pub start: Quarter,
+    /// The quarter hour after the last one.
+    pub end: Quarter,
+}
+
+impl Window {
+    /// These days in UTC.
+    pub const fn in_utc(first: Day, last: Day) -> Self {
+        Self { first, last, start: first.start(), end: last.end() }
+    }
+
+    /// The numbers of the quarter hours between the two midnights, at the beginning and at the end.
+    pub fn edges(self) -> [Range<i32>; 2] {
+        [(self.start, self.first.start()), (self.end, self.last.end())]
+            .map(|(local, utc)| local.0.min(utc.0)..local.0.max(utc.0))
+    }
+
+    /// Whether the clicks of a period are added (1), subtracted (-1) or left out (0).
+    pub fn sign(self, period: Period) -> i64 {
+        let of_date = i64::from((self.first..=self.last).contains(&period.day()));
+        match period {
+            Period::Day(_) => of_date,
+            Period::Quarter(quarter) => i64::from((self.start..self.end).contains(&quarter)) - of_date,
+        }
+    }
+}
+
 impl Day {
     /// The day of a point in time.
     pub fn of(moment: UnixMs) -> Self {
@@ -43,6 +80,11 @@ impl Day {
     /// The day with this number; `None` before 1970 or after 9999.
     pub fn new(number: i32) -> Option<Self> {
         UnixMs::new(i64::from(number) * i64::from(QUARTERS_A_DAY) * QUARTER_MS).ok().map(Self::of)
+    }
+
+    /// When it begins.
+    pub fn midnight(self) -> UnixMs {
+        UnixMs::new(i64::from(self.start().0) * QUARTER_MS).unwrap_or(UnixMs::MAX)
     }
 
     /// Its first quarter hour.
@@ -94,7 +136,7 @@ impl Period {
 /// Formatted like `2026-11-25`.
 impl fmt::Display for Day {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let start = UnixMs::new(i64::from(self.start().0) * QUARTER_MS).map_err(|_| fmt::Error)?.to_string();
+        let start = self.midnight().to_string();
         f.write_str(start.split('T').next().unwrap_or_default())
     }
 }

@@ -76,7 +76,7 @@ impl Report {
     }
 
     fn add_details(&mut self, tally: &Tally) {
-        self.total.visitors += tally.visitors.count();
+        self.total.visitors += tally.visitor_count();
         self.values.merge(&tally.values, MAX_REPORTED);
     }
 }
@@ -85,7 +85,7 @@ impl Counts {
     fn add(&mut self, tally: &Tally) {
         self.people += tally.people;
         self.bots += tally.bots;
-        self.visitors += tally.visitors.count();
+        self.visitors += tally.visitor_count();
     }
 }
 
@@ -98,6 +98,7 @@ mod tests {
 
     use super::*;
     use crate::domain::statistics::calendar::Interval;
+    use crate::domain::statistics::period::Period;
     use crate::domain::statistics::values::Kind;
     use crate::domain::timestamp::UnixMs;
 
@@ -126,7 +127,7 @@ mod tests {
             days.entry(quarter.day()).or_insert_with(Tally::default).merge(&tally);
             quarters.entry(quarter).or_insert_with(Tally::default).merge(&tally);
         }
-        History { days: days.into_iter().collect(), quarters: quarters.into_iter().collect() }
+        History { days: days.into_iter().collect(), quarters: quarters.into_iter().collect(), ..History::default() }
     }
 
     /// The numbers from `from` until `to`, counted one by one.
@@ -142,7 +143,8 @@ mod tests {
         let clicks = clicks();
         let history = history(&clicks);
         for zone in ["UTC", "Europe/Berlin", "Asia/Kathmandu", "America/St_Johns", "Pacific/Kiritimati"] {
-            for (interval, days) in [(Interval::Hour, 3), (Interval::Day, 5), (Interval::Week, 3)] {
+            for (interval, days) in [(Interval::Hour, 3), (Interval::Day, 5), (Interval::Week, 3), (Interval::Month, 1)]
+            {
                 let zone = TimeZone::get(zone).unwrap();
                 let calendar = Calendar::new(&zone, "2026-10-27".parse().unwrap(), days, interval).unwrap();
                 let report = Report::new(&calendar, &history);
@@ -150,6 +152,10 @@ mod tests {
                 let expected: Vec<_> = bounds.windows(2).map(|pair| counted(&clicks, pair[0], pair[1])).collect();
                 assert_eq!(report.intervals, expected, "{zone:?} {interval:?}");
                 assert_eq!(report.total, counted(&clicks, bounds[0], bounds[bounds.len() - 1]), "{zone:?}");
+                let days = history.days.iter().map(|(day, tally)| (Period::Day(*day), tally));
+                let rows = days.chain(history.quarters.iter().map(|(at, tally)| (Period::Quarter(*at), tally)));
+                let signed = rows.map(|(period, tally)| calendar.window().sign(period) * tally.people.cast_signed());
+                assert_eq!(signed.sum::<i64>(), report.total.people.cast_signed(), "{zone:?}");
                 let referrers = report.values.ranking(Kind::Referrer, 10).top;
                 assert_eq!(referrers.iter().map(|(_, clicks)| clicks).sum::<u64>(), report.total.people);
             }
@@ -175,7 +181,7 @@ mod tests {
         for zone in ["Europe/Berlin", "Pacific/Auckland", "Pacific/Kiritimati", "Etc/GMT+12"] {
             for interval in [Interval::Day, Interval::Hour] {
                 let calendar = Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-24".parse().unwrap(), 1, interval);
-                let history = History { days: vec![(*day, tally.clone())], quarters: Vec::new() };
+                let history = History { days: vec![(*day, tally.clone())], ..History::default() };
                 assert_eq!(Report::new(&calendar.unwrap(), &history).total.people, tally.people, "{zone}");
             }
         }

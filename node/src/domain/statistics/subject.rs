@@ -63,6 +63,11 @@ impl Subject {
         Self(OWNERS + (part << OWNER_BITS) + owner.map_or(EVERYBODY, |owner| owner.0.rem_euclid(EVERYBODY)))
     }
 
+    /// The links of an owner, or all links.
+    pub fn links_of(owner: Option<OwnerId>) -> Self {
+        owner.map_or(Self::ALL, Self::owner)
+    }
+
     /// Whether this is a single link.
     pub const fn is_link(self) -> bool {
         self.0 < TAGS

@@ -1,6 +1,9 @@
 //! Everything that is counted about the clicks of one period.
 
+use std::collections::BTreeMap;
+
 use super::period::{Day, Quarter};
+use super::subject::Subject;
 use super::values::{MAX_STORED, Values};
 use super::visitors::Visitors;
 
@@ -25,6 +28,8 @@ pub struct History {
     /// The quarter hours of some of these days, in order. They can have fewer clicks than their day, because the time
     /// of some clicks isn't known.
     pub quarters: Vec<(Quarter, Tally)>,
+    /// Only in the history of a campaign: its clicks on each subject.
+    pub by_subject: BTreeMap<Subject, u64>,
 }
 
 impl History {
@@ -35,6 +40,7 @@ impl History {
         Self {
             days: without(self.days, &further.days, &first.days),
             quarters: without(self.quarters, &further.quarters, &first.quarters),
+            ..self
         }
     }
 }
@@ -84,6 +90,18 @@ impl Tally {
         } else {
             self.bots += 1;
         }
+    }
+
+    /// About how many different people clicked.
+    pub fn visitor_count(&self) -> u64 {
+        self.visitors.count().min(self.people)
+    }
+
+    /// Takes the clicks of `other` out again. Its visitors stay, because they may have clicked something else too.
+    pub fn subtract(&mut self, other: &Self) {
+        self.people = self.people.saturating_sub(other.people);
+        self.bots = self.bots.saturating_sub(other.bots);
+        self.values.subtract(&other.values);
     }
 
     /// Adds the clicks of `other`.

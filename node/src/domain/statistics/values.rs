@@ -6,6 +6,8 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
+use crate::domain::label::caseless;
+
 /// The longest value, in bytes.
 const MAX_LENGTH: usize = 64;
 /// About how many bytes the values of one period may take in the database, which writes them again after each click.
@@ -29,7 +31,7 @@ pub enum Kind {
     System = 5,
     /// `phone`, `tablet`, `computer` or `tv`.
     Device = 6,
-    /// The parameter `utm_source` of the short URL.
+    /// The parameter `utm_source` of the short URL, or else of the target.
     UtmSource = 7,
     /// The parameter `utm_medium`.
     UtmMedium = 8,
@@ -129,6 +131,29 @@ impl Values {
         self.entries.extend_from_slice(&others.entries);
         self.combine();
         self.limit(max_size);
+    }
+
+    /// Takes clicks out that were added before. If their value wasn't kept, they are among the others.
+    pub fn subtract(&mut self, removed: &Self) {
+        for Entry { kind, text, clicks } in &removed.entries {
+            let mut left = *clicks;
+            for text in [text, &None] {
+                if let Ok(at) = self.entries.binary_search_by(|entry| (entry.kind, &entry.text).cmp(&(*kind, text))) {
+                    let taken = left.min(self.entries[at].clicks);
+                    self.entries[at].clicks -= taken;
+                    left -= taken;
+                }
+            }
+        }
+        self.entries.retain(|entry| entry.clicks > 0);
+    }
+
+    /// The clicks with this value, in any letter case.
+    pub fn clicks_with(&self, kind: Kind, value: &str) -> u64 {
+        let value = caseless(value);
+        let of_kind = self.entries.iter().filter(|entry| entry.kind == kind as u8);
+        let same = of_kind.filter(|entry| entry.text.as_ref().is_some_and(|text| caseless(text) == value));
+        same.map(|entry| entry.clicks).sum()
     }
 
     /// The most frequent values of a kind, at most `limit`. Equally frequent ones are in alphabetical order.

@@ -70,8 +70,10 @@ pub(in crate::http) fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
-/// The detail of a problem as a sentence. Programs get it in lower case and without a full stop.
+/// The detail of a problem as a sentence. Programs get it in lower case, with backticks and without a full stop.
 pub(in crate::http) fn sentence(detail: &str) -> String {
+    let mut quotes = ['“', '”'].into_iter().cycle();
+    let detail: String = detail.chars().map(|it| if it == '`' { quotes.next().unwrap_or(it) } else { it }).collect();
     let mut rest = detail.chars();
     let first = rest.next().map_or_else(String::new, |first| first.to_uppercase().collect());
     let end = if detail.ends_with('.') { "" } else { "." };
@@ -92,6 +94,7 @@ mod tests {
     fn details_for_programs_become_sentences_for_people() {
         assert_eq!(sentence("the form is too old"), "The form is too old.");
         assert_eq!(sentence("It has expired."), "It has expired.");
+        assert_eq!(sentence("`sale` is taken, and so is `x`"), "“sale” is taken, and so is “x”.");
     }
 
     #[test]

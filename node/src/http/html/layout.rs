@@ -36,6 +36,8 @@ pub(in crate::http) enum Section {
     Home,
     /// The lists of links, and the pages of single links.
     Links,
+    /// The statistics of many links.
+    Statistics,
     /// People, API keys and teams.
     People,
     /// IDs and namespaces.
@@ -109,6 +111,11 @@ impl Layout {
         self.section != Section::None
     }
 
+    /// Whether the visitor may see links.
+    pub(in crate::http) const fn may_read(&self) -> bool {
+        self.scopes.allow(Scope::LinksRead)
+    }
+
     /// Whether the visitor may make and change links.
     pub(in crate::http) const fn may_write(&self) -> bool {
         self.scopes.allow(Scope::LinksWrite)
@@ -123,6 +130,7 @@ impl Layout {
     pub(in crate::http) fn menu(&self) -> Vec<MenuItem> {
         let all = [
             ("Links", "/ui/links", Section::Links, Scope::LinksRead),
+            ("Statistics", "/ui/statistics", Section::Statistics, Scope::LinksRead),
             ("People", "/ui/people", Section::People, Scope::Admin),
             ("IDs", "/ui/ids", Section::Ids, Scope::Ids),
             ("Domains", "/ui/domains", Section::Domains, Scope::Admin),

@@ -6,6 +6,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Redirect};
+use html_escape::encode_quoted_attribute;
 use utoipa_swagger_ui::{Config, serve};
 
 use crate::http::error::{Problem, ProblemKind};
@@ -33,5 +34,16 @@ pub(in crate::http) async fn file(
         Problem::new(ProblemKind::Internal, "the documentation can't be shown").caused_by(source)
     })?;
     let file = file.ok_or_else(|| Problem::new(ProblemKind::NotFound, "the documentation has no such page"))?;
-    Ok((PROTECTION, [(header::CONTENT_TYPE, file.content_type)], file.bytes))
+    // A node that serves only IDs has no pages.
+    let is_page = file.content_type.starts_with("text/html") && api.sessions.is_some();
+    let content = if is_page { with_way_back(&api, &file.bytes).into_bytes().into() } else { file.bytes };
+    Ok((PROTECTION, [(header::CONTENT_TYPE, file.content_type)], content))
+}
+
+fn with_way_back(api: &IdApi, page: &[u8]) -> String {
+    let (base, name) =
+        (encode_quoted_attribute(api.settings.base_path()), encode_quoted_attribute(&api.settings.brand.name));
+    let style = "display:block;padding:.75rem 1.25rem;font:600 1rem system-ui,sans-serif;color:#fff;background:#1b1b1b";
+    let link = format!("<body><nav><a href=\"{base}/\" style=\"{style}\">← Back to {name}</a></nav>");
+    String::from_utf8_lossy(page).replacen("<body>", &link, 1)
 }

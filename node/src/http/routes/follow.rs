@@ -33,7 +33,7 @@ use crate::http::html::message;
 use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
-use crate::http::visitors::{agent, origin, profile, restore_origin, wants_json};
+use crate::http::visitors::{agent, named_country, origin, profile, restore_origin, wants_json};
 use crate::service::resolve::{Follow, Located, retry_if_changed};
 use crate::service::tiers::Tier;
 
@@ -188,13 +188,8 @@ pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, pe
         admit(api, Some(Extension(sender))).now_or_never()?.ok()?;
     }
     api.link_metrics.found_in_l1.increment(1);
-    record(
-        api,
-        Visit { at: now, target: Target::Link(link), is_person: true, profile: None },
-        headers,
-        uri,
-        Some(peer),
-    );
+    let (target, target_query) = (Target::Link(Arc::clone(&link)), to.query());
+    record(api, Visit { at: now, target, target_query, is_person: true, profile: None }, headers, uri, Some(peer));
     Some(redirect)
 }
 
@@ -249,7 +244,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
         Decision::Redirect(url) => {
             found_in(api, tier).increment(1);
             let redirect = Redirect::new(api, url, true)?;
-            visit.record(Target::Link(link));
+            visit.record(Target::Link(Arc::clone(&link)), url.query());
             Ok(Some(redirect.into_response(HeaderMap::new())))
         }
         Decision::Depends(url) => {
@@ -311,7 +306,7 @@ impl Attempt<'_> {
             )));
         }
         let redirect = Redirect::new(api, url, !limited && link.options().password_hash.is_none())?;
-        self.record(Target::Link(link));
+        self.record(Target::Link(link), url.query());
         Ok(Some(redirect.into_response(HeaderMap::new())))
     }
 
@@ -343,16 +338,16 @@ impl Attempt<'_> {
             // Scanners request names such as `wp-login.php` all day, which would displace people's typing errors.
             if *missed == Follow::Missing && !self.name.contains(['.', '/']) && self.name.parse::<Alias>().is_ok() {
                 let host = self.api.short_domains.of_request(self.host).map(|domain| format!("{}/", domain.host));
-                self.record(Target::Missing((host.unwrap_or_default() + self.name).into()));
+                self.record(Target::Missing((host.unwrap_or_default() + self.name).into()), "");
             }
         }
         refuse(missed, self.name)
     }
 
-    fn record(&self, target: Target) {
+    fn record(&self, target: Target, target_query: &str) {
         let Parts { method, uri, headers, .. } = self.request;
-        let is_person = *method != Method::HEAD;
-        record(self.api, Visit { at: self.now, target, is_person, profile: None }, headers, uri, peer(self.request));
+        let visit = Visit { at: self.now, target, target_query, is_person: *method != Method::HEAD, profile: None };
+        record(self.api, visit, headers, uri, peer(self.request));
     }
 }
 
@@ -375,10 +370,14 @@ fn confirmed_from(uri: &Uri) -> Option<String> {
 /// Records a visit, together with what the client says about itself.
 fn record(api: &Api, visit: Visit<'_>, headers: &HeaderMap, uri: &Uri, peer: Option<IpAddr>) {
     let sender = || peer.map(|peer| api.clients.address(peer, headers));
-    let profile = if visit.is_person { profile(headers, uri.query(), sender()) } else { None };
+    let country = named_country(api, headers, peer);
+    let profile = if visit.is_person { profile(headers, uri.query(), sender(), country) } else { None };
+    // Without a profile, the short URL's own campaign isn't counted, but it still replaces that of the target.
+    let is_replaced = profile.is_none() && uri.query().is_some_and(|query| query.contains("utm_"));
+    let target_query = if is_replaced { "" } else { visit.target_query };
     // The `User-Agent` of a profile is looked at later, while no visitor waits.
     let is_person = visit.is_person && (profile.is_some() || agent(headers).kind == AgentKind::Person);
-    api.clicks.record(Visit { is_person, profile, ..visit });
+    api.clicks.record(Visit { target_query, is_person, profile, ..visit });
 }
 
 impl Redirect {

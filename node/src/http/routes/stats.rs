@@ -2,6 +2,7 @@
 
 mod live;
 mod table;
+pub(in crate::http) mod view;
 pub(in crate::http) mod wire;
 
 use std::sync::Arc;
@@ -12,19 +13,20 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 
 use self::table::table;
-use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, StatsView, UnfilteredParams};
+use self::view::StatsView;
+use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Query};
 use crate::http::state::Api;
-use crate::service::stats::Visible;
+use crate::service::stats::Selection;
 
 pub(in crate::http) use self::live::live;
 
 /// Show statistics of many links
 ///
 /// How often links were followed, when, by how many people, and from where: your own links, those with a tag or on a
-/// domain, or those of all owners.
+/// domain, or those of all owners. `group=code,tag` lists the links and tags with the most clicks.
 #[utoipa::path(
     get,
     path = "/api/v1/stats",
@@ -44,8 +46,8 @@ pub(in crate::http) async fn show_stats(
     authenticated: Authenticated,
     Query(params): Query<StatsParams>,
 ) -> Result<Response, Problem> {
-    let subject = params.subject(&api, &authenticated.permit()?).await?;
-    answer(&api, &params.view(&api)?, subject).await
+    let selection = params.selection(&api, &authenticated.permit()?).await?;
+    answer(&api, &params.view(&api)?, &selection).await
 }
 
 /// Show requests for codes that don't exist
@@ -71,10 +73,10 @@ pub(in crate::http) async fn missing_codes(
     authenticated: Authenticated,
     Query(params): Query<StatsParams>,
 ) -> Result<Response, Problem> {
-    let subject = Visible::missing_codes(&authenticated.permit()?);
+    let selection = Selection::missing_codes(&authenticated.permit()?);
     params.refuse_filters()?;
     params.refuse_domain()?;
-    answer(&api, &params.view(&api)?, subject).await
+    answer(&api, &params.view(&api)?, &selection).await
 }
 
 /// Watch the clicks on many links
@@ -106,8 +108,8 @@ pub(in crate::http) async fn watch_stats(
 }
 
 /// Reads statistics, and returns them in the format that the client wants.
-pub(in crate::http) async fn answer(api: &Api, view: &StatsView, subject: Visible) -> Result<Response, Problem> {
-    let stats = view.read(api, subject).await?;
+pub(in crate::http) async fn answer(api: &Api, view: &StatsView, of: &Selection) -> Result<Response, Problem> {
+    let stats = view.read(api, of).await?;
     Ok(match view.format {
         StatsFormat::Json => Json(stats).into_response(),
         StatsFormat::Csv => table(&stats, view.interval.name()),

@@ -51,7 +51,7 @@ pub(super) fn label(field: &str) -> &str {
         "disabled" => "Disabled",
         "forward_query" => "Pass on the query",
         "forward_path" => "Pass on a longer path",
-        "rules" => "Rules",
+        "rules" => "Other targets",
         "owner" => "Team",
         other => other,
     }

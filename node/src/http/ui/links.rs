@@ -1,9 +1,10 @@
-//! `/ui/links`, "My links": finds links, and leads to everything that can be done with them.
+//! `/ui/links`, the first page after signing in: makes and finds links, and leads to everything that can be done with them.
 
 mod actions;
 mod export;
+mod filter;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use askama::Template;
@@ -12,48 +13,39 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
-use serde::Deserialize;
-use url::form_urlencoded::Serializer;
 
+use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
-use crate::domain::access::Scope;
+use super::qr::ShortLink;
+use crate::domain::label::caseless;
 use crate::domain::link::{Link, LinkState};
-use crate::domain::permit::{Permit, ReadLinks, Whose};
+use crate::domain::permit::{Permit, ReadLinks};
 use crate::domain::timestamp::UnixMs;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::format::{date_field, day, number, without_scheme};
+use crate::http::error::Problem;
+use crate::http::html::format::{number, without_scheme};
 use crate::http::html::layout::{Layout, Section, page};
 use crate::http::html::session::Session;
-use crate::http::routes::links::list::on_domain;
+use crate::http::html::zone::Zone;
+use crate::http::routes::links::find;
 use crate::http::state::Api;
-use crate::service::lists::ListRequest;
+use crate::service::lists::MAX_TAGS_IN_USE;
 
 /// How many links a page shows.
 const PAGE: usize = 50;
+/// Up to how many links of a team are counted. With a filter, the links are read, so it is [`MANY`].
+const MAX_COUNTED: u32 = 100_000;
 /// How many tags of a link are shown. The others are only counted.
 const TAGS: usize = 3;
 /// How many characters of a target are shown. One line has room for less.
 const URL_CHARACTERS: usize = 200;
 
-/// The routes of this page.
+/// The routes of this page. Changing all links that match takes longer, so it has its own.
 pub(super) fn routes() -> Router<Arc<Api>> {
-    Router::new().route("/ui/links", get(show).post(actions::act)).route("/ui/links.csv", get(export::download))
-}
-
-/// Which links to show, as in the address of the page. An empty field is the same as none.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-struct Filter {
-    q: String,
-    tag: String,
-    /// The host of a short domain.
-    domain: String,
-    sort: String,
-    /// `all` shows the links of all owners to an admin.
-    owner: String,
-    cursor: String,
+    Router::new()
+        .route("/ui/links", get(show).post(actions::act))
+        .route("/ui/selection", get(show).post(actions::act))
+        .route("/ui/links.csv", get(export::download))
 }
 
 /// The template of the page.
@@ -62,16 +54,20 @@ struct Filter {
 struct LinksPage {
     layout: Layout,
     filter: Filter,
+    made: Option<ShortLink>,
     rows: Vec<Row>,
-    /// The tags of these links, as suggestions.
-    tags: BTreeSet<String>,
-    /// The hosts among which the visitor can choose.
+    /// How many links match, such as `318 links`.
+    count: String,
+    /// The tags in use, each in one spelling, and whether it is chosen.
+    tags: Vec<(String, bool)>,
+    has_more_tags: bool,
+    /// The hosts among which the visitor can choose: to find links, and to make one.
     domains: Vec<Choice>,
+    open_domains: Vec<Choice>,
     /// The queries of this page, of the first one, and of the next one if there is one.
     query: String,
     first: String,
     next: Option<String>,
-    can_write: bool,
 }
 
 /// A link in the list.
@@ -81,8 +77,9 @@ struct Row {
     /// A name that finds the link without its domain.
     code: String,
     short_url: String,
-    /// The short URL as people write it.
-    short: String,
+    /// The short URL as people write it: the part up to the name, and the name.
+    host: String,
+    name: String,
     title: Option<String>,
     url: String,
     /// The beginning of the target, as people write it.
@@ -97,6 +94,9 @@ struct Row {
     /// The same as `2026-11-03`.
     date: String,
     obstacle: Option<&'static str>,
+    has_password: bool,
+    /// The day on which it will expire.
+    last_day: Option<String>,
 }
 
 /// A tag that leads to its links.
@@ -105,126 +105,86 @@ struct TagLink {
     query: String,
 }
 
-/// A part of the list.
-struct Found {
-    /// The links, and how often each was clicked.
-    links: Vec<(Link, u64)>,
-    /// The cursor of the next part, if there is one.
-    next: Option<String>,
+async fn show(State(api): State<Arc<Api>>, session: Session, zone: Zone, filter: Filter) -> Result<Response, Problem> {
+    list(&api, &session, &zone, filter).await
 }
 
-async fn show(
-    State(api): State<Arc<Api>>,
-    session: Session,
-    Query(filter): Query<Filter>,
-) -> Result<Response, Problem> {
+/// The newest links.
+pub(super) async fn first_page(api: &Api, session: &Session, zone: &Zone) -> Result<Response, Problem> {
+    list(api, session, zone, Filter::default()).await
+}
+
+async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Result<Response, Problem> {
     let reader = session.permit()?;
-    let found = filter.read(&api, &reader, &filter.cursor, PAGE).await?;
-    let now = UnixMs::from_clock(api.clock.unix_ms());
-    let contents = found.links.iter().filter_map(|(link, _)| link.content.as_ref());
-    let teams = if filter.is_for_all() { team_names(&api, &session).await? } else { HashMap::new() };
+    let found = filter.read(api, &reader, &filter.cursor, PAGE).await?;
+    let teams = if filter.is_for_all() { team_names(api, session).await? } else { HashMap::new() };
     let row = |(link, clicks): &(Link, u64)| {
-        Some(Row { team: teams.get(&link.owner).cloned(), ..Row::new(&api, &filter, link, *clicks, now)? })
+        Some(Row { team: teams.get(&link.owner).cloned(), ..Row::new(api, &filter, link, *clicks, zone)? })
+    };
+    let in_use = api.lists.tags(&reader, filter.whose(api, &reader)).await?;
+    let tags = in_use.iter().rev().map(|tag| (tag, false)).chain(filter.tag.iter().map(|tag| (tag, true)));
+    let tags: BTreeMap<_, _> = tags.map(|(tag, is_chosen)| (caseless(tag), (tag.clone(), is_chosen))).collect();
+    let made = match filter.made.as_str() {
+        "" => None,
+        code => Some(ShortLink::new(api, &find(api, code, &reader).await?).await?),
     };
     let links = LinksPage {
-        layout: Layout::new(&api, Some(&session), Section::Links),
+        layout: Layout::new(api, Some(session), Section::Links),
+        made,
         rows: found.links.iter().filter_map(row).collect(),
-        tags: contents.flat_map(|content| content.tags.iter()).map(str::to_owned).collect(),
-        domains: domain_choice::for_filter(&api, reader.caller, &filter.domain),
+        count: count(api, &reader, &filter, &found).await?,
+        tags: tags.into_values().collect(),
+        has_more_tags: in_use.len() >= MAX_TAGS_IN_USE,
+        domains: domain_choice::for_filter(api, reader.caller, &filter.domain),
+        open_domains: domain_choice::for_new_links(api, reader.caller),
         query: filter.query(&filter.cursor),
         first: filter.query(""),
         next: found.next.map(|cursor| filter.query(&cursor)),
-        can_write: reader.caller.scopes.allow(Scope::LinksWrite),
         filter,
     };
     Ok(page(StatusCode::OK, &links))
 }
 
-impl Filter {
-    /// The links from a cursor on. Without a cursor, these are the first ones.
-    async fn read(&self, api: &Api, reader: &Permit<ReadLinks>, cursor: &str, limit: usize) -> Result<Found, Problem> {
-        let whose = if self.is_for_all() { Whose::All } else { Whose::Own };
-        let domain = on_domain(api, Some(&self.domain)).await?;
-        if self.is_by_clicks() {
-            let after = position(cursor, |cursor| api.cursors.open_clicks(cursor))?;
-            let page = api.lists.list_by_clicks(reader, whose, domain, after, limit).await?;
-            let next = page.next.map(|position| api.cursors.seal_clicks(position));
-            let links = page.links.into_iter().map(|(link, clicks)| (link, clicks.unsigned_abs())).collect();
-            return Ok(Found { links, next });
-        }
-        let after = position(cursor, |cursor| api.cursors.open(cursor))?;
-        // Tags belong to an owner.
-        let tag = Some(self.tag.clone()).filter(|tag| !tag.trim().is_empty() && !self.is_for_all());
-        let request = ListRequest { whose, tag, domain, search: Some(self.q.clone()), deleted: false, after, limit };
-        let page = api.lists.list(reader, request).await?;
-        let clicks = api.stats.totals(reader, &page.links).await?;
-        let with_clicks = |link: Link| {
-            let clicks = clicks.get(&link.key).copied().unwrap_or(0);
-            (link, clicks)
-        };
-        let links = page.links.into_iter().map(with_clicks).collect();
-        Ok(Found { links, next: page.next.map(|position| api.cursors.seal(position)) })
-    }
-
-    /// Whether an admin wants to see the links of all owners.
-    fn is_for_all(&self) -> bool {
-        self.owner == "all"
-    }
-
-    /// Whether the links with the most clicks come first. What a search finds is always sorted by age.
-    fn is_by_clicks(&self) -> bool {
-        self.sort == "clicks" && self.q.trim().is_empty() && self.tag.trim().is_empty()
-    }
-
-    /// Whether all links are shown.
-    fn is_empty(&self) -> bool {
-        self.q.trim().is_empty() && self.tag.trim().is_empty() && self.domain.is_empty() && self.cursor.is_empty()
-    }
-
-    /// The query of the page with the same filter that begins at this cursor.
-    fn query(&self, cursor: &str) -> String {
-        let fields = [
-            ("q", &self.q),
-            ("tag", &self.tag),
-            ("domain", &self.domain),
-            ("sort", &self.sort),
-            ("owner", &self.owner),
-        ];
-        let fields = fields.into_iter().map(|(name, value)| (name, value.as_str())).chain([("cursor", cursor)]);
-        Serializer::new(String::new()).extend_pairs(fields.filter(|(_, value)| !value.is_empty())).finish()
-    }
+/// How many links match, in words.
+async fn count(api: &Api, reader: &Permit<ReadLinks>, filter: &Filter, shown: &Found) -> Result<String, Problem> {
+    let (count, has_more) = if filter.cursor.is_empty() && shown.next.is_none() {
+        (shown.links.len() as u64, false)
+    } else if filter.narrows() || filter.is_for_all() || filter.is_by_clicks() {
+        let Found { links, next } = filter.read(api, reader, "", MANY + 1).await?;
+        (links.len().min(MANY) as u64, next.is_some())
+    } else {
+        let count = api.lists.count(reader, filter.whose(api, reader), MAX_COUNTED + 1).await?;
+        (count.min(MAX_COUNTED.into()), count > MAX_COUNTED.into())
+    };
+    let clicked = if filter.is_by_clicks() { " with clicks" } else { "" };
+    Ok(format!("{}{}{clicked}", if has_more { "Over " } else { "" }, links(count)))
 }
 
-/// The position in a cursor. Without a cursor, there is none.
-fn position<P>(cursor: &str, open: impl Fn(&str) -> Option<P>) -> Result<Option<P>, Problem> {
-    if cursor.is_empty() {
-        return Ok(None);
-    }
-    let unknown =
-        || Problem::new(ProblemKind::InvalidQuery, "this part of the list can't be found; open the list again");
-    open(cursor).map(Some).ok_or_else(unknown)
+/// Such as `1 link` or `3,180 links`.
+fn links(count: u64) -> String {
+    format!("{} {}", number(count), if count == 1 { "link" } else { "links" })
 }
 
 impl Row {
     /// A link as the list shows it. `None` if it was deleted.
-    fn new(api: &Api, filter: &Filter, link: &Link, clicks: u64, now: UnixMs) -> Option<Self> {
-        let content = link.content.as_ref()?;
-        let code = api.code(link);
-        let short_url = api.short_url(link.domain(), &code);
+    fn new(api: &Api, filter: &Filter, link: &Link, clicks: u64, zone: &Zone) -> Option<Self> {
+        let (content, name, now) = (link.content.as_ref()?, api.code(link), UnixMs::from_clock(api.clock.unix_ms()));
+        let day = |moment| zone.at(moment).strftime("%-d %b %Y").to_string();
         let tag = |name: &str| {
             let name = name.to_owned();
             let same = Filter { domain: filter.domain.clone(), ..Filter::default() };
             let tagged = if filter.is_for_all() {
                 Filter { q: name.clone(), owner: filter.owner.clone(), ..same }
             } else {
-                Filter { tag: name.clone(), ..same }
+                Filter { tag: vec![name.clone()], ..same }
             };
             TagLink { name, query: tagged.query("") }
         };
         Some(Self {
-            short: without_scheme(&short_url).to_owned(),
-            short_url,
-            code: if link.domain().is_some() { api.path_name(link) } else { code },
+            host: without_scheme(&api.short_url(link.domain(), "")).to_owned(),
+            short_url: api.short_url(link.domain(), &name),
+            code: if link.domain().is_some() { api.path_name(link) } else { name.clone() },
+            name,
             page: api.path_name(link),
             title: content.title.as_ref().map(ToString::to_string),
             url: content.url.as_str().to_owned(),
@@ -234,8 +194,10 @@ impl Row {
             more_tags: content.tags.iter().count().saturating_sub(TAGS),
             clicks: number(clicks),
             created: day(link.created_at),
-            date: date_field(link.created_at),
+            date: zone.at(link.created_at).date().to_string(),
             obstacle: obstacle(api, link, now),
+            has_password: content.options.password_hash.is_some(),
+            last_day: content.expires_at.filter(|end| *end > now).map(day),
         })
     }
 }

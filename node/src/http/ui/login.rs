@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
@@ -17,12 +17,14 @@ use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::Problem;
 use crate::http::extract::Query;
+use crate::http::html::format::day;
 use crate::http::html::layout::{Layout, Section, page};
 use crate::http::html::note::cookie;
 use crate::http::html::session::{SMALL_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites};
 use crate::http::limits::Sender;
-use crate::http::sessions::COOKIE;
+use crate::http::sessions::{COOKIE, Ticket};
 use crate::http::state::Api;
+use crate::service::keys::KeyEnd;
 use crate::service::people::{PeopleError, SignedIn};
 
 /// The routes of this page.
@@ -42,6 +44,8 @@ struct Login {
     /// Whether the visitor submitted a form after the end of their session.
     is_unsaved: bool,
     is_wrong: bool,
+    /// Why the key that was entered, or that of the last session, no longer works.
+    ended: Option<String>,
 }
 
 /// What the page asks for.
@@ -109,13 +113,25 @@ impl Login {
             (false, _) => Form::OnlyKey,
         };
         let (layout, sso_label) = (Layout::new(api, None, Section::None), api.settings.sso_label.clone());
-        Self { layout, next, sso_label, form, is_unsaved: false, is_wrong: false }
+        Self { layout, next, sso_label, form, is_unsaved: false, is_wrong: false, ended: None }
     }
 }
 
-async fn show(State(api): State<Arc<Api>>, Query(Wanted { next, unsaved, with }): Query<Wanted>) -> Response {
-    let login = Login::new(&api, next, (with != "key").then(String::new)).await;
-    page(StatusCode::OK, &Login { is_unsaved: unsaved.is_some(), ..login })
+async fn show(State(api): State<Arc<Api>>, headers: HeaderMap, Query(wanted): Query<Wanted>) -> Response {
+    let ended = match api.sessions.as_ref().and_then(|sessions| sessions.find(&headers, now(&api))) {
+        Some(Ticket { credential: Credential::Key { hash, .. }, .. }) => why_ended(&api, hash).await,
+        _ => None,
+    };
+    let login = Login::new(&api, wanted.next, (wanted.with != "key").then(String::new)).await;
+    page(StatusCode::OK, &Login { is_unsaved: wanted.unsaved.is_some(), ended, ..login })
+}
+
+async fn why_ended(api: &Api, key: ApiKeyHash) -> Option<String> {
+    let (what, at) = match api.keys.end_of(key).await.ok()?? {
+        KeyEnd::Revoked(at) => ("was revoked", at),
+        KeyEnd::Expired(at) => ("expired", at),
+    };
+    Some(format!("Your API key {what} on {}. Ask an admin of your team for a new one.", day(at)))
 }
 
 async fn sign_in(
@@ -128,7 +144,7 @@ async fn sign_in(
     let guesser = Guesser::admit(&api, sender)?;
     let fields = read_fields(&api, &parts.headers, body, SMALL_FORM).await?;
     let Entered { key, mut address, password, next } = parse_fields(&fields)?;
-    let address = address.pop();
+    let (address, mut ended) = (address.pop(), None);
     if let Some(address) = &address {
         match api.people.sign_in(account::party(), address, &password).await {
             Err(PeopleError::WrongPassword) => {}
@@ -140,11 +156,12 @@ async fn sign_in(
             let end = now(&api).plus(SESSION_LIFETIME);
             return Ok(set_session(&api, &Credential::key(key), identity.name.as_str(), end, &local(&next)));
         }
+        ended = why_ended(&api, key).await;
     }
     guesser.note(&api).await?;
     let login = Login::new(&api, next, None).await;
     let form = address.map_or(login.form, Form::Password);
-    Ok(page(StatusCode::UNAUTHORIZED, &Login { form, is_wrong: true, ..login }))
+    Ok(page(StatusCode::UNAUTHORIZED, &Login { form, is_wrong: true, ended, ..login }))
 }
 
 async fn sign_out(

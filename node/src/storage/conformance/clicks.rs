@@ -151,7 +151,7 @@ pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quart
     for (seq, counts) in (1..).zip([&clicks[..2], &clicks[2..3], &clicks[3..4], &clicks[4..5], &clicks[5..]]) {
         add(store, &[ClickChunk { id: ChunkId { process: 1, seq }, counts: counts.to_vec() }]).await;
     }
-    let query = HistoryQuery { subject: link(5), first: YESTERDAY, last: TODAY, parts: vec![TODAY] };
+    let query = HistoryQuery { parts: vec![TODAY], ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY) };
     let counted = |wanted: &[Quarter]| {
         let is_wanted = |count: &Count| wanted.iter().any(|quarter| count.period == Period::Quarter(*quarter));
         let mut sum = Tally::default();
@@ -163,11 +163,12 @@ pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quart
     let expected = History {
         days: vec![(TODAY, counted(&[early, late]))],
         quarters: vec![(early, counted(&[early])), (late, counted(&[late]))],
+        ..History::default()
     };
     assert_eq!(store.history(&query).await.unwrap(), expected);
     assert_eq!((expected.days[0].1.people, expected.days[0].1.bots), (4, 3));
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals { total: 4, days: vec![(TODAY, 4)] });
-    let all = HistoryQuery { subject: Subject::ALL, parts: Vec::new(), ..query.clone() };
+    let all = HistoryQuery { subjects: vec![Subject::ALL], parts: Vec::new(), ..query.clone() };
     assert_eq!(store.history(&all).await.unwrap().days, [(TODAY, clicks[6].tally.clone())]);
     // On days in the middle, the values of quarter hours aren't needed, so they are not read.
     let middle = HistoryQuery { last: Day(TODAY.0 + 1), ..query };
@@ -181,7 +182,8 @@ pub(in crate::storage) async fn old_counts_are_deleted_and_totals_kept(store: &d
     add(store, &[ClickChunk { id: ChunkId { process: 1, seq: 1 }, counts }]).await;
     assert_eq!(store.forget_counts_before(YESTERDAY, YESTERDAY.noon(), 9).await.unwrap(), 0);
     assert_eq!(store.forget_counts_before(YESTERDAY, TODAY.start(), 9).await.unwrap(), 1);
-    let query = HistoryQuery { subject: link(5), first: YESTERDAY, last: TODAY, parts: vec![YESTERDAY, TODAY] };
+    let query =
+        HistoryQuery { parts: vec![YESTERDAY, TODAY], ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY) };
     let left = store.history(&query).await.unwrap();
     assert_eq!((left.days.len(), left.quarters.len()), (2, 1));
     assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), 9).await.unwrap(), 1);

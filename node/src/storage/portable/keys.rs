@@ -62,6 +62,11 @@ impl<S: Statements> KeyStore for S {
         self.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
     }
 
+    async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
+        let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1");
+        self.read("find a revoked API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+    }
+
     async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError> {
         let find = "SELECT hash FROM api_keys WHERE id = $1";
         let mut rows: Vec<(Vec<u8>,)> = self.read("find the API key of a token", find, &[number(id)]).await?;

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 
 use super::{Statements, Value, number, text};
 use crate::domain::access::{ApiKeyHash, OwnerId};
+use crate::domain::color::DarkColor;
 use crate::domain::label::Title;
 use crate::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
 use crate::domain::timestamp::UnixMs;
@@ -120,6 +121,19 @@ async fn run<S: Statements>(
 
 #[async_trait]
 impl<S: Statements> PeopleStore for S {
+    async fn team_color(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError> {
+        let find = "SELECT color FROM team_colors WHERE owner_id = $1";
+        let mut rows: Vec<(String,)> = self.read("find a team's colour", find, &[number(team.0)]).await?;
+        Ok(rows.pop().and_then(|(color,)| color.parse().ok()))
+    }
+
+    async fn set_team_color(&self, team: OwnerId, color: DarkColor) -> Result<(), StoreError> {
+        let set =
+            "INSERT INTO team_colors (owner_id, color) VALUES ($1, $2) ON CONFLICT (owner_id) DO UPDATE SET color = $2";
+        let color = color.to_string();
+        self.write::<()>("save a team's colour", set, &[number(team.0), text(&color)]).await.map(drop)
+    }
+
     async fn teams(&self) -> Result<Vec<Team>, StoreError> {
         let list = "SELECT id, name FROM owners WHERE id > 0 ORDER BY name";
         Ok(self.read("list teams", list, &[]).await?.into_iter().map(team).collect())

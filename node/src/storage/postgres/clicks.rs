@@ -1,6 +1,7 @@
 //! Counts clicks in Postgres. Several nodes may do this at the same time. All lock rows in the same order, and if two
 //! nodes add the same chunk, the second waits until the first has committed.
 
+mod rows;
 #[cfg(test)]
 mod tests;
 
@@ -8,68 +9,25 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 
+use super::connection::was_rolled_back;
 use super::failed;
+use super::row::decode_error;
 use super::servers::Servers;
-use crate::domain::statistics::period::{Day, Quarter};
+use crate::domain::statistics::leaders::Leaders;
+use crate::domain::statistics::period::{Day, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt};
 use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{
-    Span, Sums, Tallies, TallyRow, merged_rows, new_rows, spans, stored, sums, totals, was_added_whole,
-};
+use crate::storage::click_sums::{Span, by_subject, numbers, spans, sums, totals, was_added_whole};
 
 /// How often a transaction is tried if Postgres cancels it in favour of another one.
 const ATTEMPTS: usize = 5;
-
-/// The statements for a table of tallies.
-struct TallyTable {
-    /// Adds clicks, and returns the rows as they are then.
-    add: &'static str,
-    /// Replaces visitors and details.
-    merge: &'static str,
-}
-
-macro_rules! tally_table {
-    ($table:literal, $period:literal) => {
-        TallyTable {
-            add: concat!(
-                "INSERT INTO ",
-                $table,
-                " AS held (key, ",
-                $period,
-                ", clicks, bots, visitors, details)
-                 SELECT key, period, clicks, bots, visitors, details
-                 FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::bigint[], $5::bytea[], $6::bytea[])
-                     AS added (key, period, clicks, bots, visitors, details)
-                 ORDER BY key, period
-                 ON CONFLICT (key, ",
-                $period,
-                ") DO UPDATE SET clicks = held.clicks + excluded.clicks, bots = held.bots + excluded.bots
-                 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, '') AS visitors, coalesce(details, '') AS details"
-            ),
-            merge: concat!(
-                "UPDATE ",
-                $table,
-                " AS held SET visitors = merged.visitors, details = merged.details
-                 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
-                     AS merged (key, period, visitors, details)
-                 WHERE held.key = merged.key AND held.",
-                $period,
-                " = merged.period"
-            ),
-        }
-    };
-}
-
-const DAYS: TallyTable = tally_table!("click_days", "day");
-const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -102,11 +60,7 @@ impl PgClickStore {
             let mut transaction = primary.pool.begin().await?;
             let fresh = record_chunks(&mut transaction, &spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
             let sums = sums(chunks, fresh);
-            for sums in [&sums.links, &sums.groups] {
-                add_totals(&mut transaction, sums).await?;
-                add_tallies(&mut transaction, &DAYS, &sums.days).await?;
-                add_tallies(&mut transaction, &QUARTERS, &sums.quarters).await?;
-            }
+            rows::add(&mut transaction, &sums).await?;
             transaction.commit().await?;
             Ok(sums.clicks)
         };
@@ -194,23 +148,61 @@ impl ClickStore for PgClickStore {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let find = |pool: PgPool| async move {
-            sqlx::query_as(
-                "SELECT NULL::integer AS quarter, day, clicks, bots, visitors, details
-                 FROM click_days WHERE key = $1 AND day BETWEEN $2 AND $3
-                 UNION ALL
-                 SELECT quarter, quarter / 96, clicks, bots, visitors,
-                     CASE WHEN quarter / 96 IN ($2, $3) THEN details END
-                 FROM click_quarters
-                 WHERE key = $1 AND quarter BETWEEN $2 * 96 AND $3 * 96 + 95 AND quarter / 96 = ANY ($4)",
-            )
-            .bind(query.subject.number())
-            .bind(query.first.0)
-            .bind(query.last.0)
-            .bind(query.parts.iter().map(|day| day.0).collect::<Vec<_>>())
-            .fetch_all(&pool)
-            .await
+            let find = "SELECT key, NULL::integer AS quarter, day, clicks, bots, visitors, details
+                        FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3
+                        UNION ALL
+                        SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN NOT $5 THEN visitors END,
+                            CASE WHEN $5 OR quarter / 96 IN ($2, $3) THEN details END
+                        FROM click_quarters
+                        WHERE cardinality($4::integer[]) > 0 AND key = ANY($1)
+                          AND quarter BETWEEN $2 * 96 AND $3 * 96 + 95 AND quarter / 96 = ANY ($4)";
+            let parts: Vec<i32> = query.parts.iter().map(|day| day.0).collect();
+            let find = sqlx::query_as(find).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
+            let (mut rows, mut sums) = (find.bind(parts).bind(query.campaign.is_some()).fetch(&pool), query.sums());
+            while let Some(row) = rows.try_next().await? {
+                sums.add(row).map_err(decode_error)?;
+            }
+            Ok(sums.finish())
         };
-        History::from_rows(self.read("read the history of clicks", find).await?)
+        self.read("read the history of clicks", find).await
+    }
+
+    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
+        let find = |pool: PgPool| async move {
+            let find = "SELECT key, (
+                            SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.key AND day BETWEEN $2 AND $3
+                        )::bigint + (
+                            SELECT coalesce(sum(CASE WHEN quarter >= $4 AND quarter < $5 THEN clicks ELSE -clicks END), 0)
+                            FROM (SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $6 AND quarter < $7
+                                  UNION ALL
+                                  SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $8 AND quarter < $9
+                            ) AS edges
+                        )::bigint
+                        FROM unnest($1::bigint[]) AS wanted (key)";
+            let (Window { first, last, start, end }, [early, late]) = (window, window.edges());
+            let bounds = [first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+            let find = sqlx::query_as(find).bind(numbers(subjects));
+            bounds.into_iter().fold(find, sqlx::query::QueryAs::bind).fetch_all(&pool).await
+        };
+        Ok(by_subject(self.read("count the clicks of a period", find).await?))
+    }
+
+    async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
+        let find = |pool: PgPool| async move {
+            let find = "SELECT links FROM click_leaders WHERE key = $1 AND day BETWEEN $2 AND $3";
+            sqlx::query_scalar(find).bind(of.number()).bind(first.0).bind(last.0).fetch_all(&pool).await
+        };
+        let days: Vec<Vec<u8>> = self.read("find the links with the most clicks", find).await?;
+        Ok(days.iter().map(|links| Leaders::from_stored(links)).collect())
+    }
+
+    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
+        let remove = |pool: PgPool| async move {
+            let mut transaction = pool.begin().await?;
+            rows::remove(&mut transaction, link, groups, day).await?;
+            transaction.commit().await
+        };
+        self.servers.write("reset a link's statistics", was_rolled_back, remove).await.map(drop)
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
@@ -248,7 +240,10 @@ impl ClickStore for PgClickStore {
         let quarters = "DELETE FROM click_quarters WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM click_quarters WHERE -quarter > -$1 ORDER BY -quarter DESC LIMIT $2
               FOR UPDATE SKIP LOCKED))";
-        self.forget("forget old clicks", &[(days, day.0.into()), (quarters, quarter.0.into())], limit).await
+        let leaders = "DELETE FROM click_leaders WHERE ctid = ANY (ARRAY
+             (SELECT ctid FROM click_leaders WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
+        let statements = [(days, day.0.into()), (quarters, quarter.0.into()), (leaders, day.0.into())];
+        self.forget("forget old clicks", &statements, limit).await
     }
 }
 
@@ -281,59 +276,6 @@ async fn record_chunks(
         Ok(((process, span), fresh))
     });
     fresh.collect()
-}
-
-async fn add_totals(transaction: &mut Transaction<'_, Postgres>, sums: &Sums) -> Result<(), sqlx::Error> {
-    if sums.totals.is_empty() {
-        return Ok(());
-    }
-    sqlx::query(
-        "INSERT INTO click_totals AS held (key, clicks, owner_id, domain_id)
-         SELECT added.key, added.clicks, links.owner_id, links.domain_id
-         FROM unnest($1::bigint[], $2::bigint[]) AS added (key, clicks)
-         LEFT JOIN links ON links.key = added.key AND links.url IS NOT NULL
-         ORDER BY added.key
-         ON CONFLICT (key) DO UPDATE SET
-             clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id",
-    )
-    .bind(sums.totals.keys().map(|subject| subject.number()).collect::<Vec<_>>())
-    .bind(sums.totals.values().map(|clicks| stored(*clicks)).collect::<Vec<_>>())
-    .execute(&mut **transaction)
-    .await?;
-    Ok(())
-}
-
-async fn add_tallies(
-    transaction: &mut Transaction<'_, Postgres>,
-    table: &TallyTable,
-    tallies: &Tallies,
-) -> Result<(), sqlx::Error> {
-    if tallies.is_empty() {
-        return Ok(());
-    }
-    let rows = new_rows(tallies);
-    let held: Vec<TallyRow> = sqlx::query_as(table.add)
-        .bind(rows.iter().map(|row| row.key).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.period).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.clicks).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.bots).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.visitors.clone()).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.details.clone()).collect::<Vec<_>>())
-        .fetch_all(&mut **transaction)
-        .await?;
-    // The rows are locked until the commit, so no other node changes them in between.
-    let merged = merged_rows(tallies, held);
-    if merged.is_empty() {
-        return Ok(());
-    }
-    sqlx::query(table.merge)
-        .bind(merged.iter().map(|row| row.key).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.period).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.visitors.clone()).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.details.clone()).collect::<Vec<_>>())
-        .execute(&mut **transaction)
-        .await?;
-    Ok(())
 }
 
 /// Whether Postgres cancelled the transaction because of another one: a deadlock (40P01) or a conflict (40001).

@@ -26,7 +26,7 @@ use crate::ports::link_store::{ListQuery, StoreError};
 use crate::storage::letters::to_letters;
 use crate::storage::on_domain::{key_on_domain, on_domain, total_on_domain};
 use crate::storage::page::{read_links, read_page};
-use crate::storage::portable::counts::count_links;
+use crate::storage::portable::counts::{count_links, tags_in_use};
 
 /// How many links a search compares before it uses the index. Tests have few links, and should reach the index.
 const COMPARED: i64 = if cfg!(test) { 5 } else { 20_000 };
@@ -132,6 +132,10 @@ impl LinkSearch for PgStore {
     /// A batch blocks nothing else, and only has to stay well below the time limit of a statement.
     fn batch_time(&self) -> Duration {
         Duration::from_secs(1)
+    }
+
+    async fn tags_in_use(&self, owner: OwnerId, most: usize) -> Result<Vec<String>, StoreError> {
+        tags_in_use(self, owner, most).await
     }
 
     async fn count_links(&self, owner: OwnerId, most: u32) -> Result<u64, StoreError> {

@@ -1,67 +1,23 @@
 //! Counts clicks, in the same file as the links.
 
+mod rows;
+
 use std::collections::{BTreeMap, HashMap};
 
 use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
 
 use super::{SqliteStore, begin, failed};
-use crate::domain::statistics::period::{Day, Quarter};
+use crate::domain::statistics::leaders::Leaders;
+use crate::domain::statistics::period::{Day, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
 use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt};
 use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{
-    Span, Sums, Tallies, TallyRow, merged_rows, new_rows, spans, stored, sums, totals, was_added_whole,
-};
-
-/// The statements for a table of tallies. Their first parameter is a JSON array of rows, with the positions of blobs in
-/// the second one.
-struct TallyTable {
-    /// Adds clicks, and returns the rows as they are then.
-    add: &'static str,
-    /// Replaces visitors and details.
-    merge: &'static str,
-}
-
-// "WHERE true" keeps the parser from taking ON CONFLICT for a join's ON.
-macro_rules! tally_table {
-    ($table:literal, $period:literal) => {
-        TallyTable {
-            add: concat!(
-                "INSERT INTO ",
-                $table,
-                " (key, ",
-                $period,
-                ", clicks, bots, visitors, details)
-                 SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, substr(?2, value ->> 4, value ->> 5),
-                     substr(?2, value ->> 6, value ->> 7)
-                 FROM json_each(?1) WHERE true
-                 ON CONFLICT (key, ",
-                $period,
-                ") DO UPDATE SET clicks = clicks + excluded.clicks, bots = bots + excluded.bots
-                 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, x'') AS visitors, coalesce(details, x'') AS details"
-            ),
-            merge: concat!(
-                "UPDATE ",
-                $table,
-                " SET visitors = substr(?2, value ->> 4, value ->> 5), details = substr(?2, value ->> 6, value ->> 7)
-                 FROM json_each(?1) AS merged WHERE ",
-                $table,
-                ".key = value ->> 0 AND ",
-                $period,
-                " = value ->> 1"
-            ),
-        }
-    };
-}
-
-const DAYS: TallyTable = tally_table!("click_days", "day");
-const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
+use crate::storage::click_sums::{Span, by_subject, spans, sums, totals, was_added_whole};
 
 #[async_trait]
 impl ClickStore for SqliteStore {
@@ -73,11 +29,7 @@ impl ClickStore for SqliteStore {
             fresh.insert(span, record_chunks(&mut transaction, span, bits, now).await?);
         }
         let sums = sums(chunks, fresh);
-        for sums in [&sums.links, &sums.groups] {
-            add_totals(&mut transaction, sums).await?;
-            add_tallies(&mut transaction, &DAYS, &sums.days).await?;
-            add_tallies(&mut transaction, &QUARTERS, &sums.quarters).await?;
-        }
+        rows::add(&mut transaction, &sums).await?;
         transaction.commit().await.map_err(failed("commit clicks"))?;
         writer.done();
         Ok(sums.clicks)
@@ -120,22 +72,59 @@ impl ClickStore for SqliteStore {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let parts: serde_json::Value = query.parts.iter().map(|day| day.0).collect();
-        let rows = sqlx::query_as(
-            "SELECT NULL AS quarter, day, clicks, bots, visitors, details
-             FROM click_days WHERE key = ?1 AND day BETWEEN ?2 AND ?3
+        let mut rows = sqlx::query_as(
+            "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details
+             FROM click_days WHERE key IN (SELECT value FROM json_each(?1)) AND day BETWEEN ?2 AND ?3
              UNION ALL
-             SELECT quarter, quarter / 96, clicks, bots, visitors, CASE WHEN quarter / 96 IN (?2, ?3) THEN details END
-             FROM click_quarters WHERE key = ?1 AND quarter BETWEEN ?2 * 96 AND ?3 * 96 + 95
-                 AND quarter / 96 IN (SELECT value FROM json_each(?4))",
+             SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN NOT ?5 THEN visitors END,
+                 CASE WHEN ?5 OR quarter / 96 IN (?2, ?3) THEN details END
+             FROM click_quarters WHERE ?4 <> '[]' AND key IN (SELECT value FROM json_each(?1))
+                 AND quarter BETWEEN ?2 * 96 AND ?3 * 96 + 95 AND quarter / 96 IN (SELECT value FROM json_each(?4))",
         )
-        .bind(query.subject.number())
+        .bind(rows::json(&query.subjects))
         .bind(query.first.0)
         .bind(query.last.0)
         .bind(parts.to_string())
-        .fetch_all(&self.readers)
-        .await
-        .map_err(failed("read the history of clicks"))?;
-        History::from_rows(rows)
+        .bind(query.campaign.is_some())
+        .fetch(&self.readers);
+        let mut sums = query.sums();
+        while let Some(row) = rows.try_next().await.map_err(failed("read the history of clicks"))? {
+            sums.add(row)?;
+        }
+        Ok(sums.finish())
+    }
+
+    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
+        let find = "SELECT wanted.value, (
+                        SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.value AND day BETWEEN ?2 AND ?3
+                    ) + (
+                        SELECT coalesce(sum(iif(quarter >= ?4, clicks, -clicks)), 0)
+                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?6 AND quarter < ?7
+                    ) + (
+                        SELECT coalesce(sum(iif(quarter < ?5, clicks, -clicks)), 0)
+                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?8 AND quarter < ?9
+                    )
+                    FROM json_each(?1) AS wanted";
+        let (Window { first, last, start, end }, [early, late]) = (window, window.edges());
+        let bounds = [first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+        let find = bounds.into_iter().fold(sqlx::query_as(find).bind(rows::json(subjects)), sqlx::query::QueryAs::bind);
+        Ok(by_subject(find.fetch_all(&self.readers).await.map_err(failed("count the clicks of a period"))?))
+    }
+
+    async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
+        let find = sqlx::query_scalar("SELECT links FROM click_leaders WHERE key = ? AND day BETWEEN ? AND ?");
+        let days = find.bind(of.number()).bind(first.0).bind(last.0).fetch_all(&self.readers).await;
+        let days: Vec<Vec<u8>> = days.map_err(failed("find the links with the most clicks"))?;
+        Ok(days.iter().map(|links| Leaders::from_stored(links)).collect())
+    }
+
+    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
+        let mut writer = self.writer().await?;
+        let mut transaction = begin!(writer, "begin resetting a link's statistics");
+        rows::remove(&mut transaction, link, groups, day).await?;
+        transaction.commit().await.map_err(failed("reset a link's statistics"))?;
+        writer.done();
+        Ok(())
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
@@ -190,6 +179,7 @@ impl ClickStore for SqliteStore {
                  (SELECT key, quarter FROM click_quarters WHERE quarter < ? ORDER BY quarter LIMIT ?)",
                 quarter.0,
             ),
+            ("DELETE FROM click_leaders WHERE rowid IN (SELECT rowid FROM click_leaders WHERE day < ? LIMIT ?)", day.0),
         ];
         let mut writer = self.writer().await?;
         let mut deleted = 0;
@@ -223,60 +213,4 @@ async fn record_chunks(
     .await
     .map_err(failed("record chunks of clicks"))?;
     Ok(fresh)
-}
-
-async fn add_totals(transaction: &mut Transaction<'_, Sqlite>, sums: &Sums) -> Result<(), StoreError> {
-    let totals: Vec<_> = sums.totals.iter().map(|(subject, clicks)| (subject.number(), stored(*clicks))).collect();
-    // "WHERE true" has the same purpose as above.
-    sqlx::query(
-        "INSERT INTO click_totals (key, clicks, owner_id, domain_id)
-         SELECT value ->> 0, value ->> 1, links.owner_id, links.domain_id
-         FROM json_each(?) LEFT JOIN links ON links.key = value ->> 0 AND links.url IS NOT NULL WHERE true
-         ON CONFLICT (key) DO UPDATE SET
-             clicks = clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id",
-    )
-    .bind(serde_json::to_string(&totals).expect("numbers are always valid JSON"))
-    .execute(&mut **transaction)
-    .await
-    .map_err(failed("add clicks"))?;
-    Ok(())
-}
-
-async fn add_tallies(
-    transaction: &mut Transaction<'_, Sqlite>,
-    table: &TallyTable,
-    tallies: &Tallies,
-) -> Result<(), StoreError> {
-    let (rows, blobs) = parameters(&new_rows(tallies));
-    let held: Vec<TallyRow> = sqlx::query_as(table.add)
-        .bind(rows)
-        .bind(blobs)
-        .fetch_all(&mut **transaction)
-        .await
-        .map_err(failed("add clicks"))?;
-    let merged = merged_rows(tallies, held);
-    if merged.is_empty() {
-        return Ok(());
-    }
-    let (rows, blobs) = parameters(&merged);
-    let merging = sqlx::query(table.merge).bind(rows).bind(blobs).execute(&mut **transaction).await;
-    merging.map(drop).map_err(failed("merge visitors and details"))
-}
-
-/// The rows as JSON, and all their blobs one after the other. A row names the position and length of each of its blobs.
-fn parameters(rows: &[TallyRow]) -> (String, Vec<u8>) {
-    let mut blobs = Vec::new();
-    let mut add = |blob: &[u8]| {
-        blobs.extend_from_slice(blob);
-        // Positions begin with 1.
-        (blobs.len() - blob.len() + 1, blob.len())
-    };
-    let rows: Vec<_> = rows
-        .iter()
-        .map(|row| {
-            let ((visitors, visitors_length), (details, details_length)) = (add(&row.visitors), add(&row.details));
-            (row.key, row.period, row.clicks, row.bots, visitors, visitors_length, details, details_length)
-        })
-        .collect();
-    (serde_json::to_string(&rows).expect("numbers are always valid JSON"), blobs)
 }

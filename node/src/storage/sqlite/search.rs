@@ -26,7 +26,7 @@ use crate::ports::link_store::{ListQuery, StoreError};
 use crate::storage::letters::to_letters;
 use crate::storage::on_domain::key_on_domain;
 use crate::storage::page::read_links;
-use crate::storage::portable::counts::count_links;
+use crate::storage::portable::counts::{count_links, tags_in_use};
 
 /// After this time, SQLite gives up a search.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
@@ -127,6 +127,10 @@ impl LinkSearch for SqliteStore {
     /// A batch blocks all other writes.
     fn batch_time(&self) -> Duration {
         Duration::from_millis(100)
+    }
+
+    async fn tags_in_use(&self, owner: OwnerId, most: usize) -> Result<Vec<String>, StoreError> {
+        tags_in_use(self, owner, most).await
     }
 
     async fn count_links(&self, owner: OwnerId, most: u32) -> Result<u64, StoreError> {

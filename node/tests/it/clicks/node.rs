@@ -12,7 +12,8 @@ use stint::domain::access::OwnerId;
 use stint::domain::link::Link;
 use stint::domain::short_domain::Place;
 use stint::domain::sparse::Sparse;
-use stint::domain::statistics::period::{Day, Quarter};
+use stint::domain::statistics::leaders::Leaders;
+use stint::domain::statistics::period::{Day, Quarter, Window};
 use stint::domain::statistics::subject::Subject;
 use stint::domain::statistics::tally::History;
 use stint::domain::timestamp::UnixMs;
@@ -140,6 +141,18 @@ impl ClickStore for Database {
         self.store.history(query).await
     }
 
+    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
+        self.store.clicks_within(subjects, window).await
+    }
+
+    async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
+        self.store.leaders(of, first, last).await
+    }
+
+    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
+        self.store.remove_clicks(link, groups, day).await
+    }
+
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
         self.store.visitor_salts(day, proposed).await
     }
@@ -197,7 +210,7 @@ impl Node {
         for _ in 0..times {
             for number in 1..=links {
                 let target = Target::Link(Arc::new(link(number)));
-                self.record(Visit { at, target, is_person: true, profile: None });
+                self.record(Visit { at, target, target_query: "", is_person: true, profile: None });
             }
         }
     }

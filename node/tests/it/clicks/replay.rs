@@ -108,7 +108,7 @@ fn visit(click: &Click, node: &Node) {
         Who::Private | Who::Program => None,
     };
     let target = Target::Link(tagged_link(click.link));
-    node.record(Visit { at, target, is_person: click.who != Who::Program, profile });
+    node.record(Visit { at, target, target_query: "", is_person: click.who != Who::Program, profile });
 }
 
 /// The numbers of some clicks, counted one by one.
@@ -145,7 +145,7 @@ fn ranking(values: &Values, kind: Kind) -> BTreeMap<String, u64> {
 /// Waits until these clicks are in the database, and checks that there are no more.
 async fn wait_until_counted(database: &Database, clicks: &[Click]) {
     let (first, last) = (Day(20_750), Day(20_752));
-    let query = HistoryQuery { subject: Subject::ALL, first, last, parts: Vec::new() };
+    let query = HistoryQuery::of_days(vec![Subject::ALL], first, last);
     let found = async || {
         let days = database.history(&query).await.unwrap().days;
         days.iter().fold((0, 0), |(people, bots), (_, tally)| (people + tally.people, bots + tally.bots))
@@ -215,7 +215,9 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
             for (at, click) in local.iter().filter(|(at, click)| at.date() == sunday && links.contains(&click.link)) {
                 by_hour.entry(at.strftime("%H %:z").to_string()).or_default().push(click);
             }
-            let history = database.history(&HistoryQuery::new(subject, &calendar)).await.unwrap();
+            let history = database.history(&HistoryQuery::new(vec![subject], &calendar, None)).await.unwrap();
+            let within = database.clicks_within(&[subject], calendar.window()).await.unwrap();
+            assert_eq!(within[&subject], Report::new(&calendar, &history).total.people);
             let report = Report::new(&calendar, &history);
             for (start, found) in calendar.starts().iter().zip(&report.intervals) {
                 let hour = by_hour.get(&start.strftime("%H %:z").to_string());

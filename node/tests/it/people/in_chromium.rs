@@ -50,7 +50,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     let links = node.client().get("/api/v1/links?owner=all").await.json();
     let code = links["links"][0]["code"].as_str().unwrap();
     for browser in [&admin, &editor] {
-        browser.open(&format!("/ui/links/{code}")).await;
+        browser.open(&format!("/ui/links/{code}/settings")).await;
     }
     editor.fill("Leads to", "https://example.com/second").await;
     editor.press("Save").await;
@@ -76,6 +76,6 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     admin.sees("editor@example.com is removed").await;
     editor.press("Links").await;
     editor.sees("I have no password").await;
-    assert_eq!(admin.end(&[code, "#change"]).await, [""; 0]);
+    assert_eq!(admin.end(&["/settings"]).await, [""; 0]);
     assert_eq!(editor.end(&[]).await, [""; 0]);
 }

@@ -152,6 +152,9 @@ class Api:
     def has(self, path: str) -> bool:
         return path in self.document["paths"]
 
+    def has_top_links(self) -> bool:
+        return "delete" in self.document["paths"]["/api/v1/links/{code}/stats"]
+
     def knows(self, schema: str, body: Json) -> bool:
         return set(body) <= set(self.document["components"]["schemas"][schema]["properties"])
 
@@ -204,6 +207,8 @@ def work_together(api: Api) -> None:
     alice = key_of("alice")
     api.browse("/login", {"key": ADMIN_KEY})
     csrf = re.findall(r'name="csrf" value="(\w+)"', api.browse("/ui/people"))[0]
+    if api.has_top_links():
+        api.browse("/ui/shared", {"csrf": csrf, "do": "share", "tag": "shared"})
     api.browse("/ui/people", {"csrf": csrf, "address": PERSON["address"], "role": "editor"})
     token = re.findall(r"token=(\w+)", api.browse("/ui/people"))[0]
     api.browse("/ui/invitation", {"token": token, "name": "The editor", "password": PASSWORD})
@@ -335,6 +340,11 @@ class Interview:
         for name in ["both", *(link["code"] for link in links if link.get("domain") == SHORT_DOMAIN)]:
             self.ask(f"GET /{name}", key=None, user_agent=COMPUTER, host=SHORT_DOMAIN)
         self.ask("POST /api/v1/links/binned/restore")
+        if self.api.has_top_links():
+            self.ask(f"GET /api/v1/stats?days=2&until={datetime.now(UTC).date()}&group=code,tag", key=key_of("alice"))
+            self.api.browse("/login", {"key": ADMIN_KEY})
+            shared = re.findall(r"/ui/shared/\w+", self.api.browse("/ui/statistics?tag=shared"))[0]
+            self.ask(f"GET {shared}", key=None)
         self.api.browse("/login", PERSON)
         sign_in = {"request": "POST /login", "headers": FORM, "body": urlencode(PERSON), "answer": {"status": 303}}
         self.exchanges.append(sign_in)

@@ -2,6 +2,7 @@
 
 use axum::body::Body;
 use axum::http::Method;
+use serde_json::json;
 use url::form_urlencoded::Serializer;
 
 use super::{Client, Response};
@@ -29,6 +30,13 @@ impl Browser {
         let answer = browser.submit("/login", &[("key", key)]).await;
         assert_eq!(answer.status, 303, "{answer:?}");
         browser
+    }
+
+    /// A browser of the team `shop`, and a client with the same key.
+    pub(crate) async fn of_shop(admin: &Client) -> (Self, Client) {
+        let key = json!({ "name": "shop", "owner": "shop", "scopes": ["links:read", "links:write"] });
+        let key = admin.post("/api/v1/keys", &key).await.json()["key"].as_str().expect("a key").to_owned();
+        (Self::signed_in(admin, &key).await, admin.with_key(Some(&key)))
     }
 
     /// Another browser for the same server, in which nobody has signed in.
@@ -65,7 +73,8 @@ impl Browser {
         let answer = self.submit(path, fields).await;
         assert_eq!(answer.status, 303, "{answer:?}");
         let cookies = format!("{}; {}", self.cookie, answer.header("set-cookie").split(';').next().unwrap_or_default());
-        self.client.get_with(answer.header("location"), &[PAGES, ("cookie", cookies.as_str())]).await
+        let page = answer.header("location").split('#').next().unwrap_or_default();
+        self.client.get_with(page, &[PAGES, ("cookie", cookies.as_str())]).await
     }
 
     /// Submits a form with exactly these fields, and with headers that say where it comes from.

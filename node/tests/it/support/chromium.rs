@@ -48,7 +48,8 @@ impl Chromium {
 
     /// Clicks on the link or button with this text.
     pub(crate) async fn press(&self, text: &str) {
-        let element = self.find(&format!("//*[self::a or self::button][normalize-space()='{text}']")).await;
+        let element =
+            self.find(&format!("//*[self::a or self::button or self::summary][normalize-space()='{text}']")).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
     }
 
@@ -63,6 +64,28 @@ impl Chromium {
     pub(crate) async fn tick(&self, label: &str) {
         let element = self.find(&format!("//label[starts-with(normalize-space(), '{label}')]/input")).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
+    }
+
+    /// Presses keys in the element that has the focus.
+    pub(crate) async fn type_keys(&self, keys: &str) {
+        let focused = self.run("return document.activeElement", &[]).await;
+        self.command(&format!("/element/{}/value", id(&focused)), &json!({ "text": keys })).await;
+    }
+
+    /// Presses Tab until the element with this text has the focus, and then Enter.
+    pub(crate) async fn press_by_keyboard(&self, text: &str) {
+        self.find(&format!("//*[self::a or self::button or self::summary][normalize-space()='{text}']")).await;
+        for _ in 0..200 {
+            let has_focus = self.run("return document.activeElement.innerText?.trim()", &[]).await == text;
+            let key = if has_focus { "\u{e007}" } else { "\u{e004}" };
+            let actions = json!([{ "type": "keyDown", "value": key }, { "type": "keyUp", "value": key }]);
+            self.command("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": actions }] }))
+                .await;
+            if has_focus {
+                return;
+            }
+        }
+        panic!("the keyboard doesn't reach {text}");
     }
 
     /// Chooses a file in the field with this label.

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{key_of, outline, path};
 use crate::support::{Browser, Response, TestNode, in_parallel};
 
-const PAGE: &str = "/ui/links/sale";
+const PAGE: &str = "/ui/links/sale/settings";
 
 /// What a browser sends for the form that changes a link.
 #[derive(Clone, Debug)]
@@ -15,7 +15,7 @@ struct Form(BTreeMap<String, String>);
 
 impl Form {
     fn on(page: &Response) -> Self {
-        let form = page.text().split("#change\" class=\"flow\">").nth(1).unwrap().split("</form>").next().unwrap();
+        let form = page.text().split("/settings\" class=\"flow\">").nth(1).unwrap().split("</form>").next().unwrap();
         let fields = form.split("<input ").skip(1).filter_map(|input| {
             let input = input.split('>').next()?;
             let attribute = |name: &str| input.split(&format!("{name}=\"")).nth(1)?.split('"').next();
@@ -80,7 +80,7 @@ async fn a_stale_save_shows_what_changed_and_saving_again_loses_nothing() {
     node.client().patch(&path("sale", ""), &json!({ "valid_from": "2001-01-01T12:00:00Z" })).await;
     let again = Form::on(&wrong).save(&mut second, &[("max_visits", "5")]).await;
     assert_shows(&again, 409, &["Works from"]);
-    assert_eq!(Form::on(&again).save(&mut second, &[]).await.header("location"), "/ui/links/sale#done");
+    assert_eq!(Form::on(&again).save(&mut second, &[]).await.header("location"), "/ui/links/sale/settings#done");
     let link = node.client().get(&path("sale", "")).await.json();
     let fields = ["url", "title", "tags", "expires_at", "valid_from", "max_visits", "forward_query", "forward_path"];
     let expected = json!([
@@ -110,9 +110,12 @@ async fn actions_undo_nothing_that_a_colleague_did() {
     node.client().patch(&path("sale", ""), &json!({ "disabled": { "reason": "Sold out" } })).await;
     for action in ["enable", "delete"] {
         let fields = [("do", action), ("code", "sale"), ("single", "sale"), ("version", "9"), ("confirmed", "yes")];
-        assert_eq!(first.submit("/ui/links", &fields).await.header("location"), "/ui/links/sale?seen=9#change");
+        assert_eq!(
+            first.submit("/ui/links", &fields).await.header("location"),
+            "/ui/links/sale/settings?seen=9#change"
+        );
     }
-    assert_shows(&first.open("/ui/links/sale?seen=9").await, 200, &["Nothing was done", "yes: Sold out"]);
+    assert_shows(&first.open("/ui/links/sale/settings?seen=9").await, 200, &["Nothing was done", "yes: Sold out"]);
     first.submit("/ui/links", &[("do", "disable"), ("code", "sale"), ("confirmed", "yes")]).await;
     assert_eq!(link().await["disabled"]["reason"], "Sold out");
 }
@@ -159,7 +162,10 @@ async fn an_operator_sees_whose_link_it_is_and_hands_it_over() {
     let hand_over = "/ui/links/sale/owner";
     assert_eq!(first.submit(hand_over, &[("owner", "admin")]).await.status, 403);
     assert_shows(&operator.submit(hand_over, &[("owner", "nobody")]).await, 422, &["No team has this name"]);
-    assert_eq!(operator.submit(hand_over, &[("owner", "admin")]).await.header("location"), "/ui/links/sale#done");
+    assert_eq!(
+        operator.submit(hand_over, &[("owner", "admin")]).await.header("location"),
+        "/ui/links/sale/settings#done"
+    );
     assert_shows(&operator.open(PAGE).await, 200, &["Team: <bdi>admin", "Handed over"]);
     assert_eq!(first.open(PAGE).await.status, 403);
 }

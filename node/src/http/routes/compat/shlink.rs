@@ -98,8 +98,15 @@ async fn find_existing(api: &Api, reader: &Permit<ReadLinks>, given: &Given) -> 
     let wanted = given.wanted()?;
     let search = Some(given.slug()?.unwrap_or_else(|| wanted.url.to_string()));
     let domain = OnDomain::only(api.short_domains.named(given.domain()?.unwrap_or_default()).await?);
-    let request =
-        ListRequest { whose: Whose::Own, tag: None, search, domain, deleted: false, after: None, limit: MAX_COMPARED };
+    let request = ListRequest {
+        whose: Whose::Own,
+        tags: Vec::new(),
+        search,
+        domain,
+        deleted: false,
+        after: None,
+        limit: MAX_COMPARED,
+    };
     let links = api.lists.list(reader, request).await?.links;
     Ok(links.into_iter().rev().find(|link| wanted.matches(api, link)))
 }

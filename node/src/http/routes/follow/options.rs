@@ -10,7 +10,7 @@ use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
-use crate::http::visitors::{agent, origin};
+use crate::http::visitors::{agent, named_country, origin};
 
 /// Refuses the visitor if the link has a password, and `given` is another one.
 pub(super) async fn check_password(
@@ -69,10 +69,8 @@ fn by_rules<'a>(api: &Api, request: &Parts, options: &'a RedirectOptions, now: U
     }
     let text = |name| request.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let agent = agent(&request.headers);
-    let country = api
-        .countries
-        .as_ref()
-        .and_then(|countries| countries.find(api.clients.address(peer(request)?, &request.headers)));
+    let named = named_country(api, &request.headers, peer(request)).map(|it| String::from_utf8_lossy(&it).into_owned());
+    let country = named.or_else(|| api.countries.as_ref()?.find(api.clients.address(peer(request)?, &request.headers)));
     let visitor = Visitor {
         system: agent.system.unwrap_or_default(),
         device: agent.device.unwrap_or_default(),

@@ -121,7 +121,8 @@ pub(in crate::http) async fn list_links(
     if whose != Whose::All && deleted {
         return Err(Problem::new(ProblemKind::InvalidQuery, "`deleted` can only be used with `owner=all`"));
     }
-    let request = ListRequest { whose, tag: params.tag, domain, search: params.q, deleted, after, limit };
+    let request =
+        ListRequest { whose, tags: params.tag.into_iter().collect(), domain, search: params.q, deleted, after, limit };
     let page = api.lists.list(&reader, request).await?;
     Ok(Json(ListLinksResponse {
         links: page.links.iter().map(|link| show(link, None)).collect(),

@@ -13,6 +13,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use self::drawing::{Drawing, DrawingError};
+use crate::domain::color::DarkColor;
 use crate::http::error::documented::{LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Name, OnDomain, Query};
@@ -23,6 +24,9 @@ use crate::http::state::Api;
 const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
 const MAX_SIZE: u32 = 2048;
+/// The free space that scanners need on each side, in modules.
+pub(in crate::http) const DEFAULT_MARGIN: u32 = 4;
+pub(in crate::http) const MAX_MARGIN: u32 = 16;
 /// The image changes when the link is renamed.
 const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 
@@ -41,6 +45,12 @@ pub(in crate::http) struct QrParams {
     /// (`high`). The default is `medium`.
     #[param(inline)]
     level: Option<QrLevel>,
+    /// The colour, as six hexadecimal digits. One that is too light for scanners is refused. The default is black.
+    #[param(pattern = "^#?[0-9A-Fa-f]{6}$", example = "0b6e4f")]
+    color: Option<String>,
+    /// The white margin, in squares of the code: 0 to 16. The default is 4. With less, leave that much room around it.
+    #[param(minimum = 0, maximum = 16)]
+    margin: Option<u32>,
     /// [`Name`] reads it.
     #[serde(rename = "domain")]
     #[param(ignore)]
@@ -53,7 +63,7 @@ pub(in crate::http) struct QrParams {
 pub(in crate::http) enum QrFormat {
     /// A vector image, which can be printed at any size.
     Svg,
-    /// A black-and-white image in pixels.
+    /// An image in pixels.
     Png,
 }
 
@@ -104,11 +114,12 @@ pub(in crate::http) async fn qr_code(
     Query(params): Query<QrParams>,
 ) -> Result<Response, Problem> {
     admit(&api, sender).await?;
-    let size = params.size()?;
+    let (size, (color, margin)) = (params.size()?, params.look()?);
     let link = look_up(&api, &code).await?;
     let short_url = api.encoded_short_url(link.domain(), &api.code(&link));
     let draw = move || {
         let drawing = Drawing::of(&short_url, params.level.unwrap_or(QrLevel::Medium).into())?;
+        let drawing = drawing.with(color, margin);
         Ok(match params.format.unwrap_or(QrFormat::Svg) {
             QrFormat::Svg => ("image/svg+xml", drawing.svg(size).into_bytes()),
             QrFormat::Png => ("image/png", drawing.png(size)?),
@@ -120,6 +131,16 @@ pub(in crate::http) async fn qr_code(
 }
 
 impl QrParams {
+    fn look(&self) -> Result<(DarkColor, u32), Problem> {
+        let refused = |detail: String| Problem::new(ProblemKind::InvalidQuery, detail);
+        let color =
+            self.color.as_deref().map(str::parse::<DarkColor>).transpose().map_err(|it| refused(it.to_string()))?;
+        match self.margin.unwrap_or(DEFAULT_MARGIN) {
+            margin @ 0..=MAX_MARGIN => Ok((color.unwrap_or_default(), margin)),
+            _ => Err(refused(format!("use a `margin` of 0 to {MAX_MARGIN}"))),
+        }
+    }
+
     fn size(&self) -> Result<u32, Problem> {
         match self.size.unwrap_or(DEFAULT_SIZE) {
             size @ MIN_SIZE..=MAX_SIZE => Ok(size),

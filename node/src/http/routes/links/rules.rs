@@ -9,7 +9,7 @@ use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_field, parse_optional};
 
-const MAX_RULES: usize = 20;
+pub(in crate::http) const MAX_RULES: usize = 20;
 /// The maximum number of values in one condition.
 const MAX_VALUES: usize = 64;
 /// The longest target of a rule, in bytes. With this limit, a link with all its rules fits into a line of an import.
@@ -23,27 +23,27 @@ const DEVICES: [&str; 10] =
 pub(in crate::http) struct RuleBody {
     /// The target, at most 2,048 bytes.
     #[schema(example = "https://example.com/de/app")]
-    url: String,
+    pub(in crate::http) url: String,
     /// Any of `ios`, `android`, `windows`, `macos`, `linux`, `chromeos`, `phone`, `tablet`, `computer` and `tv`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 64, example = json!(["ios"]))]
-    devices: Vec<String>,
+    pub(in crate::http) devices: Vec<String>,
     /// The visitor's preferred language is one of these. `de` also matches `de-AT`, and `zh-TW` matches `zh-Hant-TW`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_length = 10, pattern = "^[A-Za-z0-9]{2,3}(-[A-Za-z0-9]+)*$", max_items = 64, example = json!(["de"]))]
-    languages: Vec<String>,
+    pub(in crate::http) languages: Vec<String>,
     /// The visitor is in one of these countries, such as `DE` (ISO 3166-1).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(pattern = "^[A-Za-z]{2}$", max_items = 64, example = json!([]))]
-    countries: Vec<String>,
+    pub(in crate::http) countries: Vec<String>,
     /// When the rule begins to apply, RFC 3339 with a time zone.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
-    from: Option<String>,
+    pub(in crate::http) from: Option<String>,
     /// When it no longer applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
-    until: Option<String>,
+    pub(in crate::http) until: Option<String>,
 }
 
 /// Checks new rules.

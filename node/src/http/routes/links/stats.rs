@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::find;
+use super::{find, refused};
 use crate::domain::link::Link;
+use crate::domain::statistics::calendar::Interval;
 use crate::domain::statistics::period::Day;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
@@ -83,11 +85,33 @@ pub(in crate::http) async fn link_stats(
     let link = find(&api, &code, &reader).await?;
     let subject = Visible::link(&reader, &link)?;
     if view.format == StatsFormat::Csv {
-        return answer(&api, &view, subject).await;
+        return answer(&api, &view, &subject.into()).await;
     }
-    let totals = api.stats.of(subject, &view.days).await?;
-    let period = if params.wants_period() { Some(view.read(&api, subject).await?) } else { None };
+    let totals = api.stats.of(subject, &params.calendar(&api, Interval::Day)?).await?;
+    let period = if params.wants_period() { Some(view.read(&api, &subject.into()).await?) } else { None };
     Ok(Json(LinkStatsResponse::new(&api, &link, &totals, period)).into_response())
+}
+
+/// Reset a link's statistics
+///
+/// Deletes the link's clicks for good, for example after tests. They are also taken out of the statistics of its owner
+/// and its domain. A link with `max_visits` keeps its visits.
+#[utoipa::path(
+    delete,
+    path = "/api/v1/links/{code}/stats",
+    tag = "Links",
+    params(("code" = String, Path, description = "A code or alias"), OnDomain),
+    security(("bearer" = []), ("api_key" = [])),
+    responses((status = 204, description = "The link has no clicks"), AccessProblems, LinkProblems, ServerProblems)
+)]
+pub(in crate::http) async fn reset_link_stats(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    Name(code): Name,
+) -> Result<StatusCode, Problem> {
+    let sender = authenticated.permit()?;
+    api.links.reset_statistics(&code, &sender).await.map_err(|error| refused(error, sender.caller))?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Watch the clicks on a link

@@ -1,12 +1,15 @@
-//! Requests and responses about links as JSON, and their conversion to validated values.
+//! Requests about links as JSON, and their conversion to validated values.
+
+mod response;
 
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
+pub(in crate::http) use self::response::LinkResponse;
 use super::rules::{self, RuleBody};
 use crate::domain::disabled::Disabled;
 use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent, MAX_RESTORED_CLICKS, VisitLimit};
+use crate::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit};
 use crate::domain::redirect::RedirectOptions;
 use crate::domain::short_domain::DomainId;
 use crate::domain::target_url::TargetUrl;
@@ -173,79 +176,43 @@ pub(in crate::http) struct UpdateLinkRequest {
     pub(in crate::http) rules: Option<Option<Vec<RuleBody>>>,
 }
 
-/// A link.
-#[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkResponse {
-    /// The link's alias, or its code if it has none.
-    #[schema(example = "4nBv2Kq")]
-    pub(in crate::http) code: String,
-    /// The short URL.
-    #[schema(example = "http://127.0.0.1:8080/4nBv2Kq")]
-    pub(in crate::http) short_url: String,
-    /// The host of its short domain. Left out on the first one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    domain: Option<String>,
-    /// The target, exactly as it was given.
-    url: String,
-    /// When it was created, RFC 3339.
-    #[schema(format = DateTime)]
-    created_at: String,
-    /// When it expires, RFC 3339.
-    #[schema(format = DateTime)]
-    expires_at: Option<String>,
-    /// How often it can be followed.
-    max_visits: Option<i64>,
-    /// How often it was followed, for links with a limit.
-    pub(super) visits: Option<i64>,
-    /// How often it was followed. Only in lists that are sorted by clicks.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) clicks: Option<i64>,
-    /// Its title.
-    title: Option<String>,
-    /// Its tags, sorted.
-    tags: Vec<String>,
-    /// Why it is disabled. Left out if it isn't.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    disabled: Option<DisabledBody>,
-    /// When it begins to work, RFC 3339. This and the next fields are left out unless they are set.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(format = DateTime)]
-    valid_from: Option<String>,
-    /// True if visitors need a password.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    has_password: Option<bool>,
-    /// The hash of the password. Only in lists with `password_hashes=true`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) password_hash: Option<String>,
-    /// True if the query of a visitor's request is added to the target.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    forward_query: Option<bool>,
-    /// True if a path after the link's name is added to the target.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    forward_path: Option<bool>,
-    /// Other targets for some visitors.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    rules: Vec<RuleBody>,
-    /// Its earlier names, which still work.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    former_codes: Vec<String>,
-    /// The number of its owner. Links that were created without an API key have 0.
-    owner_id: i64,
-    /// Starts at 1 and rises by one with each change.
-    version: i64,
-    /// The code that was generated for it, if its `code` is an alias: both work. On a further domain, it is always
-    /// there, and finds the link in this API without `?domain=`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    drawn_code: Option<String>,
-    /// True for a deleted link, whose URL, title and tags are erased. Otherwise left out.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    deleted: Option<bool>,
-}
-
 impl CreateLinkRequest {
     /// A request that contains only a URL.
     pub(in crate::http) fn of(url: String) -> Self {
         Self { url, ..Self::default() }
+    }
+
+    /// The request for a link that is empty but for this change.
+    pub(in crate::http) fn from_change(change: UpdateLinkRequest) -> Self {
+        let UpdateLinkRequest {
+            url,
+            expires_at,
+            max_visits,
+            title,
+            tags,
+            disabled,
+            alias,
+            valid_from,
+            password,
+            forward_query,
+            forward_path,
+            rules,
+        } = change;
+        Self {
+            url: url.flatten().unwrap_or_default(),
+            alias,
+            expires_at: expires_at.flatten(),
+            max_visits: max_visits.flatten(),
+            title: title.flatten(),
+            tags: tags.flatten(),
+            disabled: disabled.flatten(),
+            valid_from: valid_from.flatten(),
+            password: password.flatten(),
+            forward_query: forward_query.flatten(),
+            forward_path: forward_path.flatten(),
+            rules: rules.flatten(),
+            ..Self::default()
+        }
     }
 
     /// The request as bytes. They are equal for requests that ask for the same.
@@ -456,40 +423,6 @@ fn visits(number: u64) -> Result<i64, Problem> {
 fn tags(texts: Option<Vec<String>>) -> Result<Tags, Problem> {
     Tags::parse(&texts.unwrap_or_default())
         .map_err(|error| Problem::field(ProblemKind::InvalidField, "tags", error.to_string()))
-}
-
-impl LinkResponse {
-    /// The link as clients see it. Of a deleted link, only its code is left.
-    pub(in crate::http) fn new(api: &Api, link: &Link) -> Self {
-        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = link.content_or_blank();
-        let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = &**options;
-        let code = api.code(link);
-        Self {
-            short_url: api.short_url(link.domain(), &code),
-            domain: api.host_of(link),
-            code,
-            url: url.as_str().to_owned(),
-            created_at: link.created_at.to_string(),
-            expires_at: expires_at.map(|moment| moment.to_string()),
-            max_visits: limit.map(|limit| limit.max),
-            visits: limit.map(|limit| limit.visits),
-            clicks: None,
-            title: title.as_ref().map(ToString::to_string),
-            tags: tags.iter().map(str::to_owned).collect(),
-            disabled: disabled.as_ref().map(DisabledBody::new),
-            valid_from: valid_from.map(|moment| moment.to_string()),
-            has_password: password_hash.as_ref().map(|_| true),
-            password_hash: None,
-            forward_query: forward_query.then_some(true),
-            forward_path: forward_path.then_some(true),
-            rules: rules.iter().map(RuleBody::new).collect(),
-            former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect(),
-            owner_id: link.owner.0,
-            version: link.version,
-            drawn_code: (link.alias.is_some() || link.domain().is_some()).then(|| api.code_of(link.key, None)),
-            deleted: link.content.is_none().then_some(true),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub(super) fn table(stats: &StatsResponse, interval: &str) -> Response {
     }
     for (group, values) in &stats.groups {
         for row in values {
-            let value = match row.value.as_deref() {
+            let value = match row.short_url.as_deref().or(row.value.as_deref()) {
                 None => "(others)".to_owned(),
                 Some("") => "(none)".to_owned(),
                 Some(value) => safe(value),

@@ -1,5 +1,5 @@
-//! What can be done with selected links: tag, disable, enable and delete them. Before links are disabled or deleted, a
-//! page asks for a reason or a confirmation. Deleted links go to the bin.
+//! What can be done with selected links: tag, disable, enable and delete them. Before links are disabled or deleted, or
+//! more are changed than the list showed, a page asks for a reason or a confirmation. Deleted links go to the bin.
 
 use std::sync::Arc;
 
@@ -7,14 +7,19 @@ use askama::Template;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
+use futures_util::{StreamExt as _, stream};
+use indexmap::IndexSet;
 use serde::Deserialize;
 use url::form_urlencoded::{self, Serializer};
 
-use super::split_tags;
+use super::filter::{Filter, MANY};
+use super::{links, split_tags};
+use crate::domain::label::caseless;
 use crate::domain::link::LinkContent;
 use crate::domain::permit::WriteLinks;
+use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::format::without_scheme;
+use crate::http::html::format::{number, without_scheme};
 use crate::http::html::layout::{Layout, Section, page};
 use crate::http::html::session::{CheckedForm, Session};
 use crate::http::routes::links::wire::{DisabledBody, UpdateLinkRequest};
@@ -25,6 +30,11 @@ use crate::service::links::{ChangeRequest, LinkError};
 
 /// How often an action is tried on a link that others change at the same time.
 const ATTEMPTS: usize = 16;
+/// How many links that match a list can be changed at once.
+const MAX_SELECTED: usize = 10_000;
+/// How many of them are changed at the same time, and how many the page that asks names.
+const AT_ONCE: usize = 8;
+const NAMED: usize = 10;
 
 /// The selected links, and what to do with them.
 #[derive(Debug, Deserialize)]
@@ -33,6 +43,10 @@ pub(super) struct ActionForm {
     action: Action,
     #[serde(default)]
     code: Vec<String>,
+    /// Given if all links that match the list are meant instead.
+    all: Option<String>,
+    /// When the page that asks counted them. Newer links aren't meant.
+    counted_at: Option<i64>,
     /// The tags to add or remove.
     #[serde(default)]
     tag: String,
@@ -69,6 +83,9 @@ struct AskPage {
     layout: Layout,
     /// The short URLs as people write them.
     names: Vec<String>,
+    /// Such as `3,180 links`.
+    count: String,
+    has_more: bool,
     form: ActionForm,
     back: String,
 }
@@ -77,16 +94,23 @@ struct AskPage {
 /// others are still changed, and the error is shown.
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
-    CheckedForm { session, form }: CheckedForm<ActionForm>,
+    CheckedForm { session, mut form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     session.permit::<WriteLinks>()?;
-    if form.must_ask() {
+    let ticked = form.code.len();
+    if form.all.is_some() {
+        form.counted_at.get_or_insert(UnixMs::from_clock(api.clock.unix_ms()).get());
+        form.code = form.all_that_match(&api, &session).await?;
+    }
+    if form.must_ask(ticked) {
         return ask(&api, &session, form).await;
     }
     let mut refusal = None;
-    for code in &form.code {
-        match form.apply(&api, &session, code).await {
-            // After a wrong code, nothing else is tried, because each request may guess only one.
+    // Each request may guess only one code, so those from the browser are tried one by one.
+    let applying = stream::iter(0..form.code.len()).map(|at| form.apply(&api, &session, &form.code[at]));
+    let mut outcomes = applying.buffered(if form.all.is_some() { AT_ONCE } else { 1 });
+    while let Some(outcome) = outcomes.next().await {
+        match outcome {
             Err(problem) if problem.is_guess() || problem.kind().status().is_server_error() => return Err(problem),
             Err(problem) => refusal = refusal.or(Some(problem)),
             Ok(()) => {}
@@ -105,7 +129,7 @@ pub(super) async fn act(
 
 async fn ask(api: &Api, session: &Session, form: ActionForm) -> Result<Response, Problem> {
     let mut names = Vec::new();
-    for code in &form.code {
+    for code in form.code.iter().take(if form.all.is_some() { NAMED } else { usize::MAX }) {
         names.push(match find(api, code, &session.permit()?).await {
             Ok(link) => without_scheme(&api.short_url(link.domain(), &api.code(&link))).to_owned(),
             Err(problem) if problem.kind() == ProblemKind::LinkDeleted => format!("{code} (deleted in the meantime)"),
@@ -113,13 +137,44 @@ async fn ask(api: &Api, session: &Session, form: ActionForm) -> Result<Response,
         });
     }
     let layout = Layout::new(api, Some(session), Section::Links);
-    Ok(page(StatusCode::OK, &AskPage { layout, names, back: form.back(api), form }))
+    let count = if form.code.len() == 1 { "this link".to_owned() } else { links(form.code.len() as u64) };
+    let has_more = names.len() < form.code.len();
+    Ok(page(StatusCode::OK, &AskPage { layout, names, count, has_more, back: form.back(api), form }))
 }
 
 impl ActionForm {
-    fn must_ask(&self) -> bool {
-        let is_risky = matches!(self.action, Action::Disable | Action::Delete);
+    fn must_ask(&self, ticked: usize) -> bool {
+        let is_risky = matches!(self.action, Action::Disable | Action::Delete) || self.code.len() > ticked;
         is_risky && self.confirmed.is_none() && !self.code.is_empty()
+    }
+
+    /// The value and the text of the action's button.
+    const fn button(&self) -> (&'static str, &'static str) {
+        match self.action {
+            Action::Tag => ("tag", "Tag"),
+            Action::Untag => ("untag", "Untag"),
+            Action::Enable => ("enable", "Enable"),
+            Action::Disable => ("disable", "Disable"),
+            Action::Delete => ("delete", "Delete"),
+        }
+    }
+
+    /// The codes of all links in the list, on all its pages.
+    async fn all_that_match(&self, api: &Api, session: &Session) -> Result<Vec<String>, Problem> {
+        let (filter, reader, mut codes) = (Filter::parse(&self.list)?, session.permit()?, IndexSet::new());
+        let mut cursor = Some(String::new());
+        while let Some(from) = cursor {
+            let found = filter.read(api, &reader, &from, MANY).await?;
+            let counted = found.links.iter().filter(|(link, _)| Some(link.created_at.get()) <= self.counted_at);
+            codes.extend(counted.map(|(link, _)| api.code_of(link.key, None)));
+            if codes.len() > MAX_SELECTED {
+                let most = number(MAX_SELECTED as u64);
+                let detail = format!("over {most} links match, so nothing was changed; narrow the list down first");
+                return Err(Problem::new(ProblemKind::InvalidField, detail));
+            }
+            cursor = found.next;
+        }
+        Ok(codes.into_iter().collect())
     }
 
     fn deletes(&self) -> bool {
@@ -130,7 +185,8 @@ impl ActionForm {
     fn back(&self, api: &Api) -> String {
         let base = api.settings.base_path();
         if let Some(page) = &self.single {
-            return format!("{base}/ui/links/{}", form_urlencoded::byte_serialize(page.as_bytes()).collect::<String>());
+            let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
+            return format!("{base}/ui/links/{page}/settings");
         }
         // The text comes from the browser, and not every character can be in an address.
         let list = form_urlencoded::parse(self.list.as_bytes());
@@ -189,7 +245,8 @@ impl ActionForm {
             return Err(Problem::field(ProblemKind::InvalidField, "tags", "type a tag first"));
         }
         let before = content.tags.iter().map(str::to_owned);
-        let mut tags: Vec<String> = before.filter(|tag| !given.iter().any(|given| given == tag.trim())).collect();
+        let mut tags: Vec<String> =
+            before.filter(|tag| !given.iter().any(|given| caseless(given) == caseless(tag))).collect();
         if self.action == Action::Tag {
             tags.extend(given);
         }

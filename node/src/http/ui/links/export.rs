@@ -12,21 +12,19 @@ use csv::{QuoteStyle, WriterBuilder};
 use futures_util::stream::{once, try_unfold};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
-use super::Filter;
+use super::filter::{Filter, MANY};
 use crate::domain::disabled::Disabled;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::redirect::RedirectOptions;
 use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::Problem;
-use crate::http::extract::{Query, unknown_key};
+use crate::http::extract::unknown_key;
 use crate::http::html::session::Session;
 use crate::http::routes::links::rules::RuleBody;
 use crate::http::spreadsheet::{safe, safe_url};
 use crate::http::state::Api;
 
-/// How many links are read at a time.
-const ROWS: usize = 1000;
 const HEADERS: [(HeaderName, &str); 4] = [
     (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
     (header::CONTENT_DISPOSITION, "attachment; filename=\"links.csv\""),
@@ -45,7 +43,7 @@ type Part = (Vec<u8>, Option<String>);
 pub(super) async fn download(
     State(api): State<Arc<Api>>,
     session: Session,
-    Query(filter): Query<Filter>,
+    filter: Filter,
     request: Parts,
 ) -> Result<Response, Problem> {
     let place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
@@ -71,7 +69,7 @@ fn cut_off(problem: &Problem) -> std::io::Error {
 }
 
 async fn read(api: &Api, session: &Session, filter: &Filter, cursor: &str, has_domains: bool) -> Result<Part, Problem> {
-    let found = filter.read(api, &session.permit()?, cursor, ROWS).await?;
+    let found = filter.read(api, &session.permit()?, cursor, MANY).await?;
     Ok((table(api, &found.links, has_domains), found.next))
 }
 

@@ -7,8 +7,8 @@ use crate::domain::statistics::report::Counts;
 use crate::domain::timestamp::UnixMs;
 use crate::http::html::format::number;
 
-/// The number of parts between the horizontal lines.
-const LINES: u64 = 4;
+/// The highest number of parts between the horizontal lines.
+const MAX_PARTS: u64 = 6;
 /// About how many bars have a label below them.
 const LABELS: usize = 5;
 
@@ -33,8 +33,9 @@ pub(in crate::http::ui) struct Bar {
     pub(in crate::http::ui) bots: String,
     /// Whether the interval isn't over yet.
     pub(in crate::http::ui) is_current: bool,
-    /// The position and width of the area that belongs to the interval, and of the bar in it.
-    pub(in crate::http::ui) area: [String; 2],
+    /// The class that keeps its tooltip within the chart.
+    pub(in crate::http::ui) side: &'static str,
+    /// The position and width of the bar.
     pub(in crate::http::ui) column: [String; 2],
     /// How far down the two parts of the bar begin, and how long they are.
     pub(in crate::http::ui) people_part: [String; 2],
@@ -48,15 +49,15 @@ impl Chart {
         let intervals: Vec<(&Zoned, &Counts)> = begun.zip(counts).collect();
         let (count, most) = (intervals.len(), intervals.iter().max_by_key(|(_, counts)| counts.people + counts.bots));
         let highest = most.map_or(0, |(_, counts)| counts.people + counts.bots);
-        let step = step(highest);
-        let all = LINES * step;
+        let (step, parts) = axis(highest);
+        let all = parts * step;
         let (wide, name) = (count.max(1) as u64, |start: &Zoned| name(start, interval));
         let bar = |(at, (start, counts)): (u64, &(&Zoned, &Counts))| Bar {
             name: name(start),
             people: number(counts.people),
             bots: number(counts.bots),
-            is_current: at + 1 == wide,
-            area: [percent(at, wide), percent(1, wide)],
+            is_current: at + 1 == wide && calendar.end().timestamp().as_millisecond() > now.get(),
+            side: ["early", "middle", "late"][usize::try_from(3 * at / wide).unwrap_or_default()],
             // The bar has 14 of 20 parts of its area, and 3 on each side.
             column: [percent(20 * at + 3, 20 * wide), percent(14, 20 * wide)],
             people_part: [percent(all - counts.people, all), percent(counts.people, all)],
@@ -65,15 +66,20 @@ impl Chart {
         let every = count.div_ceil(LABELS).max(1);
         let is_labelled = |at: &usize| (count - 1 - at).is_multiple_of(every);
         let label = |at: usize| {
-            let format = if interval == Interval::Hour { "%H:%M" } else { "%-d %b" };
+            let format = match interval {
+                Interval::Hour if count <= 49 => "%H:%M",
+                Interval::Month => "%b %Y",
+                Interval::Week if count > 53 => "%b %Y",
+                _ => "%-d %b",
+            };
             (percent(2 * at as u64 + 1, 2 * wide), intervals[at].0.strftime(format).to_string())
         };
         Self {
-            lines: (0..=LINES).map(|line| (percent(LINES - line, LINES), number(line * step))).collect(),
+            lines: (0..=parts).map(|line| (percent(parts - line, parts), number(line * step))).collect(),
             bars: (0..).zip(&intervals).map(bar).collect(),
             labels: (0..count).filter(is_labelled).map(label).collect(),
             summary: most.map_or_else(String::new, |(start, _)| {
-                format!("The most were {} on {}.", number(highest), name(start))
+                format!("The highest bar is {}, with {}.", name(start), number(highest))
             }),
         }
     }
@@ -82,17 +88,19 @@ impl Chart {
 fn name(start: &Zoned, interval: Interval) -> String {
     let format = match interval {
         Interval::Hour => "%-d %b, %H:%M",
-        Interval::Day => "%-d %b",
-        Interval::Week => "%-d %b and after",
+        Interval::Day => "%a %-d %b",
+        Interval::Week => "Week from %-d %b %Y",
+        Interval::Month => "%B %Y",
     };
     start.strftime(format).to_string()
 }
 
-/// The smallest distance between lines that is easy to read, so that the highest line is above `highest`.
-fn step(highest: u64) -> u64 {
+/// The smallest distance between lines that is easy to read, and how many such parts are needed to reach `highest`.
+fn axis(highest: u64) -> (u64, u64) {
     let powers = std::iter::successors(Some(1_u64), |power| power.checked_mul(10));
     let steps = powers.flat_map(|power| [power, 2 * power, 5 * power / 2, 5 * power]);
-    steps.take(64).find(|step| LINES * step >= highest).unwrap_or(highest)
+    let step = steps.take(64).find(|step| MAX_PARTS * step >= highest).unwrap_or(highest);
+    (step, highest.div_ceil(step).max(1))
 }
 
 fn percent(part: u64, whole: u64) -> String {
@@ -107,9 +115,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_highest_line_is_a_round_number_above_all_bars() {
-        let highest = [0, 4, 5, 9, 40, 41, 100, 936, 1001, 123_456].map(|highest| LINES * step(highest));
-        assert_eq!(highest, [4, 4, 8, 20, 40, 80, 100, 1000, 2000, 200_000]);
+    fn the_highest_line_is_a_round_number_just_above_all_bars() {
+        let top = |highest| axis(highest).0 * axis(highest).1;
+        assert_eq!([0, 4, 5, 9, 41, 100, 936, 1001, 123_456].map(top), [1, 4, 5, 10, 50, 100, 1000, 1200, 125_000]);
+        assert!((4..5000).all(|highest| highest <= top(highest) && 4 * highest >= 3 * top(highest)));
     }
 
     #[test]
@@ -121,10 +130,10 @@ mod tests {
         assert_eq!((chart.bars.len(), chart.lines.len(), chart.labels.len()), (10, 5, 5));
         assert_eq!(chart.labels[4], ("95.00%".to_owned(), "09:00".to_owned()));
         let bar = &chart.bars[2];
-        assert_eq!(bar.area, ["20.00%", "10.00%"]);
+        assert_eq!(bar.column, ["21.50%", "7.00%"]);
         assert_eq!(bar.people_part, ["25.00%", "75.00%"]);
         assert_eq!(bar.bots_part, ["0.00%", "25.00%"]);
         assert!(chart.bars[9].is_current && !bar.is_current);
-        assert_eq!(chart.summary, "The most were 4 on 25 Nov, 02:00.");
+        assert_eq!(chart.summary, "The highest bar is 25 Nov, 02:00, with 4.");
     }
 }

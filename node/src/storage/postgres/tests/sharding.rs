@@ -6,12 +6,13 @@ use super::database;
 use crate::storage::test_postgres::shared;
 
 /// The large tables and their shard keys.
-const SHARD_KEYS: [(&str, &str); 12] = [
+const SHARD_KEYS: [(&str, &str); 13] = [
     // A redirect computes the key from the code. What belongs to a link stays with it.
     ("links", "key"),
     ("click_totals", "key"),
     ("click_days", "key"),
     ("click_quarters", "key"),
+    ("click_leaders", "key"),
     ("link_search", "key"),
     ("link_history", "key"),
     ("link_bin", "key"),
@@ -25,7 +26,7 @@ const SHARD_KEYS: [(&str, &str); 12] = [
 ];
 
 /// The tables that would stay on one server: the first two are read in order, and the others are small.
-const NOT_SHARDED: [&str; 15] = [
+const NOT_SHARDED: [&str; 17] = [
     "changes",
     "search_queue",
     "owners",
@@ -35,6 +36,8 @@ const NOT_SHARDED: [&str; 15] = [
     "invitations",
     "domains",
     "short_domains",
+    "shared_statistics",
+    "team_colors",
     "reports",
     "audit_events",
     "audit_outcomes",

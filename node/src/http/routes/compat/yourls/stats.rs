@@ -81,7 +81,7 @@ async fn sorted(
 async fn newest(api: &Api, reader: &Permit<ReadLinks>, limit: usize) -> Result<Vec<(Link, u64)>, Problem> {
     let request = ListRequest {
         whose: Whose::Own,
-        tag: None,
+        tags: Vec::new(),
         search: None,
         domain: OnDomain::Any,
         deleted: false,
@@ -99,7 +99,7 @@ async fn newest(api: &Api, reader: &Permit<ReadLinks>, limit: usize) -> Result<V
 
 async fn totals(api: &Api, reader: &Permit<ReadLinks>) -> Result<Fields, Problem> {
     let clicks = api.stats.total(Visible::links(reader, Whose::Own, None)?).await?;
-    let links = api.lists.count(reader).await?;
+    let links = api.lists.count(reader, Whose::Own, 1_000_000).await?;
     Ok(Fields::default().with("total_links", links).with("total_clicks", clicks))
 }
 

@@ -1,4 +1,4 @@
-//! Draws a QR code as an image, in the middle of a quiet zone of at least four modules.
+//! Draws a QR code as an image, in the middle of a white quiet zone.
 
 use std::fmt::Write;
 
@@ -6,8 +6,8 @@ use png::{BitDepth, ColorType, Compression, EncodingError};
 use qrcode::types::QrError;
 use qrcode::{Color, EcLevel, QrCode};
 
-/// The free space that readers need on each side, in modules.
-const QUIET_ZONE: u32 = 4;
+use super::DEFAULT_MARGIN;
+use crate::domain::color::DarkColor;
 
 /// A QR code that can be drawn as an image.
 #[derive(Debug)]
@@ -16,6 +16,9 @@ pub(super) struct Drawing {
     width: u32,
     /// Whether each module is dark, row by row.
     modules: Vec<bool>,
+    color: DarkColor,
+    /// The quiet zone on each side, in modules.
+    margin: u32,
 }
 
 /// Why no image can be drawn.
@@ -52,12 +55,18 @@ impl Drawing {
         let code =
             QrCode::with_error_correction_level(text, level).map_err(|source| DrawingError::TooLong { source })?;
         let modules = code.to_colors().into_iter().map(|color| color == Color::Dark).collect();
-        Ok(Self { width: u32::try_from(code.width()).expect("a QR code has at most 177 modules"), modules })
+        let width = u32::try_from(code.width()).expect("a QR code has at most 177 modules");
+        Ok(Self { width, modules, color: DarkColor::default(), margin: DEFAULT_MARGIN })
+    }
+
+    /// The same in another colour, and with another quiet zone.
+    pub(super) fn with(self, color: DarkColor, margin: u32) -> Self {
+        Self { color, margin, ..self }
     }
 
     /// Modules on each side, with the quiet zone.
     const fn whole(&self) -> u32 {
-        self.width + 2 * QUIET_ZONE
+        self.width + 2 * self.margin
     }
 
     fn rows(&self) -> impl Iterator<Item = &[bool]> {
@@ -68,8 +77,8 @@ impl Drawing {
     pub(super) fn svg(&self, size: u32) -> String {
         let whole = self.whole();
         let mut dark = String::new();
-        for (row, y) in self.rows().zip(QUIET_ZONE..) {
-            let mut x = QUIET_ZONE;
+        for (row, y) in self.rows().zip(self.margin..) {
+            let mut x = self.margin;
             for run in row.chunk_by(|left, right| left == right) {
                 let length = u32::try_from(run.len()).expect("a run is no longer than its row");
                 if run[0] {
@@ -78,10 +87,12 @@ impl Drawing {
                 x += length;
             }
         }
+        let fill =
+            if self.color == DarkColor::default() { String::new() } else { format!(" fill=\"#{}\"", self.color) };
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{size}\" height=\"{size}\" \
              viewBox=\"0 0 {whole} {whole}\" shape-rendering=\"crispEdges\"><path fill=\"#fff\" \
-             d=\"M0 0h{whole}v{whole}H0z\"/><path d=\"{dark}\"/></svg>\n"
+             d=\"M0 0h{whole}v{whole}H0z\"/><path{fill} d=\"{dark}\"/></svg>\n"
         )
     }
 
@@ -109,14 +120,19 @@ impl Drawing {
             pixels.extend(line.repeat(scale as usize));
         }
         pixels.resize(blank.len() * size as usize, 0xFF);
-        encode(&pixels, size).map_err(|source| DrawingError::Encode { source })
+        encode(&pixels, size, self.color).map_err(|source| DrawingError::Encode { source })
     }
 }
 
-fn encode(pixels: &[u8], size: u32) -> Result<Vec<u8>, EncodingError> {
+fn encode(pixels: &[u8], size: u32, color: DarkColor) -> Result<Vec<u8>, EncodingError> {
     let mut image = Vec::new();
     let mut encoder = png::Encoder::new(&mut image, size, size);
-    encoder.set_color(ColorType::Grayscale);
+    if color == DarkColor::default() {
+        encoder.set_color(ColorType::Grayscale);
+    } else {
+        encoder.set_color(ColorType::Indexed);
+        encoder.set_palette([color.0, [0xFF; 3]].concat());
+    }
     encoder.set_depth(BitDepth::One);
     // Four times as fast for the largest image, which matters on a public port. The file is one or two kilobytes
     // larger.

@@ -60,6 +60,21 @@ pub(super) fn language(code: &str) -> &str {
     find(LANGUAGES, code)
 }
 
+/// The code of the country with this name, in any case. Any other text is returned as it is.
+pub(super) fn country_code(name: &str) -> &str {
+    code(COUNTRIES, name)
+}
+
+/// The same for a language.
+pub(super) fn language_code(name: &str) -> &str {
+    code(LANGUAGES, name)
+}
+
+fn code<'a>(names: &'static str, name: &'a str) -> &'a str {
+    let mut entries = names.split('|').filter_map(|entry| entry.split_once(' '));
+    entries.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or(name, |(code, _)| code)
+}
+
 /// The code itself if it has no name.
 fn find<'a>(names: &'static str, code: &'a str) -> &'a str {
     names.split('|').find_map(|entry| entry.strip_prefix(code)?.strip_prefix(' ')).unwrap_or(code)
@@ -73,6 +88,7 @@ mod tests {
     fn codes_have_names_and_unknown_ones_are_shown_as_they_are() {
         assert_eq!(["DE", "ZW", "AD", "??", ""].map(country), ["Germany", "Zimbabwe", "Andorra", "??", ""]);
         assert_eq!(["de", "fil", "zu", "x"].map(language), ["German", "Filipino", "Zulu", "x"]);
+        assert_eq!([country_code("united states"), language_code("German"), country_code("at")], ["US", "de", "at"]);
         assert!(COUNTRIES.split('|').chain(LANGUAGES.split('|')).all(|entry| entry.contains(' ')));
     }
 }

@@ -1,0 +1,54 @@
+//! The visitor's time zone. A script puts the browser's into a cookie. Without scripts, people choose one in a list.
+
+use std::convert::Infallible;
+use std::sync::LazyLock;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+
+use crate::domain::timestamp::UnixMs;
+use crate::http::sessions::cookies;
+
+const COOKIE: &str = "stint_zone";
+const REGIONS: [&str; 8] = ["Africa", "America", "Asia", "Atlantic", "Australia", "Europe", "Indian", "Pacific"];
+
+/// A time zone with a name. From a request, it is the browser's, or else UTC.
+#[derive(Clone, Debug)]
+pub(in crate::http) struct Zone(pub(in crate::http) TimeZone);
+
+impl Zone {
+    /// The zone with this name, or else this one.
+    pub(in crate::http) fn unless(&self, name: &str) -> Self {
+        Self(TimeZone::get(name).ok().filter(|zone| zone.iana_name().is_some()).unwrap_or_else(|| self.0.clone()))
+    }
+
+    pub(in crate::http) fn name(&self) -> &str {
+        self.0.iana_name().unwrap_or("UTC")
+    }
+
+    /// A moment as clocks show it there.
+    pub(in crate::http) fn at(&self, moment: UnixMs) -> Zoned {
+        Timestamp::from_millisecond(moment.get()).unwrap_or(Timestamp::MAX).to_zoned(self.0.clone())
+    }
+
+    /// The names of the other zones, for a list in which this one is chosen.
+    pub(in crate::http) fn others(&self) -> impl Iterator<Item = &'static String> {
+        static ALL: LazyLock<Vec<String>> = LazyLock::new(|| {
+            let is_place = |name: &String| name.split_once('/').is_some_and(|(region, _)| REGIONS.contains(&region));
+            let mut places: Vec<_> = jiff::tz::db().available().map(|name| name.to_string()).filter(is_place).collect();
+            places.sort_unstable();
+            ["UTC".to_owned()].into_iter().chain(places).collect()
+        });
+        ALL.iter().filter(|name| *name != self.name())
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Zone {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self(TimeZone::UTC).unless(cookies(&parts.headers, COOKIE).next().unwrap_or_default()))
+    }
+}

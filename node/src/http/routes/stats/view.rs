@@ -1,0 +1,209 @@
+//! Checks a request for statistics, and reads what it asks for.
+
+use std::collections::BTreeMap;
+
+use jiff::Zoned;
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+
+use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
+use crate::domain::on_domain::OnDomain;
+use crate::domain::permit::{Permit, ReadLinks, Whose};
+use crate::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
+use crate::domain::statistics::report::Report;
+use crate::domain::statistics::values::Kind;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::routes::links::list::{on_domain, whose};
+use crate::http::state::Api;
+use crate::service::lists::Among;
+use crate::service::stats::{Case, Comparison, Ranked, Selection, Top, Visible};
+
+const DEFAULT_DAYS: u16 = 30;
+const DEFAULT_LIMIT: usize = 10;
+const MAX_LIMIT: usize = 100;
+/// The groups that have the links and the tags with the most clicks.
+const LINKS: &str = Kind::Code.name();
+const TAGS: &str = "tag";
+
+/// Valid parameters.
+pub(in crate::http) struct StatsView {
+    calendar: Calendar,
+    pub(super) interval: Interval,
+    groups: Vec<Kind>,
+    /// Which of [`LINKS`] and [`TAGS`] are wanted.
+    tops: Vec<&'static str>,
+    limit: usize,
+    /// Whether all clicks of a tag's present links were asked for.
+    wants_current_links: bool,
+    pub(in crate::http) format: StatsFormat,
+}
+
+fn refused(detail: impl Into<String>) -> Problem {
+    Problem::new(ProblemKind::InvalidQuery, detail)
+}
+
+impl StatsParams {
+    /// The links that are meant.
+    async fn links(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<(Whose, OnDomain, Option<&str>), Problem> {
+        let (whose, domain) = (whose(self.owner.as_deref())?, on_domain(api, self.domain.as_deref()).await?);
+        let Some(tag) = &self.tag else { return Ok((whose, domain, None)) };
+        if domain != OnDomain::Any {
+            return Err(refused("there are no sums for a `tag` on a `domain`; use one of them"));
+        }
+        let tag = api.stats.spelling(reader, whose, tag).await?;
+        if whose == Whose::All {
+            return Err(refused("`tag` can't be used with `owner=all`; name one owner"));
+        }
+        Ok((whose, domain, Some(tag)))
+    }
+
+    /// Their total.
+    pub(super) async fn subject(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Visible, Problem> {
+        Ok(match self.links(api, reader).await? {
+            (.., Some(_)) if self.tagged == Some(Tagged::Now) => {
+                return Err(refused("`tagged=now` can't be watched; leave it out"));
+            }
+            (whose, OnDomain::Any, tag) => Visible::links(reader, whose, tag)?,
+            (whose, domain, _) => Visible::on_domain(reader, whose, domain)?,
+        })
+    }
+
+    /// Their clicks.
+    pub(super) async fn selection(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
+        let (whose, domain, tag) = self.links(api, reader).await?;
+        let among = Among::new(reader, whose, domain, tag.map(str::to_owned).into_iter().collect())?;
+        let sums = Selection::of_links(reader, among);
+        Ok(if self.tagged == Some(Tagged::Now) { api.ranks.with_current_links(sums).await? } else { sums })
+    }
+
+    /// Refuses parameters that select links.
+    pub(in crate::http) fn refuse_filters(&self) -> Result<(), Problem> {
+        if self.owner.is_some() || self.tag.is_some() || self.tagged.is_some() {
+            return Err(refused("`owner` and `tag` can only be used with `/api/v1/stats`"));
+        }
+        Ok(())
+    }
+
+    /// Refuses the parameter `domain`, unless it says which link is meant.
+    pub(super) fn refuse_domain(&self) -> Result<(), Problem> {
+        self.domain.as_ref().map_or(Ok(()), |_| Err(refused("`domain` can't be used here; each code says its host")))
+    }
+
+    /// Whether more is wanted than the clicks on each day.
+    pub(in crate::http) const fn wants_period(&self) -> bool {
+        self.interval.is_some() || self.group.is_some()
+    }
+
+    /// The period, divided into these intervals.
+    pub(in crate::http) fn calendar(&self, api: &Api, interval: Interval) -> Result<Calendar, Problem> {
+        let zone = TimeZone::get(self.tz.as_deref().unwrap_or("UTC"))
+            .map_err(|_| refused("`tz` must be the name of a time zone, such as Europe/Berlin or UTC"))?;
+        let date = |name: &str, text: &Option<String>| {
+            let wrong = |_| refused(format!("`{name}` must be a day, such as 2026-11-25"));
+            text.as_ref().map(|text| text.parse::<Date>().map_err(wrong)).transpose()
+        };
+        let last = date("until", &self.until)?.unwrap_or_else(|| api.stats.today(&zone));
+        let (max, why) =
+            if interval == Interval::Hour { (MAX_DAYS_BY_HOUR, " with `interval=hour`") } else { (MAX_DAYS, "") };
+        let calendar = match (date("from", &self.from)?, self.days) {
+            (Some(_), Some(_)) => return Err(refused("use either `from` or `days`")),
+            (Some(first), None) if (0..max.into()).contains(&(last - first).get_days()) => {
+                Calendar::between(&zone, first, last, interval)
+            }
+            (Some(_), None) => return Err(refused(format!("use `from` and `until` with 1 to {max} days{why}"))),
+            (None, Some(days)) if !(1..=max).contains(&days) => {
+                return Err(refused(format!("use `days` of 1 to {max}{why}")));
+            }
+            (None, days) => Calendar::new(&zone, last, days.unwrap_or(DEFAULT_DAYS), interval),
+        };
+        calendar.ok_or_else(|| refused("use days between the years 1970 and 9999"))
+    }
+
+    /// The period and what to show of it.
+    pub(in crate::http) fn view(&self, api: &Api) -> Result<StatsView, Problem> {
+        let interval = self.interval.map_or(Interval::Day, Interval::from);
+        let calendar = self.calendar(api, interval)?;
+        let limit = self.limit.unwrap_or(DEFAULT_LIMIT);
+        if !(1..=MAX_LIMIT).contains(&limit) {
+            return Err(refused(format!("use a `limit` of 1 to {MAX_LIMIT}")));
+        }
+        let names: Vec<&str> = self.group.iter().flat_map(|names| names.split(',')).map(str::trim).collect();
+        if names.iter().any(|name| *name != TAGS && Kind::ALL.iter().all(|kind| kind.name() != *name)) {
+            return Err(refused("`group` has an unknown name; see /docs for all groups"));
+        }
+        Ok(StatsView {
+            calendar,
+            interval,
+            groups: Kind::ALL.into_iter().filter(|kind| names.is_empty() || names.contains(&kind.name())).collect(),
+            tops: [LINKS, TAGS].into_iter().filter(|name| names.contains(name)).collect(),
+            limit,
+            wants_current_links: self.tagged == Some(Tagged::Now),
+            format: self.format.unwrap_or(StatsFormat::Json),
+        })
+    }
+}
+
+impl StatsView {
+    /// A table with everything about a period, with or without its tags.
+    pub(in crate::http) fn table(calendar: Calendar, interval: Interval, with_tags: bool) -> Self {
+        let (groups, tops) = (Kind::ALL.to_vec(), if with_tags { vec![LINKS, TAGS] } else { vec![LINKS] });
+        Self { calendar, interval, groups, tops, limit: MAX_LIMIT, wants_current_links: true, format: StatsFormat::Csv }
+    }
+
+    /// Reads the statistics.
+    pub(in crate::http) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
+        let (calendar, report) = (&self.calendar, api.stats.report(of, &self.calendar).await?);
+        let periods = Comparison { period: calendar.whole(), before: None };
+        let top = if self.tops.is_empty() { Top::default() } else { api.ranks.top(of, periods, Case::Exact).await? };
+        let intervals = calendar.starts().iter().zip(&report.intervals).map(|(start, counts)| IntervalStats {
+            start: rfc_3339(start),
+            people: counts.people,
+            bots: counts.bots,
+            visitors: counts.visitors,
+        });
+        Ok(StatsResponse {
+            from: calendar.starts().first().map_or_else(String::new, rfc_3339),
+            to: rfc_3339(calendar.end()),
+            time_zone: calendar.end().time_zone().iana_name().unwrap_or("UTC").to_owned(),
+            people: report.total.people,
+            bots: report.total.bots,
+            visitors: report.total.visitors,
+            intervals: intervals.collect(),
+            partial: (top.is_partial || (self.wants_current_links && of.has_sums_of_tag())).then_some(true),
+            groups: self.groups(api, &report, top),
+        })
+    }
+
+    fn groups(&self, api: &Api, report: &Report, top: Top) -> BTreeMap<String, Vec<ValueStats>> {
+        let value = |value, people| ValueStats { value, short_url: None, people };
+        let of_kind = |kind: &Kind| {
+            let ranking = report.values.ranking(*kind, self.limit);
+            let top = ranking.top.into_iter().map(|(text, people)| value(Some(text), people));
+            (kind.name(), top.chain((ranking.others > 0).then(|| value(None, ranking.others))).collect::<Vec<_>>())
+        };
+        let links = top.links.into_iter().take(self.limit).map(|Ranked { item: link, clicks, .. }| {
+            let code = api.code(&link);
+            ValueStats { short_url: Some(api.short_url(link.domain(), &code)), ..value(Some(code), clicks) }
+        });
+        let tags = top.tags.into_iter().take(self.limit).map(|tag| value(Some(tag.item), tag.clicks));
+        let tops =
+            [(LINKS, links.collect()), (TAGS, tags.collect())].into_iter().filter(|(name, _)| self.tops.contains(name));
+        let all = self.groups.iter().map(of_kind).chain(tops).filter(|(_, values)| !values.is_empty());
+        all.map(|(name, values)| (name.to_owned(), values)).collect()
+    }
+}
+
+impl From<StatsInterval> for Interval {
+    fn from(interval: StatsInterval) -> Self {
+        match interval {
+            StatsInterval::Hour => Self::Hour,
+            StatsInterval::Day => Self::Day,
+            StatsInterval::Week => Self::Week,
+            StatsInterval::Month => Self::Month,
+        }
+    }
+}
+
+fn rfc_3339(moment: &Zoned) -> String {
+    moment.timestamp().display_with_offset(moment.offset()).to_string()
+}

@@ -1,0 +1,236 @@
+//! `/ui/links/{code}/settings`: the form that changes a link, its QR code and its history. Operators also see whose link
+//! it is, and can hand it to another team.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use url::form_urlencoded::Serializer;
+
+use super::{Head, find_live, go};
+use crate::domain::access::OwnerId;
+use crate::domain::link::Link;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::{Name, Query};
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{CheckedForm, Session};
+use crate::http::html::zone::Zone;
+use crate::http::routes::links::wire::UpdateLinkRequest;
+use crate::http::routes::links::{find, refused};
+use crate::http::state::Api;
+use crate::http::ui::bin;
+use crate::http::ui::changes::{Event, events_after, label};
+use crate::http::ui::link_form::{Editor, LinkForm};
+use crate::http::ui::qr::Look;
+use crate::ports::link_store::Expected;
+use crate::service::links::{ChangeRequest, LinkError, LinkHistory};
+
+const SAVED: &str = "/settings#done";
+
+/// The template of the page.
+#[derive(Template)]
+#[template(path = "link_settings.html")]
+struct SettingsPage {
+    layout: Layout,
+    head: Head,
+    editor: Editor,
+    conflict: Option<Conflict>,
+    version: i64,
+    history: LinkHistory,
+    /// Whether the visitor may choose the colour of the link's team.
+    may_choose_color: bool,
+    /// For operators: the link's team, the other teams, and the one to which it couldn't be handed.
+    team: Option<String>,
+    other_teams: Vec<String>,
+    chosen_team: String,
+}
+
+/// Why a save or an action was refused: somebody else was faster.
+struct Conflict {
+    /// What they did.
+    events: Vec<Event>,
+    /// Whether the form has values that the visitor has typed.
+    has_edits: bool,
+    /// The labels of the fields that both have changed.
+    contested: String,
+}
+
+/// The version on which a refused action was based, as in the address of the page.
+#[derive(Deserialize)]
+pub(super) struct Seen {
+    seen: Option<i64>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct OwnerForm {
+    #[serde(default)]
+    owner: String,
+}
+
+/// Who looks at the page.
+struct Visit<'a> {
+    api: &'a Api,
+    session: &'a Session,
+    zone: Zone,
+}
+
+pub(super) async fn show(
+    State(api): State<Arc<Api>>,
+    session: Session,
+    zone: Zone,
+    Name(code): Name,
+    Query(look): Query<Look>,
+    Query(Seen { seen }): Query<Seen>,
+) -> Result<Response, Problem> {
+    let Some(link) = find_live(&api, &session, &code).await? else {
+        return bin::deleted(&api, &session, &code, false).await;
+    };
+    let mut shown = Visit { api: &api, session: &session, zone }.page(&link, None, &look).await?;
+    shown.conflict = seen.filter(|seen| *seen < link.version).map(|seen| shown.conflict_since(seen));
+    Ok(page(StatusCode::OK, &shown))
+}
+
+/// Changes the link. If a field can't be used, or somebody else has changed the link, the page says so, and keeps what
+/// the visitor has entered.
+pub(super) async fn save(
+    State(api): State<Arc<Api>>,
+    Name(code): Name,
+    CheckedForm { session, mut form }: CheckedForm<LinkForm>,
+) -> Result<Response, Problem> {
+    let writer = session.permit()?;
+    let Some(link) = find_live(&api, &session, &code).await? else {
+        return bin::deleted(&api, &session, &code, true).await;
+    };
+    // Pages of earlier releases have days in UTC.
+    let visit = Visit { api: &api, session: &session, zone: Zone(TimeZone::UTC).unless(&form.zone) };
+    let current = visit.form(&link);
+    form.complete(&current);
+    if form.version.is_some_and(|version| version != link.version) {
+        return visit.refuse_stale(&link, form).await;
+    }
+    if !form.more.is_empty() {
+        return Ok(page(StatusCode::OK, &visit.page(&link, Some(form), &Look::default()).await?));
+    }
+    let changed = match form.change(&current, &visit.zone).and_then(UpdateLinkRequest::validate) {
+        Ok(change) => {
+            let change = ChangeRequest { expected: Expected::version(link.version), ..change };
+            api.links.update(&code, change, &writer).await.map_err(|error| refused(error, writer.caller))
+        }
+        Err(problem) => Err(problem),
+    };
+    match changed {
+        Ok(link) => Ok(go(&api, &link, SAVED)),
+        Err(problem) if problem.kind() == ProblemKind::LinkChanged => {
+            visit.refuse_stale(&find(&api, &code, &session.permit()?).await?, form).await
+        }
+        Err(problem) => {
+            let (status, mut shown) = (problem.kind().status(), visit.page(&link, Some(form), &Look::default()).await?);
+            shown.editor.show(problem)?;
+            Ok(page(status, &shown))
+        }
+    }
+}
+
+/// Hands the link to another team.
+pub(super) async fn hand_over(
+    State(api): State<Arc<Api>>,
+    zone: Zone,
+    Name(code): Name,
+    CheckedForm { session, form }: CheckedForm<OwnerForm>,
+) -> Result<Response, Problem> {
+    let problem = match api.links.hand_over(&code, &form.owner, &session.permit()?).await {
+        Ok(link) => return Ok(go(&api, &link, SAVED)),
+        Err(error @ LinkError::HandOver(_)) => Problem::from(error),
+        Err(error) => return Err(error.into()),
+    };
+    let link = find(&api, &code, &session.permit()?).await?;
+    let mut shown = Visit { api: &api, session: &session, zone }.page(&link, None, &Look::default()).await?;
+    shown.editor.show(Problem::field(problem.kind(), "owner", problem.detail()))?;
+    Ok(page(problem.kind().status(), &SettingsPage { chosen_team: form.owner, ..shown }))
+}
+
+/// Makes a colour that of all the team's QR codes. The page says if it can't be used.
+pub(super) async fn choose_color(
+    State(api): State<Arc<Api>>,
+    Name(code): Name,
+    CheckedForm { session, form }: CheckedForm<Look>,
+) -> Result<Response, Problem> {
+    let (manager, link) = (session.permit()?, find(&api, &code, &session.permit()?).await?);
+    let Ok(color) = form.color.parse() else {
+        let look = Serializer::new(String::new()).append_pair("color", &form.color).finish();
+        return Ok(go(&api, &link, &format!("/settings?{look}#qr-code")));
+    };
+    api.people.choose_color(&manager, color).await?;
+    Ok(go(&api, &link, SAVED))
+}
+
+impl Visit<'_> {
+    fn form(&self, link: &Link) -> LinkForm {
+        LinkForm::of(self.api.code(link), link, &self.zone)
+    }
+
+    /// The page with what the visitor has typed, or else with the link's values.
+    async fn page(&self, link: &Link, typed: Option<LinkForm>, look: &Look) -> Result<SettingsPage, Problem> {
+        let Self { api, session, zone } = self;
+        let layout = Layout::new(api, Some(session), Section::Links);
+        let mut teams = if layout.is_admin { bin::team_names(api, session).await? } else { HashMap::new() };
+        let team = teams.remove(&link.owner);
+        teams.remove(&OwnerId::ANONYMOUS);
+        let mut other_teams: Vec<String> = teams.into_values().collect();
+        other_teams.sort_by_key(|name| name.to_lowercase());
+        let head = Head { is_for_settings: true, ..Head::load(api, session, link, look).await? };
+        let editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
+        Ok(SettingsPage {
+            may_choose_color: layout.manages_team && link.owner == session.identity.caller.owner,
+            layout,
+            editor: Editor { is_new: false, has_password: head.has_password, ..editor },
+            head,
+            conflict: None,
+            version: link.version,
+            history: api.links.history(&api.path_name(link), &session.permit()?).await?,
+            team,
+            other_teams,
+            chosen_team: String::new(),
+        })
+    }
+
+    /// Shows what has changed since the form was opened, and a form from which a save loses nobody's work.
+    async fn refuse_stale(&self, link: &Link, form: LinkForm) -> Result<Response, Problem> {
+        let (seen, current) = (form.version.unwrap_or(link.version - 1), self.form(link));
+        let (form, contested) = form.rebase(current.clone());
+        // The link already has all that the visitor wants, for example after a double click.
+        if form == current {
+            return Ok(go(self.api, link, SAVED));
+        }
+        let shown = self.page(link, Some(form), &Look::default()).await?;
+        let contested = contested.into_iter().map(|field| format!("“{}”", label(field))).collect::<Vec<_>>().join(", ");
+        let conflict = Some(Conflict { has_edits: true, contested, ..shown.conflict_since(seen) });
+        Ok(page(StatusCode::CONFLICT, &SettingsPage { conflict, ..shown }))
+    }
+}
+
+impl SettingsPage {
+    fn conflict_since(&self, version: i64) -> Conflict {
+        Conflict { events: events_after(version, &self.history), has_edits: false, contested: String::new() }
+    }
+
+    /// The history, unless it says only when the link was created, which the page shows anyway.
+    fn events(&self) -> Vec<Event> {
+        let is_plain = matches!(&self.history.entries[..], [created] if created.by.is_none());
+        if is_plain { Vec::new() } else { events_after(0, &self.history) }
+    }
+
+    fn is_chosen(&self, team: &str) -> bool {
+        self.chosen_team == team
+    }
+
+    /// Whether the visitor may enable the link.
+    fn can_enable(&self) -> bool {
+        self.head.disabled.as_ref().is_some_and(|disabled| self.layout.is_admin || !disabled.is_legal())
+    }
+}

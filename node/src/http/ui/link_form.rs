@@ -1,0 +1,245 @@
+//! The form that makes a link, and changes it later. It remembers what it showed, so that a save never undoes what
+//! somebody else has saved. `link_form.html` draws it, except for the target and the buttons.
+
+mod campaign;
+mod editor;
+mod rules;
+#[cfg(test)]
+mod tests;
+mod times;
+
+use serde::Deserialize;
+use sha2::{Digest as _, Sha256};
+
+pub(super) use self::editor::Editor;
+use self::times::Moment;
+use super::links::split_tags;
+use crate::domain::link::{Link, LinkContent};
+use crate::domain::redirect::RedirectOptions;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::html::zone::Zone;
+use crate::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
+
+/// The value that browsers send for a ticked box.
+const TICKED: &str = "on";
+
+/// The fields of the form. Boxes are sent only if they are ticked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(super) struct LinkForm {
+    /// The target, without the parameters that have their own fields.
+    pub(super) url: String,
+    /// The host of a short domain. Empty for the first one.
+    pub(super) domain: String,
+    pub(super) alias: String,
+    pub(super) title: String,
+    pub(super) tags: String,
+    pub(super) utm_campaign: String,
+    pub(super) utm_source: String,
+    pub(super) utm_medium: String,
+    pub(super) utm_term: String,
+    pub(super) utm_content: String,
+    /// The days and times are in this zone. Pages of earlier releases send neither it nor times.
+    pub(super) zone: String,
+    pub(super) valid_from: String,
+    pub(super) valid_time: String,
+    pub(super) expires_at: String,
+    pub(super) expires_time: String,
+    pub(super) max_visits: String,
+    pub(super) password: String,
+    pub(super) remove_password: String,
+    pub(super) forward_query: String,
+    pub(super) forward_path: String,
+    /// Each has one value for each row of rules. Rows without a target are left out when the form is saved.
+    pub(super) rule_url: Vec<String>,
+    pub(super) rule_devices: Vec<String>,
+    pub(super) rule_languages: Vec<String>,
+    pub(super) rule_countries: Vec<String>,
+    pub(super) rule_from: Vec<String>,
+    pub(super) rule_until: Vec<String>,
+    /// Not empty if the visitor only wants to see more fields.
+    pub(super) more: String,
+    /// The version of the link that the form showed. Pages of earlier releases don't send it.
+    pub(super) version: Option<i64>,
+    /// A hash of each value that it showed. The values themselves would double the size of the form.
+    pub(super) shown: String,
+}
+
+impl LinkForm {
+    /// The form with the current values of a link that has this name.
+    pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
+        let LinkContent { url, expires_at, limit, title, tags, disabled: _, options } = link.content_or_blank();
+        let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
+        let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
+        let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(url.as_str());
+        let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
+        let (expires_at, expires_time) = Moment::End.fields(*expires_at, zone);
+        let mut form = Self {
+            url,
+            alias,
+            title: title.as_ref().map_or_else(String::new, ToString::to_string),
+            tags: tags.iter().collect::<Vec<_>>().join(", "),
+            utm_campaign,
+            utm_source,
+            utm_medium,
+            utm_term,
+            utm_content,
+            zone: zone.name().to_owned(),
+            valid_from,
+            valid_time,
+            expires_at,
+            expires_time,
+            max_visits: limit.map_or_else(String::new, |limit| limit.max.to_string()),
+            forward_query: tick(*forward_query),
+            forward_path: tick(*forward_path),
+            version: Some(link.version),
+            ..Self::default()
+        };
+        form.set_rows(rules.iter().map(rules::Row::of).collect());
+        let of_rules = form.hash_of_rules();
+        form.shown =
+            form.values().into_iter().map(|(_, value)| hash(value)).chain([of_rules]).collect::<Vec<_>>().join(".");
+        form
+    }
+
+    /// The inputs that show one value of the link, with the names of the link's fields.
+    fn values(&mut self) -> Vec<(&'static str, &mut String)> {
+        let Self {
+            url,
+            alias,
+            title,
+            tags,
+            utm_campaign,
+            utm_source,
+            utm_medium,
+            utm_term,
+            utm_content,
+            valid_from,
+            valid_time,
+            expires_at,
+            expires_time,
+            max_visits,
+            forward_query,
+            forward_path,
+            domain: _,
+            zone: _,
+            password: _,
+            remove_password: _,
+            more: _,
+            version: _,
+            shown: _,
+            rule_url: _,
+            rule_devices: _,
+            rule_languages: _,
+            rule_countries: _,
+            rule_from: _,
+            rule_until: _,
+        } = self;
+        let mut values = vec![
+            ("url", url),
+            ("alias", alias),
+            ("title", title),
+            ("tags", tags),
+            ("expires_at", expires_at),
+            ("max_visits", max_visits),
+            ("valid_from", valid_from),
+            ("forward_query", forward_query),
+            ("forward_path", forward_path),
+            ("expires_at", expires_time),
+            ("valid_from", valid_time),
+        ];
+        values.extend([utm_campaign, utm_source, utm_medium, utm_term, utm_content].map(|value| ("Campaign", value)));
+        values
+    }
+
+    fn hash_of_rules(&self) -> String {
+        hash(&format!("{:?}", self.filled_rows()))
+    }
+
+    /// Takes from `current` what a page of an earlier release has no fields for.
+    pub(super) fn complete(&mut self, current: &Self) {
+        if self.zone.is_empty() && self.valid_from == current.valid_from {
+            self.valid_time.clone_from(&current.valid_time);
+        }
+        if self.zone.is_empty() && self.expires_at == current.expires_at {
+            self.expires_time.clone_from(&current.expires_time);
+        }
+        if self.rule_url.is_empty() {
+            self.set_rows(current.rows());
+        }
+    }
+
+    /// Moves what the visitor has edited into the form for a newer version. Also returns the fields in which that
+    /// replaces what somebody else has saved.
+    pub(super) fn rebase(mut self, mut newer: Self) -> (Self, Vec<&'static str>) {
+        let (shown, mut contested) = (std::mem::take(&mut self.shown), Vec::new());
+        let mut hashes = shown.split('.').chain(std::iter::repeat(""));
+        let mut is_edited = |field, typed: String, current: String| {
+            let shown = hashes.next().unwrap_or_default();
+            let is_edited = typed != shown && typed != current;
+            contested.extend((is_edited && current != shown && !contested.contains(&field)).then_some(field));
+            is_edited
+        };
+        for ((field, typed), (_, current)) in self.values().into_iter().zip(newer.values()) {
+            if is_edited(field, hash(typed), hash(current)) {
+                std::mem::swap(typed, current);
+            }
+        }
+        if is_edited("rules", self.hash_of_rules(), newer.hash_of_rules()) {
+            newer.set_rows(self.rows());
+        }
+        (Self { password: self.password, remove_password: self.remove_password, ..newer }, contested)
+    }
+
+    fn campaign(&self) -> [&str; 5] {
+        [&self.utm_campaign, &self.utm_source, &self.utm_medium, &self.utm_term, &self.utm_content].map(|it| it.trim())
+    }
+
+    /// The request for a new link.
+    pub(super) fn creation(&self, zone: &Zone) -> Result<CreateLinkRequest, Problem> {
+        let mut request = CreateLinkRequest::from_change(self.change(&Self::default(), zone)?);
+        request.domain = given(&self.domain);
+        Ok(request)
+    }
+
+    /// The fields that differ from `before`. The others stay as they are: a target has an order of parameters, and an
+    /// expiry has seconds and may have passed.
+    pub(super) fn change(&self, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
+        let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));
+        let toggled = |now: &str, before: &str| (now.is_empty() != before.is_empty()).then_some(Some(!now.is_empty()));
+        let moment = |moment: Moment, now: [&String; 2], before: [&String; 2]| {
+            (now != before).then(|| moment.read(now[0], now[1], zone)).transpose()
+        };
+        let whole = |text: String| text.parse::<u64>().map_err(|_| wrong("max_visits", "use a whole number"));
+        let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
+        let (start, end) = ([&self.valid_from, &self.valid_time], [&self.expires_at, &self.expires_time]);
+        Ok(UpdateLinkRequest {
+            url: has_other_target.then(|| Some(campaign::join(self.url.trim(), self.campaign()))),
+            title: changed(&self.title, &before.title),
+            tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
+            valid_from: moment(Moment::Start, start, [&before.valid_from, &before.valid_time])?,
+            expires_at: moment(Moment::End, end, [&before.expires_at, &before.expires_time])?,
+            max_visits: changed(&self.max_visits, &before.max_visits)
+                .map(|most| most.map(whole).transpose())
+                .transpose()?,
+            alias: changed(&self.alias, &before.alias).flatten(),
+            password: changed(&self.password, "").or_else(|| (!self.remove_password.is_empty()).then_some(None)),
+            forward_query: toggled(&self.forward_query, &before.forward_query),
+            forward_path: toggled(&self.forward_path, &before.forward_path),
+            disabled: None,
+            rules: (self.filled_rows() != before.filled_rows()).then(|| self.rules().map(Some)).transpose()?,
+        })
+    }
+}
+
+fn given(text: &str) -> Option<String> {
+    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+fn wrong(field: &str, advice: &str) -> Problem {
+    Problem::field(ProblemKind::InvalidField, field, advice)
+}
+
+fn hash(value: &str) -> String {
+    hex::encode(&Sha256::digest(value.trim())[..8])
+}

@@ -1,0 +1,119 @@
+//! The rows of the form that send some visitors to another target.
+
+use super::{LinkForm, given, wrong};
+use crate::domain::redirect::Rule;
+use crate::domain::timestamp::UnixMs;
+use crate::http::error::Problem;
+use crate::http::html::format::time;
+use crate::http::routes::links::rules::{MAX_RULES, RuleBody};
+use crate::http::ui::links::split_tags;
+use crate::http::ui::names::{country_code, language_code};
+
+const DEVICES: [(&str, &str); 11] = [
+    ("", "Any device"),
+    ("ios", "iPhone and iPad"),
+    ("android", "Android"),
+    ("phone", "Any phone"),
+    ("tablet", "Any tablet"),
+    ("computer", "Any computer"),
+    ("windows", "Windows"),
+    ("macos", "Mac"),
+    ("linux", "Linux"),
+    ("chromeos", "Chromebook"),
+    ("tv", "TV"),
+];
+
+/// One rule. Its lists are separated by commas.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::http::ui) struct Row {
+    pub(in crate::http::ui) url: String,
+    pub(in crate::http::ui) devices: String,
+    pub(in crate::http::ui) languages: String,
+    pub(in crate::http::ui) countries: String,
+    /// Only the API sets these. The form keeps them.
+    pub(in crate::http::ui) from: String,
+    pub(in crate::http::ui) until: String,
+}
+
+impl Row {
+    pub(in crate::http::ui) fn of(Rule { url, devices, languages, countries, from, until }: &Rule) -> Self {
+        let [devices, languages, countries] = [devices, languages, countries].map(|list| list.join(", "));
+        let [from, until] = [from, until].map(|moment| moment.map_or_else(String::new, |moment| moment.to_string()));
+        Self { url: url.to_string(), devices, languages, countries, from, until }
+    }
+
+    /// The devices to choose from, with their names. The row's own are always among them.
+    pub(in crate::http::ui) fn choices(&self) -> Vec<(&str, &str)> {
+        let own = DEVICES.iter().all(|(value, _)| *value != self.devices).then_some((&*self.devices, &*self.devices));
+        DEVICES.into_iter().chain(own).collect()
+    }
+
+    /// When it applies, if not always.
+    pub(in crate::http::ui) fn when(&self) -> String {
+        let words = |(word, at): (&str, &String)| Some(format!("{word} {}", time(at.parse::<UnixMs>().ok()?)));
+        [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
+    }
+
+    fn has_conditions(&self) -> bool {
+        [&self.devices, &self.languages, &self.countries, &self.from, &self.until].iter().any(|it| !it.is_empty())
+    }
+}
+
+impl LinkForm {
+    pub(super) fn rows(&self) -> Vec<Row> {
+        let row = |at: usize| {
+            let cell = |column: &[String]| column.get(at).map_or("", |cell| cell.trim()).to_owned();
+            Row {
+                url: cell(&self.rule_url),
+                devices: cell(&self.rule_devices),
+                languages: cell(&self.rule_languages),
+                countries: cell(&self.rule_countries),
+                from: cell(&self.rule_from),
+                until: cell(&self.rule_until),
+            }
+        };
+        // One more than allowed, so that the link's own limit refuses the form.
+        (0..self.rule_url.len().min(MAX_RULES + 1)).map(row).collect()
+    }
+
+    pub(super) fn filled_rows(&self) -> Vec<Row> {
+        self.rows().into_iter().filter(|row| !row.url.is_empty()).collect()
+    }
+
+    pub(super) fn set_rows(&mut self, rows: Vec<Row>) {
+        (self.rule_url, self.rule_devices, self.rule_languages, self.rule_countries, self.rule_from, self.rule_until) =
+            rows.into_iter()
+                .map(|row| (row.url, row.devices, row.languages, row.countries, row.from, row.until))
+                .collect();
+    }
+
+    /// The rows to show: those with a target in their order, and some empty ones to fill in.
+    pub(super) fn offered_rows(&self) -> Vec<Row> {
+        let is_begun = |row: &Row| row.url.is_empty() && !(row.languages.is_empty() && row.countries.is_empty());
+        let mut rows = self.filled_rows();
+        rows.extend(self.rows().into_iter().filter(is_begun));
+        let phones = ["ios", "android"].into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
+        let empty: Vec<_> = phones.chain(["", ""]).map(|it| Row { devices: it.to_owned(), ..Row::default() }).collect();
+        rows.extend(empty.into_iter().take(MAX_RULES.saturating_sub(rows.len())));
+        rows
+    }
+
+    pub(super) fn rules(&self) -> Result<Vec<RuleBody>, Problem> {
+        let rule = |(index, row): (usize, Row)| {
+            if !row.has_conditions() {
+                return Err(wrong(&format!("rules[{index}].devices"), "choose a device, a language or a country"));
+            }
+            let codes =
+                |list: &str, code: fn(&str) -> &str| split_tags(list).iter().map(|it| code(it).to_owned()).collect();
+            Ok(RuleBody {
+                devices: split_tags(&row.devices),
+                languages: codes(&row.languages, language_code),
+                countries: codes(&row.countries, country_code),
+                from: given(&row.from),
+                until: given(&row.until),
+                url: row.url,
+            })
+        };
+        self.filled_rows().into_iter().enumerate().map(rule).collect()
+    }
+}

@@ -1,0 +1,100 @@
+//! What the form asks for.
+
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use stint_idgen::Key;
+
+use super::*;
+use crate::domain::access::OwnerId;
+use crate::domain::short_domain::Place;
+use crate::domain::sparse::Sparse;
+use crate::domain::timestamp::UnixMs;
+
+fn berlin() -> Zone {
+    Zone(TimeZone::get("Europe/Berlin").unwrap())
+}
+
+fn form_of(content: LinkContent) -> LinkForm {
+    let (key, owner, naming, place) = (Key::new(1).unwrap(), OwnerId(1), Sparse::default(), Place::default());
+    let link =
+        Link { key, alias: None, owner, version: 1, created_at: UnixMs::MAX, content: Some(content), naming, place };
+    LinkForm::of("sale".to_owned(), &link, &berlin())
+}
+
+fn created(fields: &str) -> Value {
+    let form: LinkForm = serde_html_form::from_str(fields).unwrap();
+    serde_json::to_value(form.creation(&berlin()).unwrap()).unwrap()
+}
+
+/// A field that the browser doesn't send counts as emptied, so saving the form would remove its value.
+#[test]
+fn the_page_has_an_input_for_every_field_of_the_form() {
+    let page = concat!(
+        include_str!("../../../../templates/link_form.html"),
+        include_str!("../../../../templates/link_settings.html")
+    );
+    for (field, _) in format!("{:#?}", LinkForm::default()).lines().filter_map(|line| line.trim().split_once(':')) {
+        assert!(page.contains(&format!("\"{field}\"")), "there is no input for `{field}`");
+    }
+}
+
+#[test]
+fn only_fields_that_were_edited_are_changed() {
+    let before = form_of(LinkContent::example());
+    let mut shown = before.clone();
+    shown.set_rows(before.offered_rows());
+    let same = shown.change(&before, &berlin()).unwrap();
+    assert_eq!(format!("{same:?}"), format!("{:?}", UpdateLinkRequest::default()));
+    let (title, tags, max_visits) = (String::new(), "b,c ,".to_owned(), "9".to_owned());
+    let changed = LinkForm { title, tags, max_visits, ..before.clone() }.change(&before, &berlin()).unwrap();
+    assert_eq!((changed.title, changed.max_visits), (Some(None), Some(Some(9))));
+    assert_eq!(changed.tags, Some(Some(vec!["b".to_owned(), "c".to_owned()])));
+    let emptied = LinkForm { expires_at: String::new(), expires_time: String::new(), ..before.clone() };
+    assert_eq!(emptied.change(&before, &berlin()).unwrap().expires_at, Some(None));
+    let wrong = LinkForm { max_visits: "many".to_owned(), ..before.clone() }.change(&before, &berlin()).unwrap_err();
+    assert_eq!(wrong.invalid_field(), Some("max_visits"));
+}
+
+#[test]
+fn times_are_in_the_visitors_zone_and_a_day_without_one_is_whole() {
+    let timed = created("url=a.example&valid_from=2030-07-01&valid_time=09:30&expires_at=2030-12-24");
+    assert_eq!([&timed["valid_from"], &timed["expires_at"]], ["2030-07-01T07:30:00.000Z", "2030-12-24T22:59:59.999Z"]);
+    let end = |text: &str| Moment::End.fields(text.parse().ok(), &berlin());
+    assert_eq!(end("2030-12-24T22:59:59.999Z"), ("2030-12-24".to_owned(), String::new()));
+    assert_eq!(end("2030-12-24T23:15:07Z"), ("2030-12-25".to_owned(), "00:15".to_owned()));
+    assert_eq!(Moment::End.read("", "10:00", &berlin()).unwrap_err().invalid_field(), Some("expires_at"));
+}
+
+#[test]
+fn the_campaign_builder_changes_nothing_else_in_a_target() {
+    let (rest, values) =
+        campaign::split("https://a.example/?x=%2f+&utm_source=news+letter&utm_term=%FF#top?utm_medium=x");
+    assert_eq!(
+        (&*rest, &*values.join("|")),
+        ("https://a.example/?x=%2f+&utm_term=%FF#top?utm_medium=x", "|news letter|||")
+    );
+    let joined = campaign::join("https://a.example/?utm_campaign=old&x=%2f#top", ["Früh & spät", "", "", "", ""]);
+    assert_eq!(joined, "https://a.example/?x=%2f&utm_campaign=Fr%C3%BCh%20%26%20sp%C3%A4t#top");
+    assert_eq!(campaign::split(&joined).1[0], "Früh & spät");
+    assert_eq!(campaign::split("https://a.example/?&").0, "https://a.example/?&");
+}
+
+#[test]
+fn rows_without_a_target_are_left_out_and_names_become_codes() {
+    let rows = "rule_url=&rule_devices=ios&rule_languages=&rule_url=b.example&rule_devices=&rule_languages=German,+fr";
+    assert_eq!(
+        created(&format!("url=a.example&{rows}"))["rules"],
+        json!([{ "url": "b.example", "languages": ["de", "fr"] }])
+    );
+    assert_eq!(created("url=a.example&rule_url=&rule_devices=ios&tags=+"), created("url=a.example"));
+}
+
+#[test]
+fn a_stale_form_keeps_the_rules_that_somebody_else_has_saved() {
+    let mut opened = form_of(LinkContent::new(LinkContent::example().url));
+    opened.title = "Mine".to_owned();
+    let newer = form_of(LinkContent { title: None, ..LinkContent::example() });
+    let (merged, contested) = opened.rebase(newer.clone());
+    assert!(!newer.rows().is_empty() && contested.is_empty(), "{contested:?}");
+    assert_eq!((merged.rows(), &*merged.title), (newer.rows(), "Mine"));
+}

@@ -1,0 +1,66 @@
+//! A link as pages offer it for use: its short URL, and its QR code in the team's colour.
+
+use serde::Deserialize;
+
+use super::links::obstacle;
+use crate::domain::color::DarkColor;
+use crate::domain::link::{Link, LinkState};
+use crate::domain::timestamp::UnixMs;
+use crate::http::error::Problem;
+use crate::http::html::format::{sentence, without_scheme};
+use crate::http::routes::links::qr::{DEFAULT_MARGIN, MAX_MARGIN};
+use crate::http::state::Api;
+
+pub(super) struct ShortLink {
+    /// The name in the addresses of pages.
+    pub(super) code: String,
+    pub(super) url: String,
+    /// The URL as people write it.
+    pub(super) short: String,
+    pub(super) qr: QrCode,
+}
+
+pub(super) struct QrCode {
+    /// Whether the API draws it: visitors can open the link, now or once it has started.
+    pub(super) is_ready: bool,
+    /// The address of the image. It has a query.
+    pub(super) image: String,
+    pub(super) color: DarkColor,
+    pub(super) margin: u32,
+    /// Why the chosen colour isn't used.
+    pub(super) error: Option<String>,
+}
+
+/// The look that the visitor has chosen. An empty field is the same as none.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Look {
+    pub(super) color: String,
+    pub(super) margin: String,
+}
+
+impl ShortLink {
+    pub(super) async fn new(api: &Api, link: &Link) -> Result<Self, Problem> {
+        Self::with(api, link, &Look::default()).await
+    }
+
+    pub(super) async fn with(api: &Api, link: &Link, look: &Look) -> Result<Self, Problem> {
+        let chosen = (!look.color.is_empty()).then(|| look.color.parse::<DarkColor>());
+        let color = match chosen {
+            Some(Ok(color)) => color,
+            _ => api.people.color_of(link.owner).await?.or(api.settings.brand.color).unwrap_or_default(),
+        };
+        let margin = look.margin.parse().map_or(DEFAULT_MARGIN, |margin: u32| margin.min(MAX_MARGIN));
+        let (code, url) = (api.path_name(link), api.short_url(link.domain(), &api.code(link)));
+        let now = UnixMs::from_clock(api.clock.unix_ms());
+        let is_scheduled = matches!(link.state_at(now), LinkState::Scheduled(_)) && !api.targets.blocks(link);
+        let qr = QrCode {
+            is_ready: is_scheduled || obstacle(api, link, now).is_none(),
+            image: format!("{}/api/v1/links/{code}/qr?color={color}&margin={margin}", api.settings.base_path()),
+            color,
+            margin,
+            error: chosen.and_then(Result::err).map(|error| sentence(&error.to_string())),
+        };
+        Ok(Self { short: without_scheme(&url).to_owned(), code, url, qr })
+    }
+}

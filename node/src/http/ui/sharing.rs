@@ -1,0 +1,135 @@
+//! `/ui/shared`: statistics that everybody with their address can see. `sharing.html` has the form for that.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::{HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use serde::Deserialize;
+use url::form_urlencoded::byte_serialize;
+
+use super::statistics::{Audience, Statistics, StatisticsQuery};
+use crate::domain::label::Tags;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::Query;
+use crate::http::html::format::without_scheme;
+use crate::http::html::layout::{Layout, Section, page};
+use crate::http::html::session::{CheckedForm, Session};
+use crate::http::html::zone::Zone;
+use crate::http::limits::Sender;
+use crate::http::routes::follow::admit;
+use crate::http::routes::links::find;
+use crate::http::state::Api;
+use crate::service::shared_stats::Shown;
+
+/// The routes of these pages.
+pub(super) fn routes() -> Router<Arc<Api>> {
+    Router::new().route("/ui/shared", post(change)).route("/ui/shared/{secret}", get(show))
+}
+
+/// Whether statistics are shared.
+pub(super) struct Sharing {
+    /// The field of the form that names them, and its value.
+    pub(super) field: (&'static str, String),
+    pub(super) url: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ShareForm {
+    /// `share` or `stop`.
+    #[serde(rename = "do")]
+    action: String,
+    link: String,
+    tag: String,
+}
+
+/// The template of the page that is shared.
+#[derive(Template)]
+#[template(path = "shared.html")]
+struct SharedPage {
+    layout: Layout,
+    name: String,
+    statistics: Statistics,
+}
+
+impl Sharing {
+    /// `None` if the visitor may not share anything.
+    pub(super) async fn load(api: &Api, session: &Session, what: &Shown) -> Result<Option<Self>, Problem> {
+        let Ok(writer) = session.permit() else { return Ok(None) };
+        let secret = api.shared_stats.secret(&writer, what).await?;
+        let field = match what {
+            Shown::Link(link) => ("link", api.path_name(link)),
+            Shown::Tag(tag) => ("tag", tag.clone()),
+        };
+        Ok(Some(Self { field, url: secret.map(|secret| format!("{}/ui/shared/{secret}", api.settings.public_url)) }))
+    }
+}
+
+/// The name and the page of everything that the visitor's team shares, if they may change that.
+pub(super) async fn of_team(api: &Api, session: &Session) -> Result<Vec<(String, String)>, Problem> {
+    let Ok(writer) = session.permit() else { return Ok(Vec::new()) };
+    Ok(api.shared_stats.of_team(&writer).await?.iter().map(|what| (name(api, what), own_page(api, what))).collect())
+}
+
+fn name(api: &Api, what: &Shown) -> String {
+    match what {
+        Shown::Link(link) => without_scheme(&api.short_url(link.domain(), &api.code(link))).to_owned(),
+        Shown::Tag(tag) => format!("links with the tag “{tag}”"),
+    }
+}
+
+/// Where the team sees these statistics, and their form.
+fn own_page(api: &Api, what: &Shown) -> String {
+    let page = match what {
+        Shown::Link(link) => format!("links/{}", api.path_name(link)),
+        Shown::Tag(tag) => format!("statistics?tag={}", byte_serialize(tag.as_bytes()).collect::<String>()),
+    };
+    format!("{}/ui/{page}#share", api.settings.base_path())
+}
+
+async fn change(
+    State(api): State<Arc<Api>>,
+    CheckedForm { session, form }: CheckedForm<ShareForm>,
+) -> Result<Response, Problem> {
+    let writer = session.permit()?;
+    let what = if form.link.is_empty() {
+        Tags::parse(&[&form.tag])
+            .map_err(|error| Problem::field(ProblemKind::InvalidField, "tag", error.to_string()))?;
+        Shown::Tag(form.tag)
+    } else {
+        Shown::Link(find(&api, &form.link, &session.permit()?).await?.into())
+    };
+    api.shared_stats.set(&writer, &what, form.action == "share").await?;
+    Ok(Redirect::to(&own_page(&api, &what)).into_response())
+}
+
+async fn show(
+    State(api): State<Arc<Api>>,
+    sender: Option<Extension<Sender>>,
+    secret: Result<Path<String>, PathRejection>,
+    zone: Zone,
+    Query(query): Query<StatisticsQuery>,
+) -> Result<Response, Problem> {
+    admit(&api, sender).await?;
+    let secret = secret.map_or_else(|_| String::new(), |secret| secret.0);
+    let Some((what, selection)) = api.shared_stats.open(&secret).await? else {
+        let detail = "these statistics aren't shared any more, or the address is incomplete";
+        return Err(Problem::new(ProblemKind::NotFound, detail).guessed());
+    };
+    let mut response = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Public).await? {
+        Ok(statistics) => {
+            let layout = Layout::new(&api, None, Section::None);
+            page(StatusCode::OK, &SharedPage { layout, name: name(&api, &what), statistics })
+        }
+        Err(file) => file,
+    };
+    response.headers_mut().insert("x-robots-tag", HeaderValue::from_static("noindex"));
+    // Otherwise a proxy would log the secret with each style and image.
+    response.headers_mut().insert("referrer-policy", HeaderValue::from_static("strict-origin"));
+    Ok(response)
+}

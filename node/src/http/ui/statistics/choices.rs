@@ -1,0 +1,180 @@
+//! What the address of a page with statistics says: the period, the size of the bars, and which links are meant.
+
+use jiff::Span;
+use jiff::civil::Date;
+use serde::Deserialize;
+use url::form_urlencoded::Serializer;
+
+use crate::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
+use crate::domain::statistics::period::Day;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::html::zone::Zone;
+use crate::http::state::Api;
+
+const ALL: &str = "all";
+/// The periods that can be chosen: their names in addresses and on the page, and their days.
+const PERIODS: [(&str, &str, u16); 5] =
+    [("today", "Today", 1), ("7d", "7 days", 7), ("30d", "30 days", 30), ("year", "Year", 365), (ALL, "All", MAX_DAYS)];
+const DEFAULT: (&str, &str, u16) = PERIODS[2];
+/// The sizes of bars: their names, for how many days they can be chosen, and up to how many they are the default.
+const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
+    (Interval::Hour, "Hours", [1, MAX_DAYS_BY_HOUR as i32], 2),
+    (Interval::Day, "Days", [1, 400], 92),
+    (Interval::Week, "Weeks", [7, MAX_DAYS as i32], 400),
+    (Interval::Month, "Months", [28, MAX_DAYS as i32], MAX_DAYS as i32),
+];
+
+/// What to show, as in the address of the page. An empty field is the same as none, and unknown choices are ignored.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(in crate::http::ui) struct StatisticsQuery {
+    period: String,
+    /// The first and the last day. They come before `period`.
+    from: String,
+    until: String,
+    /// `hour`, `day`, `week` or `month`.
+    by: String,
+    /// The time zone, if it isn't the browser's.
+    pub(in crate::http::ui) tz: String,
+    /// The list that shows all its rows.
+    pub(super) all: String,
+    /// `csv` for a file.
+    pub(super) format: String,
+    pub(in crate::http::ui) campaign: String,
+    /// Only links with this tag.
+    pub(in crate::http::ui) tag: String,
+    /// Only links on the domain with this host. There are no sums for a tag on a domain, so a tag comes first.
+    pub(in crate::http::ui) domain: String,
+    /// `all` shows the links of all owners to an admin.
+    pub(in crate::http::ui) owner: String,
+}
+
+/// The days that are shown.
+#[derive(Debug)]
+pub(in crate::http::ui) struct Period {
+    pub(in crate::http::ui) calendar: Calendar,
+    /// As many days before them, unless all are shown.
+    pub(in crate::http::ui) before: Option<Calendar>,
+    pub(in crate::http::ui) interval: Interval,
+    pub(in crate::http::ui) zone: Zone,
+    /// Why the dates in the address aren't used.
+    pub(in crate::http::ui) error: Option<&'static str>,
+}
+
+/// A choice of how the clicks are shown.
+#[derive(Debug)]
+pub(in crate::http::ui) struct View {
+    pub(in crate::http::ui) title: &'static str,
+    pub(in crate::http::ui) address: String,
+    pub(in crate::http::ui) is_current: bool,
+}
+
+impl StatisticsQuery {
+    pub(super) fn campaign(&self) -> Option<&str> {
+        Some(self.campaign.trim()).filter(|name| !name.is_empty())
+    }
+
+    pub(in crate::http::ui) const fn has_dates(&self) -> bool {
+        !self.from.is_empty() || !self.until.is_empty()
+    }
+
+    pub(super) fn wants_all(&self) -> bool {
+        self.period == ALL && !self.has_dates()
+    }
+
+    fn preset(&self) -> (&'static str, &'static str, u16) {
+        PERIODS.into_iter().find(|(name, ..)| *name == self.period).unwrap_or(DEFAULT)
+    }
+
+    /// The days and bars that were chosen. "All" begins with `first_day`.
+    pub(super) fn period(&self, api: &Api, own: &Zone, first_day: Option<Day>) -> Result<Period, Problem> {
+        let zone = own.unless(&self.tz);
+        let today = api.stats.today(&zone.0);
+        let earliest = today.saturating_sub(Span::new().days(self.preset().2 - 1));
+        let began = first_day.map_or(today, |day| zone.at(day.midnight()).date());
+        let preset = (if self.wants_all() { began.clamp(earliest, today) } else { earliest }, today);
+        let dates = self.has_dates().then(|| self.dates(today));
+        let (first, last) = dates.and_then(Result::ok).unwrap_or(preset);
+        let days = (last - first).get_days() + 1;
+        let chosen =
+            BARS.into_iter().find(|(it, _, [least, most], _)| it.name() == self.by && (*least..=*most).contains(&days));
+        let interval =
+            chosen.or_else(|| BARS.into_iter().find(|bars| days <= bars.3)).map_or(Interval::Month, |bars| bars.0);
+        let calendar = Calendar::between(&zone.0, first, last, interval)
+            .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
+        let before = calendar.before().filter(|_| !self.wants_all());
+        Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err) })
+    }
+
+    fn dates(&self, today: Date) -> Result<(Date, Date), &'static str> {
+        let date = |text: &str| text.parse::<Date>().ok().filter(|date| (1971..9999).contains(&date.year()));
+        let last = if self.until.is_empty() { Some(today) } else { date(&self.until) };
+        let (first, last) = date(&self.from).zip(last).ok_or("Choose the first and the last day.")?;
+        match (last - first).get_days() {
+            ..0 => Err("The first day must not be after the last one."),
+            days if days >= MAX_DAYS.into() => Err("Choose at most ten years."),
+            _ => Ok((first, last)),
+        }
+    }
+
+    /// The choices in the address, except for these.
+    pub(in crate::http::ui) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
+        let Self { period, from, until, by, tz, all: _, format: _, campaign, tag, domain, owner } = self;
+        let of_time = [("period", period), ("from", from), ("until", until), ("by", by), ("tz", tz)];
+        let of_links = [("campaign", campaign), ("tag", tag), ("domain", domain), ("owner", owner)];
+        let all = of_time.into_iter().chain(of_links).map(|(name, value)| (name, value.as_str()));
+        all.filter(|(name, value)| !value.is_empty() && !names.contains(name)).collect()
+    }
+
+    /// A query with the same choices, except for these. An empty value removes a choice.
+    pub(in crate::http::ui) fn with(&self, changes: &[(&str, &str)]) -> String {
+        let names: Vec<&str> = changes.iter().map(|(name, _)| *name).collect();
+        let mut pairs = Serializer::for_suffix("?".to_owned(), 1);
+        pairs.extend_pairs(self.without(&names)).extend_pairs(changes.iter().filter(|(_, value)| !value.is_empty()));
+        pairs.finish()
+    }
+
+    pub(super) fn periods(&self) -> Vec<View> {
+        let view = |(name, title, _)| View {
+            title,
+            address: self.with(&[("period", name), ("from", ""), ("until", "")]),
+            is_current: name == self.preset().0 && !self.has_dates(),
+        };
+        PERIODS.map(view).into()
+    }
+
+    /// The sizes of bars that suit the period.
+    pub(super) fn bars(&self, period: &Period) -> Vec<View> {
+        let days = (period.calendar.last_date() - period.calendar.first_date()).get_days() + 1;
+        let view = |(interval, title, ..): (Interval, _, _, _)| View {
+            title,
+            address: self.with(&[("by", interval.name())]) + "#over-time",
+            is_current: interval == period.interval,
+        };
+        BARS.into_iter().filter(|(_, _, [least, most], _)| (*least..=*most).contains(&days)).map(view).collect()
+    }
+}
+
+impl Period {
+    /// Such as `20 to 26 December 2026`.
+    pub(in crate::http::ui) fn words(&self) -> String {
+        in_words(&self.calendar)
+    }
+
+    /// The same for the period before.
+    pub(in crate::http::ui) fn words_before(&self) -> Option<String> {
+        self.before.as_ref().map(in_words)
+    }
+}
+
+fn in_words(days: &Calendar) -> String {
+    let (first, last) = (days.first_date(), days.last_date());
+    let end = last.strftime("%-d %B %Y");
+    let format = match (first.year() == last.year(), first.month() == last.month()) {
+        _ if first == last => return end.to_string(),
+        (true, true) => "%-d",
+        (true, false) => "%-d %B",
+        (false, _) => "%-d %B %Y",
+    };
+    format!("{} to {end}", first.strftime(format))
+}

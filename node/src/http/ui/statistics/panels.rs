@@ -1,0 +1,126 @@
+//! Who clicked: the most frequent sources, countries, browsers and so on.
+
+use std::cmp::Reverse;
+
+use indexmap::IndexMap;
+
+use super::StatisticsQuery;
+use super::sources::source;
+use crate::domain::label::caseless;
+use crate::domain::statistics::report::Report;
+use crate::domain::statistics::values::{Kind, Ranking, Values};
+use crate::http::html::format::number;
+use crate::http::ui::names;
+
+/// How many rows a list shows at first.
+pub(super) const ROWS: usize = 5;
+/// How many it shows at most.
+pub(super) const ALL_ROWS: usize = 100;
+const PANELS: [(Kind, &str, &str); 11] = [
+    (Kind::Code, "Codes that don’t exist", "Code"),
+    (Kind::Referrer, "Came from", "Site"),
+    (Kind::Country, "Countries", "Country"),
+    (Kind::Language, "Languages", "Language"),
+    (Kind::Browser, "Browsers", "Browser"),
+    (Kind::System, "Systems", "System"),
+    (Kind::Device, "Devices", "Device"),
+    (Kind::UtmSource, "Campaign sources", "utm_source"),
+    (Kind::UtmMedium, "Campaign media", "utm_medium"),
+    (Kind::UtmTerm, "Campaign terms", "utm_term"),
+    (Kind::UtmContent, "Campaign contents", "utm_content"),
+];
+
+/// The most frequent values of a kind.
+#[derive(Debug)]
+pub(in crate::http::ui) struct Panel {
+    pub(in crate::http::ui) name: &'static str,
+    pub(in crate::http::ui) title: &'static str,
+    /// What the values are.
+    pub(in crate::http::ui) column: &'static str,
+    pub(in crate::http::ui) rows: Vec<Row>,
+    /// How many there are, and the address that shows them, unless all are shown.
+    pub(in crate::http::ui) more: Option<(usize, String)>,
+}
+
+#[derive(Debug)]
+pub(in crate::http::ui) struct Row {
+    /// The parts between dots, where a long name can be broken.
+    pub(in crate::http::ui) name: Vec<String>,
+    pub(in crate::http::ui) people: String,
+    pub(in crate::http::ui) percent: u64,
+}
+
+/// The panels about which anything is known. `missing` has the codes that don't exist.
+pub(super) fn all(report: &Report, missing: &Values, query: &StatisticsQuery) -> Vec<Panel> {
+    // Every tracked click has a referrer, even if it is empty.
+    let tracked = sum(&report.values.ranking(Kind::Referrer, 0));
+    let panel = |panel: (Kind, _, _)| match panel.0 {
+        Kind::Code => Panel::new(panel, missing, [0; 2], query),
+        _ => Panel::new(panel, &report.values, [report.total.people, tracked], query),
+    };
+    PANELS.into_iter().filter_map(panel).collect()
+}
+
+/// All values of a kind, with those added up that have the same key. The most frequent one names its group.
+pub(super) fn grouped(values: &Values, kind: Kind, key: impl Fn(&str) -> String) -> Ranking {
+    let (Ranking { top, others }, mut groups) = (values.ranking(kind, usize::MAX), IndexMap::new());
+    for (value, clicks) in top {
+        groups.entry(key(&value)).or_insert((value, 0)).1 += clicks;
+    }
+    let mut top: Vec<_> = groups.into_values().collect();
+    top.sort_by_key(|(_, clicks)| Reverse(*clicks));
+    Ranking { top, others }
+}
+
+fn sum(ranking: &Ranking) -> u64 {
+    ranking.others + ranking.top.iter().map(|(_, clicks)| clicks).sum::<u64>()
+}
+
+impl Panel {
+    fn new(
+        (kind, title, column): (Kind, &'static str, &'static str),
+        values: &Values,
+        [people, tracked]: [u64; 2],
+        query: &StatisticsQuery,
+    ) -> Option<Self> {
+        let is_utm = kind.name().starts_with("utm_");
+        let ranking = grouped(values, kind, |value| if is_utm { caseless(value) } else { shown_name(kind, value) });
+        let known = sum(&ranking);
+        let all = people.max(known).max(1);
+        let row = |name: &str, clicks: u64| Row {
+            name: name.split('.').map(str::to_owned).collect(),
+            people: number(clicks),
+            percent: (100 * clicks + all / 2) / all,
+        };
+        let count = ranking.top.len().min(ALL_ROWS);
+        let is_whole = query.all == kind.name() || count <= ROWS;
+        let shown = &ranking.top[..if is_whole { count } else { ROWS }];
+        let mut rows: Vec<Row> = shown.iter().map(|(value, clicks)| row(&shown_name(kind, value), *clicks)).collect();
+        let others = if is_whole { known - shown.iter().map(|(_, clicks)| clicks).sum::<u64>() } else { 0 };
+        // Most clicks belong to no campaign.
+        let (unknown, untracked) =
+            if is_utm { (0, 0) } else { (tracked.saturating_sub(known), people.saturating_sub(tracked)) };
+        let rest = [("Others", others), ("Not recognised", unknown), ("Not tracked", untracked)];
+        rows.extend(rest.into_iter().filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
+        let more = (!is_whole).then(|| (count, query.with(&[("all", kind.name())])));
+        (count > 0).then_some(Self { name: kind.name(), title, column, rows, more })
+    }
+}
+
+/// A value as people read it.
+fn shown_name(kind: Kind, value: &str) -> String {
+    match kind {
+        Kind::Referrer if value.is_empty() => "No site: apps, mail, QR codes",
+        Kind::Referrer => source(value),
+        Kind::Country => names::country(value),
+        Kind::Language => names::language(value),
+        Kind::Device => match value {
+            "phone" => "Phone",
+            "tablet" => "Tablet",
+            "computer" => "Computer",
+            _ => "TV",
+        },
+        _ => value,
+    }
+    .to_owned()
+}

@@ -1,0 +1,132 @@
+//! The links, tags and campaigns with the most clicks, each compared with the period before.
+
+use super::panels::{ALL_ROWS, ROWS, grouped};
+use super::{Audience, StatisticsQuery};
+use crate::domain::label::caseless;
+use crate::domain::link::Link;
+use crate::domain::statistics::report::Report;
+use crate::domain::statistics::values::Kind;
+use crate::http::html::format::{number, without_scheme};
+use crate::http::state::Api;
+use crate::service::stats::{Ranked, Top};
+
+/// How many characters of a title or target are shown.
+const ABOUT: usize = 100;
+
+/// The best of one kind.
+#[derive(Debug)]
+pub(in crate::http::ui) struct TopList {
+    /// Its name in addresses.
+    pub(in crate::http::ui) name: &'static str,
+    pub(in crate::http::ui) title: &'static str,
+    pub(in crate::http::ui) rows: Vec<TopRow>,
+    /// How many there are, and the address that shows them, unless all are shown.
+    pub(in crate::http::ui) more: Option<(usize, String)>,
+}
+
+#[derive(Debug)]
+pub(in crate::http::ui) struct TopRow {
+    pub(in crate::http::ui) name: String,
+    /// What a link is about.
+    pub(in crate::http::ui) about: Option<String>,
+    /// The address of its own statistics.
+    pub(in crate::http::ui) address: Option<String>,
+    pub(in crate::http::ui) clicks: String,
+    /// Its clicks in percent of those in the first row.
+    pub(in crate::http::ui) percent: u64,
+    pub(in crate::http::ui) change: Option<Change>,
+}
+
+/// How a number differs from that of the period before.
+#[derive(Debug)]
+pub(in crate::http::ui) struct Change {
+    pub(in crate::http::ui) before: String,
+    /// Such as `+17%`. Empty if there was nothing before.
+    pub(in crate::http::ui) percent: String,
+    /// The class for its colour.
+    pub(in crate::http::ui) class: &'static str,
+}
+
+/// The name, description and address of a row.
+type Label = (String, Option<String>, Option<String>);
+
+impl Change {
+    pub(super) fn new(now: u64, before: u64) -> Self {
+        let (sign, class) = match now.cmp(&before) {
+            std::cmp::Ordering::Greater => ("+", "good"),
+            std::cmp::Ordering::Equal => ("±", "muted"),
+            std::cmp::Ordering::Less => ("−", "bad"),
+        };
+        let percent = (100 * now.abs_diff(before) + before / 2).checked_div(before);
+        Self {
+            before: number(before),
+            percent: percent.map_or_else(String::new, |it| format!("{sign}{}%", number(it))),
+            class,
+        }
+    }
+}
+
+/// The lists that have any rows.
+pub(super) fn lists(
+    api: &Api,
+    query: &StatisticsQuery,
+    audience: Audience,
+    top: &Top,
+    report: &Report,
+    earlier: Option<&Report>,
+) -> Vec<TopList> {
+    let compares = earlier.is_some();
+    let before = |name: &str| earlier.map_or(0, |earlier| earlier.values.clicks_with(Kind::UtmCampaign, name));
+    let campaigns = grouped(&report.values, Kind::UtmCampaign, caseless).top.into_iter().take(ALL_ROWS);
+    let campaigns: Vec<_> = campaigns.map(|(item, clicks)| Ranked { before: before(&item), item, clicks }).collect();
+    let campaign = |name: &String| (name.clone(), None, Some(query.with(&[("campaign", name)])));
+    let tag = |name: &String| (name.clone(), None, Some(query.with(&[("tag", name), ("domain", "")])));
+    let link = |link: &Link| link_label(api, query, audience, link);
+    let tags = if audience == Audience::Team && query.tag.is_empty() { &top.tags[..] } else { &[] };
+    let all = [
+        list(("links", "Top links"), &top.links, link, query, compares),
+        list(("tags", "Top tags"), tags, tag, query, compares),
+        list(("campaigns", "Top campaigns"), &campaigns, campaign, query, compares),
+    ];
+    all.into_iter().filter(|list| !list.rows.is_empty()).collect()
+}
+
+fn link_label(api: &Api, query: &StatisticsQuery, audience: Audience, link: &Link) -> Label {
+    let code = api.code(link);
+    let short = without_scheme(&api.short_url(link.domain(), &code)).to_owned();
+    if audience == Audience::Public {
+        return (short, None, None);
+    }
+    let content = link.content_or_blank();
+    let about = content.title.as_ref().map_or_else(|| without_scheme(content.url.as_str()), |title| title.as_str());
+    let same_days = query.with(&[("tag", ""), ("domain", ""), ("owner", "")]);
+    let address = format!("{}/ui/links/{}{same_days}", api.settings.base_path(), api.path_name(link));
+    (if link.domain().is_some() { short } else { code }, Some(about.chars().take(ABOUT).collect()), Some(address))
+}
+
+fn list<T>(
+    (name, title): (&'static str, &'static str),
+    all: &[Ranked<T>],
+    label: impl Fn(&T) -> Label,
+    query: &StatisticsQuery,
+    compares: bool,
+) -> TopList {
+    let (most, is_whole) = (all.first().map_or(1, |first| first.clicks.max(1)), query.all == name || all.len() <= ROWS);
+    let row = |Ranked { item, clicks, before }: &Ranked<T>| {
+        let ((name, about, address), change) = (label(item), compares.then(|| Change::new(*clicks, *before)));
+        TopRow { name, about, address, clicks: number(*clicks), percent: 100 * clicks / most, change }
+    };
+    let rows = all.iter().take(if is_whole { ALL_ROWS } else { ROWS }).map(row).collect();
+    TopList { name, title, rows, more: (!is_whole).then(|| (all.len().min(ALL_ROWS), query.with(&[("all", name)]))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_is_in_percent_of_the_period_before() {
+        let changes = [(236, 201), (201, 813), (5, 5), (9, 0)].map(|(now, before)| Change::new(now, before).percent);
+        assert_eq!(changes, ["+17%", "−75%", "±0%", ""]);
+    }
+}

@@ -1,0 +1,57 @@
+//! Stores which statistics can be seen without signing in.
+
+use async_trait::async_trait;
+use stint_idgen::Key;
+
+use super::link_store::StoreError;
+use crate::domain::access::OwnerId;
+use crate::domain::statistics::subject::Subject;
+use crate::domain::timestamp::UnixMs;
+
+/// Statistics that can be shared.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shareable {
+    /// The team that shares them. They can be seen only while the link is this team's.
+    pub owner: OwnerId,
+    /// What they are about.
+    pub about: About,
+}
+
+/// What shared statistics are about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum About {
+    /// One link.
+    Link(Key),
+    /// The links with a tag, which is in lower case here.
+    Tag(String),
+}
+
+impl Shareable {
+    /// The number under which they are stored.
+    pub fn subject(&self) -> Subject {
+        match &self.about {
+            About::Link(key) => Subject::link(*key),
+            About::Tag(tag) => Subject::tag(self.owner, tag),
+        }
+    }
+}
+
+/// Stores the secret in the address of shared statistics. Unlike other secrets, it is stored as it is, so that it can be
+/// shown again: it reveals nothing that isn't in the database.
+#[async_trait]
+pub trait SharedStatsStore: Send + Sync + std::fmt::Debug + 'static {
+    /// Shares statistics under this secret, unless their team shares them already.
+    async fn share(&self, what: &Shareable, secret: &str, now: UnixMs) -> Result<(), StoreError>;
+
+    /// Makes their address stop working.
+    async fn stop_sharing(&self, what: &Shareable) -> Result<(), StoreError>;
+
+    /// The secret under which they are shared.
+    async fn secret_of(&self, what: &Shareable) -> Result<Option<String>, StoreError>;
+
+    /// What is shared under this secret.
+    async fn shared_under(&self, secret: &str) -> Result<Option<Shareable>, StoreError>;
+
+    /// What a team shares, the newest first: at most `limit`.
+    async fn shared_by(&self, owner: OwnerId, limit: usize) -> Result<Vec<Shareable>, StoreError>;
+}

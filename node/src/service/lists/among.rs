@@ -1,0 +1,122 @@
+//! Lists the links of several owners and tags together. The store lists those of one, so their pages are merged.
+
+use std::cmp::Reverse;
+
+use super::{ClickPage, ListLinks, ListPage, MAX_TAGS_IN_USE};
+use crate::domain::access::OwnerId;
+use crate::domain::label::Tag;
+use crate::domain::link::Link;
+use crate::domain::on_domain::OnDomain;
+use crate::domain::permit::{Denied, Permit, ReadLinks, Whose};
+use crate::ports::link_search::{ClickPosition, is_full_page, keep_newest};
+use crate::ports::link_store::{ListPosition, ListQuery, StoreError};
+
+/// Links that a sender may see.
+#[derive(Clone, Debug)]
+pub struct Among {
+    /// `None` stands for all owners.
+    pub(in crate::service) owners: Vec<Option<OwnerId>>,
+    pub(in crate::service) domain: OnDomain,
+    /// If there are any, a link has one of them.
+    pub(in crate::service) tags: Vec<String>,
+}
+
+impl Among {
+    /// These links, if the sender may see them.
+    ///
+    /// # Errors
+    /// [`Denied`].
+    pub fn new(by: &Permit<ReadLinks>, whose: Whose, domain: OnDomain, tags: Vec<String>) -> Result<Self, Denied> {
+        Ok(Self { owners: by.owners_of(whose)?, domain, tags })
+    }
+
+    /// Whether this is one of them, and live.
+    pub(in crate::service) fn includes(&self, link: &Link) -> bool {
+        let Some(content) = &link.content else { return false };
+        let is_wanted = |tag: &str| self.tags.iter().any(|wanted| wanted == tag);
+        self.has_owner_of(link)
+            && self.domain.includes(link.domain())
+            && (self.tags.is_empty() || content.tags.iter().any(is_wanted))
+    }
+
+    /// Background work that ran during a hand-over may have put the link into an index with its old owner.
+    fn has_owner_of(&self, link: &Link) -> bool {
+        self.owners.iter().any(|owner| owner.is_none_or(|owner| owner == link.owner))
+    }
+}
+
+impl ListLinks {
+    /// Returns a page of a list. With a search text, only links that match it.
+    pub(in crate::service) async fn newest(
+        &self,
+        among: &Among,
+        search: &str,
+        deleted: bool,
+        after: Option<ListPosition>,
+        limit: usize,
+    ) -> Result<ListPage, StoreError> {
+        // New tags lose the spaces around them, but stored ones may have them.
+        let mut tags: Vec<_> = among.tags.iter().flat_map(|tag| [Some(Tag::trim(tag)), Some(tag.as_str())]).collect();
+        tags.extend(tags.is_empty().then_some(None));
+        tags.sort_unstable();
+        tags.dedup();
+        let mut merged = None;
+        for (&owner, &tag) in
+            among.owners.iter().flat_map(|owner| tags.iter().map(move |tag| (owner, tag))).collect::<Vec<_>>()
+        {
+            let query = ListQuery { owner, tag: tag.map(str::to_owned), domain: among.domain, deleted, after, limit };
+            let page = self.page(query, search).await?;
+            merged = Some(match merged {
+                Some(others) => merge(others, page, limit),
+                None => page,
+            });
+        }
+        let mut page = merged.unwrap_or(ListPage { links: Vec::new(), next: None });
+        page.links.retain(|link| among.has_owner_of(link));
+        Ok(page)
+    }
+
+    /// Returns a page of the links that were followed most, whatever their tags are.
+    pub(in crate::service) async fn most_clicked(
+        &self,
+        among: &Among,
+        after: Option<ClickPosition>,
+        limit: usize,
+    ) -> Result<ClickPage, StoreError> {
+        let (mut links, mut end) = (Vec::new(), None);
+        let position = |(link, clicks): &(Link, i64)| (*clicks, link.key);
+        for owner in &among.owners {
+            let page = self.search.list_by_clicks(*owner, among.domain, after, limit).await?;
+            end = end.max(page.last().filter(|_| is_full_page(page.iter().map(|(link, _)| link), limit)).map(position));
+            links.extend(page);
+        }
+        links.sort_unstable_by_key(|link| Reverse(position(link)));
+        if links.len() > limit {
+            end = end.max(links[..limit].last().map(position));
+        }
+        links.retain(|link| Some(position(link)) >= end && among.has_owner_of(&link.0));
+        Ok(ClickPage { links, next: end.map(|(clicks, key)| ClickPosition { clicks, key }) })
+    }
+
+    /// The tags of these owners' links, in order.
+    pub(in crate::service) async fn tags(&self, owners: &[Option<OwnerId>]) -> Result<Vec<String>, StoreError> {
+        let mut tags = Vec::new();
+        for owner in owners.iter().flatten() {
+            tags.extend(self.search.tags_in_use(*owner, MAX_TAGS_IN_USE).await?);
+        }
+        tags.sort_unstable();
+        tags.dedup();
+        Ok(tags)
+    }
+}
+
+/// One page from the pages of two lists. It ends where the first of them ends.
+fn merge(one: ListPage, other: ListPage, limit: usize) -> ListPage {
+    let end = one.next.into_iter().chain(other.next).max_by_key(|end| (end.created_at, end.key));
+    let mut links = one.links;
+    links.extend(other.links);
+    links.retain(|link| end.is_none_or(|end| (link.created_at, link.key) >= (end.created_at, end.key)));
+    keep_newest(&mut links, limit);
+    let page = ListPage::new(links, limit);
+    ListPage { next: page.next.or(end), ..page }
+}

@@ -1,0 +1,126 @@
+//! Shares the statistics of a link or a tag with everybody who knows their address.
+//!
+//! **Invariant: an address shows only what its team could see itself**, and nothing once it is revoked, or the link is
+//! deleted or handed over.
+
+use std::sync::Arc;
+
+use super::audit::AuditLog;
+use super::lists::Among;
+use super::long_reads::ReadError;
+use super::stats::{RankLinks, Selection};
+use crate::domain::access::OwnerId;
+use crate::domain::label::{caseless, spellings};
+use crate::domain::link::Link;
+use crate::domain::on_domain::OnDomain;
+use crate::domain::permit::{Denied, Permit, WriteLinks};
+use crate::domain::timestamp::UnixMs;
+use crate::ports::entropy::{Entropy, random_128};
+use crate::ports::link_store::StoreError;
+use crate::ports::shared_stats::{About, Shareable, SharedStatsStore};
+
+/// How many shared statistics of a team are listed.
+const MAX_LISTED: usize = 100;
+
+/// Shares statistics.
+#[derive(Debug)]
+pub struct ShareStats {
+    /// What is shared.
+    pub store: Arc<dyn SharedStatsStore>,
+    /// Finds links.
+    pub ranks: RankLinks,
+    /// Records who shares what.
+    pub audit: AuditLog,
+    /// The source of secrets.
+    pub entropy: Arc<dyn Entropy>,
+}
+
+/// A link or a tag, as people know it.
+#[derive(Clone, Debug)]
+pub enum Shown {
+    /// A live link.
+    Link(Box<Link>),
+    /// A tag of the sender's team, in any letter case.
+    Tag(String),
+}
+
+impl Shown {
+    fn checked(&self, by: &Permit<WriteLinks>) -> Result<Shareable, Denied> {
+        let (owner, about) = match self {
+            Self::Link(link) => (link.owner, About::Link(link.key)),
+            Self::Tag(tag) => (by.caller.owner, About::Tag(caseless(tag))),
+        };
+        by.caller.may_touch(owner).then_some(Shareable { owner, about }).ok_or(Denied::OtherOwners)
+    }
+}
+
+impl ShareStats {
+    /// The secret in the address of these statistics, if they are shared.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn secret(&self, by: &Permit<WriteLinks>, what: &Shown) -> Result<Option<String>, ReadError> {
+        Ok(self.store.secret_of(&what.checked(by)?).await?)
+    }
+
+    /// Shares them, or stops that. Each time that they are shared anew, they get another address.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn set(&self, by: &Permit<WriteLinks>, what: &Shown, is_shared: bool) -> Result<(), ReadError> {
+        let details = match what {
+            Shown::Link(link) => self.ranks.lists.codec.code(link.key).as_str().to_owned(),
+            Shown::Tag(_) => "a tag".to_owned(),
+        };
+        let (what, now) = (what.checked(by)?, UnixMs::from_clock(self.audit.clock.unix_ms()));
+        let secret = hex::encode(random_128(&*self.entropy));
+        let (action, change) = if is_shared {
+            ("statistics.share", self.store.share(&what, &secret, now))
+        } else {
+            ("statistics.stop_sharing", self.store.stop_sharing(&what))
+        };
+        Ok(self.audit.record(by, action, details, change).await?)
+    }
+
+    /// What the sender's team shares, the newest first.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn of_team(&self, by: &Permit<WriteLinks>) -> Result<Vec<Shown>, StoreError> {
+        let shared = self.store.shared_by(by.caller.owner, MAX_LISTED).await?;
+        let found = futures_util::future::try_join_all(shared.into_iter().map(|what| self.find(what))).await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// What is shared under this secret, and its clicks. Reading them takes no turn of the team.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn open(&self, secret: &str) -> Result<Option<(Shown, Selection)>, ReadError> {
+        let is_possible = secret.len() == 32 && secret.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let Some(what) = (if is_possible { self.store.shared_under(secret).await? } else { None }) else {
+            return Ok(None);
+        };
+        let (owners, subject) = (vec![Some(what.owner)], what.subject());
+        let Some(shown) = self.find(what).await? else { return Ok(None) };
+        let selection = match &shown {
+            Shown::Link(_) => Selection::of_subject(OwnerId::ANONYMOUS, subject),
+            Shown::Tag(tag) => {
+                let tags = spellings(std::slice::from_ref(tag), &self.ranks.lists.tags(&owners).await?);
+                let among = Among { owners, domain: OnDomain::Any, tags };
+                self.ranks.with_current_links(Selection::seen_by(OwnerId::ANONYMOUS, among)).await?
+            }
+        };
+        Ok(Some((shown, selection)))
+    }
+
+    async fn find(&self, Shareable { owner, about }: Shareable) -> Result<Option<Shown>, StoreError> {
+        Ok(match about {
+            About::Tag(tag) => Some(Shown::Tag(tag)),
+            About::Link(key) => {
+                let link = self.ranks.lists.store.find(key).await?;
+                link.filter(|link| link.owner == owner && link.content.is_some()).map(|link| Shown::Link(link.into()))
+            }
+        })
+    }
+}

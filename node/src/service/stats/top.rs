@@ -1,0 +1,234 @@
+//! Finds the links and tags with the most clicks in a period, and the links of a tag.
+//!
+//! Up to [`MAX_EXACT`] clicked links, all of them are counted. Above that, the candidates are the links that led on a day
+//! of the period, and those with the most clicks of all time. Their numbers are exact too, but a link can be missing.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+
+use super::Selection;
+use crate::domain::access::OwnerId;
+use crate::domain::label::caseless;
+use crate::domain::link::Link;
+use crate::domain::on_domain::OnDomain;
+use crate::domain::statistics::calendar::Calendar;
+use crate::domain::statistics::leaders::{Leaders, MAX_LEADERS};
+use crate::domain::statistics::subject::Subject;
+use crate::ports::click_store::{ClickStore, HistoryQuery};
+use crate::ports::link_store::StoreError;
+use crate::service::lists::{Among, ListLinks};
+use crate::service::long_reads::{LongReads, ReadError};
+
+/// How many links are counted one by one: for the top links, and for a tag.
+pub const MAX_EXACT: usize = 1000;
+/// Above that, how many of the days' leading links are counted.
+const CANDIDATES: usize = 2 * MAX_LEADERS;
+/// How many of the links with the most clicks of all time are counted too.
+const EVERGREENS: usize = 50;
+/// How many tags of these links are counted.
+const CANDIDATE_TAGS: usize = 50;
+
+/// Finds the top links and tags. Clones share their parts.
+#[derive(Clone, Debug)]
+pub struct RankLinks {
+    /// The clicks.
+    pub store: Arc<dyn ClickStore>,
+    /// The links.
+    pub lists: Arc<ListLinks>,
+    /// Lets owners take turns.
+    pub reads: Arc<LongReads>,
+}
+
+/// The periods in which to count.
+#[derive(Clone, Debug)]
+pub struct Comparison {
+    /// The one by which links are sorted.
+    pub period: Calendar,
+    /// The one to compare it with.
+    pub before: Option<Calendar>,
+}
+
+/// Whether `xmas` and `Xmas` are two tags.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Case {
+    /// They are.
+    Exact,
+    /// They are one.
+    Ignored,
+}
+
+/// A link or tag, and how often people clicked it.
+#[derive(Clone, Debug)]
+pub struct Ranked<T> {
+    /// The link or tag.
+    pub item: T,
+    /// Its clicks in the period.
+    pub clicks: u64,
+    /// Those in the period before.
+    pub before: u64,
+}
+
+/// Live links and their tags with clicks in the period, the most first.
+#[derive(Clone, Debug, Default)]
+pub struct Top {
+    /// The links.
+    pub links: Vec<Ranked<Link>>,
+    /// The tags. Those of different teams aren't compared.
+    pub tags: Vec<Ranked<String>>,
+    /// Whether only candidates were counted. Tags then have their stored sums.
+    pub is_partial: bool,
+}
+
+impl RankLinks {
+    /// Replaces the sums of a tag by all clicks of the links that have it now, unless there are too many of these.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn with_current_links(&self, of: Selection) -> Result<Selection, ReadError> {
+        let Some(among) = of.among.clone().filter(|_| of.has_sums_of_tag()) else { return Ok(of) };
+        let this = self.clone();
+        let Some(links) = self.reads.run(of.viewer, async move { this.all_of(&among).await }).await? else {
+            return Ok(of);
+        };
+        let subjects = links.iter().map(|link| Subject::link(link.key)).collect();
+        Ok(Selection { subjects, tagged: Some(links.into()), ..of })
+    }
+
+    /// The top links and tags of a selection. A single link has none.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub async fn top(&self, of: &Selection, periods: Comparison, case: Case) -> Result<Top, ReadError> {
+        let (this, of, viewer) = (self.clone(), of.clone(), of.viewer);
+        self.reads.run(viewer, async move { this.find_top(&of, &periods, case).await }).await
+    }
+
+    async fn find_top(&self, of: &Selection, periods: &Comparison, case: Case) -> Result<Top, StoreError> {
+        let Some(among) = &of.among else { return Ok(Top::default()) };
+        let (links, is_partial) = match &of.tagged {
+            Some(links) => (links.to_vec(), false),
+            None => self.candidates(among, &periods.period).await?,
+        };
+        let subjects: Vec<Subject> = links.iter().map(|link| Subject::link(link.key)).collect();
+        let counts = self.count(&subjects, periods, of.campaign.as_deref()).await?;
+        let links: Vec<_> =
+            links.into_iter().zip(counts).map(|(item, (clicks, before))| Ranked { item, clicks, before }).collect();
+        let tags = if among.owners.contains(&None) {
+            Vec::new()
+        } else if !is_partial {
+            add_up_tags(&links, case).into_values().map(|tag| tag.ranked).collect()
+        } else if among.domain == OnDomain::Any && among.tags.is_empty() && of.campaign.is_none() {
+            self.sums_of_tags(add_up_tags(&links, case).into_values().collect(), periods).await?
+        } else {
+            Vec::new()
+        };
+        Ok(Top { links: most_first(links), tags: most_first(tags), is_partial })
+    }
+
+    /// All these links, unless there are too many.
+    async fn all_of(&self, among: &Among) -> Result<Option<Vec<Link>>, StoreError> {
+        let page = self.lists.newest(among, "", false, None, MAX_EXACT + 1).await?;
+        Ok(page.next.is_none().then_some(page.links))
+    }
+
+    /// The links to count, and whether there are others with clicks.
+    async fn candidates(&self, among: &Among, period: &Calendar) -> Result<(Vec<Link>, bool), StoreError> {
+        if !among.tags.is_empty()
+            && let Some(links) = self.all_of(among).await?
+        {
+            return Ok((links, false));
+        }
+        let page = self.lists.most_clicked(among, None, MAX_EXACT + 1).await?;
+        let mut links: Vec<Link> =
+            page.links.into_iter().map(|(link, _)| link).filter(|it| among.includes(it)).collect();
+        if page.next.is_none() {
+            return Ok((links, false));
+        }
+        links.truncate(EVERGREENS);
+        let (mut days, (first, last)) = (Vec::new(), (period.window().start.day(), period.window().end.day()));
+        for owner in &among.owners {
+            days.extend(self.store.leaders(Subject::links_of(*owner), first, last).await?);
+        }
+        let known: HashSet<_> = links.iter().map(|link| link.key).collect();
+        let leading = Leaders::of_days(&days, CANDIDATES).into_iter().filter(|key| !known.contains(key));
+        let found = try_join_all(leading.map(|key| self.lists.store.find(key))).await?;
+        links.extend(found.into_iter().flatten().filter(|link| among.includes(link)));
+        Ok((links, true))
+    }
+
+    /// The clicks of each subject in both periods.
+    async fn count(
+        &self,
+        subjects: &[Subject],
+        periods: &Comparison,
+        campaign: Option<&str>,
+    ) -> Result<Vec<(u64, u64)>, StoreError> {
+        let mut counts = [HashMap::new(), HashMap::new()];
+        for (count, period) in counts.iter_mut().zip([Some(&periods.period), periods.before.as_ref()]) {
+            *count = match (period, campaign) {
+                (None, _) => continue,
+                (Some(period), None) => self.store.clicks_within(subjects, period.window()).await?,
+                (Some(period), Some(_)) => {
+                    let query = HistoryQuery::new(subjects.to_vec(), &period.whole(), campaign);
+                    self.store.history(&query).await?.by_subject.into_iter().collect()
+                }
+            };
+        }
+        let of = |period: usize, subject| counts[period].get(subject).copied().unwrap_or(0);
+        Ok(subjects.iter().map(|subject| (of(0, subject), of(1, subject))).collect())
+    }
+
+    /// The stored sums of the best of these tags. A tag that was added late keeps at least the clicks that are known.
+    async fn sums_of_tags(
+        &self,
+        mut tags: Vec<Tagged>,
+        periods: &Comparison,
+    ) -> Result<Vec<Ranked<String>>, StoreError> {
+        tags.sort_by_key(|tag| Reverse(tag.ranked.clicks));
+        tags.truncate(CANDIDATE_TAGS);
+        let spellings = tags.iter().flat_map(|tag| &tag.spellings);
+        let subjects: Vec<Subject> = spellings.map(|(owner, tag)| Subject::tag(*owner, tag)).collect();
+        let mut counts = self.count(&subjects, periods, None).await?.into_iter();
+        let with_sums = |Tagged { ranked, spellings }| {
+            let (clicks, before) =
+                counts.by_ref().take(spellings.len()).fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+            Ranked { clicks: ranked.clicks.max(clicks), before: ranked.before.max(before), item: ranked.item }
+        };
+        Ok(tags.into_iter().map(with_sums).collect())
+    }
+}
+
+/// A tag, the clicks of its links, and how they spell it.
+struct Tagged {
+    ranked: Ranked<String>,
+    spellings: BTreeSet<(OwnerId, String)>,
+}
+
+fn add_up_tags(links: &[Ranked<Link>], case: Case) -> BTreeMap<String, Tagged> {
+    let mut tags = BTreeMap::new();
+    for Ranked { item: link, clicks, before } in links {
+        let mut counted = HashSet::new();
+        for tag in link.content_or_blank().tags.iter() {
+            let name = if case == Case::Ignored { caseless(tag) } else { tag.to_owned() };
+            let Tagged { ranked, spellings } = tags.entry(name.clone()).or_insert_with(|| Tagged {
+                ranked: Ranked { item: tag.to_owned(), clicks: 0, before: 0 },
+                spellings: BTreeSet::new(),
+            });
+            spellings.insert((link.owner, tag.to_owned()));
+            if counted.insert(name) {
+                ranked.clicks += clicks;
+                ranked.before += before;
+            }
+        }
+    }
+    tags
+}
+
+fn most_first<T>(mut all: Vec<Ranked<T>>) -> Vec<Ranked<T>> {
+    all.retain(|ranked| ranked.clicks > 0);
+    all.sort_by_key(|ranked| Reverse(ranked.clicks));
+    all
+}

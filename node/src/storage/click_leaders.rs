@@ -1,0 +1,44 @@
+//! Keeps the links with the most clicks of each day up to date, in any database: for each owner, and for all links.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::click_sums::TallyRow;
+use crate::domain::access::OwnerId;
+use crate::domain::statistics::leaders::Leaders;
+use crate::domain::statistics::subject::Subject;
+
+/// A row of (subject, day, links).
+pub(super) type LeadersRow = (i64, i32, Vec<u8>);
+
+/// The links that have just got clicks, with their totals of the day, by the subject and day of a row.
+#[derive(Debug, Default)]
+pub(super) struct Contenders(BTreeMap<(i64, i32), Vec<(i64, u64)>>);
+
+impl Contenders {
+    /// `owners` has the owner of each link that people have clicked, unless it is deleted. `days` are the links' rows.
+    pub(super) fn new(owners: Vec<(i64, Option<i32>)>, days: &[TallyRow]) -> Self {
+        let (owners, mut all): (HashMap<_, _>, _) = (owners.into_iter().collect(), Self::default());
+        for row in days.iter().filter(|row| row.clicks > 0) {
+            let Some(Some(owner)) = owners.get(&row.key) else { continue };
+            for subject in [Subject::owner(OwnerId((*owner).into())), Subject::ALL] {
+                all.0.entry((subject.number(), row.period)).or_default().push((row.key, row.clicks.unsigned_abs()));
+            }
+        }
+        all
+    }
+
+    /// The subjects and days of the rows that can change, in order.
+    pub(super) fn rows(&self) -> (Vec<i64>, Vec<i32>) {
+        self.0.keys().copied().unzip()
+    }
+
+    /// The new content of those of these rows that change.
+    pub(super) fn changed(&self, stored: Vec<LeadersRow>) -> Vec<LeadersRow> {
+        let change = |(subject, day, before): LeadersRow| {
+            let mut leaders = Leaders::from_stored(&before);
+            leaders.note(self.0.get(&(subject, day))?);
+            Some((subject, day, leaders.to_stored())).filter(|(.., after)| *after != before)
+        };
+        stored.into_iter().filter_map(change).collect()
+    }
+}

@@ -1,0 +1,112 @@
+//! One form makes one link, and changes it later.
+
+use serde_json::json;
+
+use crate::support::{Browser, Chromium, TestNode};
+
+#[tokio::test]
+async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_and_without_javascript() {
+    let node = TestNode::start_with(&[("clicks.country_header", "cf-ipcountry")]).await;
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.devtools("Emulation.setTimezoneOverride", &json!({ "timezoneId": "Asia/Tokyo" })).await;
+    let screen = json!({ "width": 390, "height": 800, "deviceScaleFactor": 1, "mobile": false });
+    browser.devtools("Emulation.setDeviceMetricsOverride", &screen).await;
+    browser.open("/login").await;
+    browser.sign_in(&node.key).await;
+    for (has_scripts, name) in [(true, "first"), (false, "second")] {
+        browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
+        browser.press("Links").await;
+        browser.fill("Your long link", "https://example.com/sale?a=%2f").await;
+        browser.press_by_keyboard("More options").await;
+        let texts =
+            [("Name", name), ("Title", "Sale"), ("Tags", "a, b"), ("Campaign name", "Früh 26"), ("Visit limit", "7")];
+        for (label, text) in texts.into_iter().chain([("Password", "sesame")]) {
+            browser.fill(label, text).await;
+        }
+        browser.press("Other targets by device, language or country").await;
+        let values = json!({ "expires_at": "2031-02-03", "expires_time": "08:30", "valid_from": "2020-01-01",
+            "target-1": "https://example.com/iphone", "target-3": "https://example.com/at", "countries-3": "Austria" });
+        browser
+            .run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values])
+            .await;
+        browser.press_by_keyboard("Make the link").await;
+        browser.sees("Your short link is ready").await;
+        let path = format!("/api/v1/links/{name}");
+        let mut expected = node.client().get(&path).await.json();
+        let rules = json!([{ "url": "https://example.com/iphone", "devices": ["ios"] }, { "url": "https://example.com/at", "countries": ["AT"] }]);
+        let made = json!({ "url": "https://example.com/sale?a=%2f&utm_campaign=Fr%C3%BCh%2026", "title": "Sale", "tags": ["a", "b"],
+            "max_visits": 7, "has_password": true, "rules": rules,
+            "expires_at": "2031-02-02T23:30:00.000Z", "valid_from": "2019-12-31T15:00:00.000Z" });
+        for (field, value) in made.as_object().unwrap() {
+            assert_eq!(expected[field], *value, "{field}");
+        }
+
+        browser.press("Edit").await;
+        browser.fill("Source", "poster").await;
+        browser.type_keys("\u{e007}").await;
+        browser.sees("Saved").await;
+        expected["url"] = json!("https://example.com/sale?a=%2f&utm_campaign=Fr%C3%BCh%2026&utm_source=poster");
+        expected["version"] = json!(2);
+        assert_eq!(node.client().get(&path).await.json(), expected, "nothing else has changed");
+    }
+    assert_eq!(node.client().get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 2);
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let form = [("url", "https://example.com/"), ("title", "Sale"), ("once", "5f")];
+    let first = browser.submit("/ui/new", &form).await;
+    assert_eq!(browser.submit("/ui/new", &form).await.header("location"), first.header("location"));
+    shop.create(&json!({ "url": "https://example.com/", "alias": "taken" })).await;
+    assert_eq!(shop.get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 2);
+    for (field, value, advice) in [
+        ("alias", "taken", "“taken” belongs to another link, or belonged to a deleted one; choose another name."),
+        ("expires_at", "2020-01-01", "This time has passed; choose a later one."),
+        ("expires_time", "10:00", "Choose a day too, or remove the time."),
+        ("rule_url", "https://example.com/x", "Choose a device, a language or a country."),
+    ] {
+        let page = browser.submit("/ui/new", &[("url", "https://example.com/other"), (field, value)]).await;
+        assert!(page.text().contains(advice) && page.text().contains(value), "{}", page.text());
+    }
+}
+
+#[tokio::test]
+async fn a_revoked_key_is_told_so_and_the_api_documentation_has_a_way_back() {
+    let node = TestNode::start().await;
+    let key = node
+        .client()
+        .post("/api/v1/keys", &json!({ "name": "a", "owner": "shop", "scopes": ["links:read"] }))
+        .await
+        .json();
+    let mut browser = Browser::signed_in(&node.client(), key["key"].as_str().unwrap()).await;
+    let list = browser.open("/").await;
+    assert!(list.text().contains("No links yet") && !list.text().contains("Shorten"), "it can only read");
+    node.client().delete(&format!("/api/v1/keys/{}", key["id"])).await;
+    let typed = browser.submit("/login", &[("key", key["key"].as_str().unwrap())]).await;
+    for page in [browser.open("/login").await, typed] {
+        assert!(page.text().contains("Your API key was revoked on"), "{}", page.text());
+    }
+    assert!(browser.open("/docs/").await.text().contains("Back to Stint</a>"));
+}
+
+#[tokio::test]
+async fn qr_codes_have_the_colour_of_the_site_until_the_team_chooses_its_own() {
+    let node = TestNode::start_with(&[("pages.color", "#0b6e4f")]).await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    let mut browser = Browser::signed_in(&node.client(), &node.key).await;
+    assert!(browser.open("/ui/links/sale/settings").await.text().contains("qr?color=0b6e4f"));
+    for (chosen, shown) in [("aa0000", "qr?color=aa0000"), ("ffee00", "such a light colour")] {
+        assert!(browser.submit_and_follow("/ui/links/sale/color", &[("color", chosen)]).await.text().contains(shown));
+    }
+    let svg = node.visitor().get("/api/v1/links/sale/qr?color=aa0000&margin=0").await;
+    assert!(svg.text().contains("fill=\"#aa0000\" d=\"M0 0h7"), "{}", svg.text());
+    let png = node.visitor().get("/api/v1/links/sale/qr?color=aa0000&margin=9&format=png").await;
+    let image = png::Decoder::new(std::io::Cursor::new(png.body)).read_info().unwrap();
+    assert_eq!(image.info().palette.as_deref(), Some(&[0xaa, 0, 0, 0xff, 0xff, 0xff][..]));
+    for query in ["color=ffee00", "color=red", "margin=17"] {
+        node.visitor().get(&format!("/api/v1/links/sale/qr?{query}")).await.problem(400, "invalid-query");
+    }
+}

@@ -1,0 +1,52 @@
+//! Finding many links in the list, and changing all of them.
+
+use serde_json::json;
+
+use crate::support::fleet::on_both_databases;
+use crate::support::people::between;
+use crate::support::{Browser, TestNode};
+
+async fn count(browser: &Browser, query: &str) -> String {
+    between(&browser.open(&format!("/ui/links?{query}")).await, "id=\"count\"><strong>", '<').to_owned()
+}
+
+#[tokio::test]
+async fn several_tags_in_any_case_are_counted_and_select_all_means_all_that_match() {
+    on_both_databases(async |admin| {
+        let (mut browser, shop) = Browser::of_shop(&admin).await;
+        let tags = [json!(["xmas"]), json!(["Xmas", "Ärger"]), json!(["ärger"]), json!([])];
+        let link = |n: usize| json!({ "url": format!("https://example.com/{n}"), "tags": tags[n % 4] });
+        assert_eq!(shop.post("/api/v1/links/bulk", &(0..160).map(link).collect()).await.status, 200);
+        for (query, expected) in
+            [("", "160"), ("tag=XMAS", "80"), ("tag=xmas&tag=ÄRGER&tag=", "120"), ("tag=xmas&q=/101", "1")]
+        {
+            let query = query.replace('Ä', "%C3%84");
+            assert_eq!(count(&browser, &query).await.split(' ').next(), Some(expected), "{query}");
+        }
+        assert_eq!(browser.open("/ui/links").await.text().matches("type=\"checkbox\" name=\"tag\"").count(), 2);
+
+        let all = [("do", "tag"), ("tag", "done"), ("all", "yes"), ("list", "tag=xmas")];
+        let question = browser.submit("/ui/links", &all).await;
+        assert!(question.text().contains("Tag 80 links?"), "{}", question.text());
+        let counted_at: i64 = between(&question, "name=\"counted_at\" value=\"", '"').parse().unwrap();
+        let later = jiff::Timestamp::from_millisecond(counted_at + 1).unwrap().to_string();
+        shop.create(&json!({ "url": "https://example.com/new", "tags": ["xmas"], "restore": { "created_at": later } }))
+            .await;
+        let confirmed = [("confirmed", "yes"), ("counted_at", &*counted_at.to_string())];
+        assert_eq!(browser.submit("/ui/selection", &[&all[..], &confirmed].concat()).await.status, 303);
+        assert_eq!([count(&browser, "tag=done").await, count(&browser, "tag=xmas").await], ["80 links", "81 links"]);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn links_that_were_made_in_stint_dev_before_signing_in_are_in_the_admins_list_only() {
+    let node = TestNode::start().await;
+    node.visitor().create(&json!({ "url": "https://example.com/", "alias": "early-bird" })).await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "signed" })).await;
+    let admin = Browser::signed_in(&node.client(), &node.key).await;
+    assert!(admin.open("/").await.text().contains("early-bird"));
+    assert_eq!(count(&admin, "").await, "2 links");
+    assert!(!Browser::of_shop(&node.client()).await.0.open("/").await.text().contains("early-bird"));
+    assert_eq!(node.client().get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 1);
+}

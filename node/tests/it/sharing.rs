@@ -1,0 +1,54 @@
+//! Statistics that anybody with their address can see.
+
+use serde_json::json;
+
+use crate::statistics::wait_for;
+use crate::support::Browser;
+use crate::support::fleet::on_both_databases;
+use crate::support::people::between;
+
+/// Shares statistics, and returns their path.
+async fn share(browser: &mut Browser, what: (&str, &str)) -> String {
+    let page = browser.submit_and_follow("/ui/shared", &[("do", "share"), what]).await;
+    format!("/ui/shared/{}", between(&page, "/ui/shared/", '"'))
+}
+
+#[tokio::test]
+async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked() {
+    on_both_databases(async |admin| {
+        let (mut browser, shop) = Browser::of_shop(&admin).await;
+        for (alias, tags) in
+            [("hat", json!(["Xmas", "secret-tag"])), ("scarf", json!(["xmas"])), ("secret-link", json!([]))]
+        {
+            shop.create(
+                &json!({ "url": "https://example.com/secret", "alias": alias, "title": "secret", "tags": tags }),
+            )
+            .await;
+            shop.get(&format!("/{alias}")).await;
+        }
+        wait_for(&shop, "/api/v1/stats", 3, 0).await;
+        let stranger = browser.another();
+        for (what, clicks) in [(("link", "hat"), 1), (("tag", "XMAS"), 2)] {
+            let path = share(&mut browser, what).await;
+            assert_eq!(share(&mut browser, what).await, path, "sharing again changes nothing");
+            for query in ["", "?tag=secret-tag&owner=all&all=tags", "?format=csv"] {
+                let page = stranger.open(&format!("{path}{query}")).await;
+                let shown = page.text().replace("tag=secret-tag", "").replace("value=\"secret-tag", "");
+                assert!(page.status == 200 && !shown.contains("secret"), "{shown}");
+                assert!(query == "?format=csv" || shown.contains(&format!("<dd>{clicks} ")), "{shown}");
+            }
+            assert!(browser.open("/ui/statistics").await.text().contains("Statistics that your team shares"));
+            browser.submit("/ui/shared", &[("do", "stop"), what]).await;
+            assert_eq!(stranger.open(&path).await.status, 404);
+            assert_ne!(share(&mut browser, what).await, path);
+        }
+        let (handed, binned) =
+            (share(&mut browser, ("link", "hat")).await, share(&mut browser, ("link", "scarf")).await);
+        assert_eq!(admin.put("/api/v1/links/hat/owner", &json!({ "owner": "admin" })).await.status, 200);
+        assert_eq!(shop.post("/api/v1/links/scarf/bin", &json!({})).await.status, 204);
+        for path in [&*handed, &binned, "/ui/shared/%00"] {
+            assert_eq!(stranger.open(path).await.status, 404, "{path}");
+        }
+    })
+    .await;
+}
