@@ -22,3 +22,13 @@ CREATE TABLE team_colors (
     owner_id integer PRIMARY KEY REFERENCES owners (id),
     color    text    NOT NULL
 );
+
+-- Sharing ends for good when a link is deleted or handed over. Otherwise, the address would work again for a link that
+-- takes its name.
+CREATE FUNCTION stop_sharing() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM shared_statistics WHERE key = NEW.key;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER stop_sharing AFTER UPDATE OF url, owner_id ON links
+    FOR EACH ROW WHEN (NEW.url IS NULL OR NEW.owner_id <> OLD.owner_id) EXECUTE FUNCTION stop_sharing();

@@ -22,3 +22,10 @@ CREATE TABLE team_colors (
     owner_id INTEGER PRIMARY KEY REFERENCES owners (id),
     color    TEXT    NOT NULL
 ) STRICT;
+
+-- Sharing ends for good when a link is deleted or handed over. Otherwise, the address would work again for a link that
+-- takes its name.
+CREATE TRIGGER stop_sharing AFTER UPDATE OF url, owner_id ON links
+WHEN NEW.url IS NULL OR NEW.owner_id <> OLD.owner_id BEGIN
+    DELETE FROM shared_statistics WHERE key = NEW.key;
+END;

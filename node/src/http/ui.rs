@@ -28,6 +28,7 @@ mod sharing;
 mod sso;
 pub(super) mod static_files;
 mod statistics;
+mod team_statistics;
 mod teams;
 
 use std::sync::Arc;
@@ -57,7 +58,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .merge(report::routes())
         .merge(abuse::routes())
         .merge(domains::routes())
-        .merge(statistics::routes())
+        .merge(team_statistics::routes())
         .merge(sharing::routes())
 }
 

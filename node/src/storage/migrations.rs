@@ -59,7 +59,7 @@ mod tests {
             "10 1a6ebe0ce953b189 5dd0aeb27f421147",
             "11 0703bab1f4574303 9ff5834b47d65950",
             "12 7ca6187ea30426b0 746166a23139aec0",
-            "13 061f314b74380512 4d8ed948e2053c22",
+            "13 3574fc90de1a02b4 3843e956de194287",
         ];
         let in_sqlite = [
             "1 cf69946e1fca237b 3205e0ceb4697b4b",
@@ -73,7 +73,7 @@ mod tests {
             "10 edf81b3979b85eba 8d848fe6d6ccc058",
             "11 dd8acf914b746399 0e9a5911eeddf7ca",
             "12 4abfd274a807e1c5 fa340d479bb1c745",
-            "13 96d67fe89fa9cd94 95298a3dbef5a19d",
+            "13 361a201e51128b60 6cce81bbdf7eb75f",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
             assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);

@@ -133,7 +133,7 @@ async fn two_clicks_show_the_best_campaign_and_link_of_the_week_and_every_count_
         let best = expected(&clicks, 1, |n| link(n).filter(|_| n == 1));
         let [_, now, before] = best[0].as_str().unwrap().split(' ').collect::<Vec<_>>()[..] else { panic!("{best}") };
         browser.sees("Settings").await;
-        browser.find(&format!("//dd[starts-with(., '{now} ')][contains(., 'from {before}')]")).await;
+        browser.find(&format!("//dd[starts-with(., '{now} ')][contains(., '{before} before')]")).await;
     }
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

@@ -49,6 +49,11 @@ async fn an_address_shows_only_its_own_clicks_and_nothing_after_it_was_revoked()
         for path in [&*handed, &binned, "/ui/shared/%00"] {
             assert_eq!(stranger.open(path).await.status, 404, "{path}");
         }
+        assert_eq!(admin.put("/api/v1/links/hat/owner", &json!({ "owner": "shop" })).await.status, 200);
+        assert_eq!(shop.post("/api/v1/links/scarf/restore", &json!({})).await.status, 200);
+        for path in [handed, binned] {
+            assert_eq!(stranger.open(&path).await.status, 404, "the address doesn't come back with the link");
+        }
     })
     .await;
 }

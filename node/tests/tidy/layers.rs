@@ -92,10 +92,12 @@ const HOMES: [(&str, &[&str]); 6] = [
 const ALLOWED_IN_APP: [&str; 1] = ["axum::http::StatusCode"];
 
 /// What `domain` may use besides the standard library: the rules of `idgen`, and pure parsers and hashes.
-const PARSERS: [&str; 12] = [
+const PARSERS: [&str; 14] = [
+    "hex",
     "idna",
     "jiff",
     "percent_encoding",
+    "postcard",
     "serde",
     "serde_json",
     "sha2",

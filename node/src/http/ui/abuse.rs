@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
 
-use super::links::obstacle;
+use super::qr::obstacle;
 use crate::domain::hosts::HostPattern;
 use crate::domain::link::{Link, LinkContent};
 use crate::domain::timestamp::UnixMs;

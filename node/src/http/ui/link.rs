@@ -13,8 +13,7 @@ use axum::routing::get;
 use serde::de::IgnoredAny;
 
 use super::bin;
-use super::links::obstacle;
-use super::qr::{Look, ShortLink};
+use super::qr::{Look, ShortLink, obstacle};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::domain::disabled::Disabled;

@@ -205,6 +205,7 @@ impl LinkForm {
     /// The fields that differ from `before`. The others stay as they are: a target has an order of parameters, and an
     /// expiry has seconds and may have passed.
     pub(super) fn change(&self, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
+        self.check_rows(before)?;
         let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));
         let toggled = |now: &str, before: &str| (now.is_empty() != before.is_empty()).then_some(Some(!now.is_empty()));
         let moment = |moment: Moment, now: [&String; 2], before: [&String; 2]| {

@@ -17,9 +17,9 @@ use axum::routing::get;
 use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
-use super::qr::ShortLink;
+use super::qr::{ShortLink, obstacle};
 use crate::domain::label::caseless;
-use crate::domain::link::{Link, LinkState};
+use crate::domain::link::Link;
 use crate::domain::permit::{Permit, ReadLinks};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::Problem;
@@ -205,20 +205,4 @@ impl Row {
 /// The tags in a text in which commas separate them.
 pub(super) fn split_tags(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|tag| !tag.is_empty()).map(str::to_owned).collect()
-}
-
-/// Why visitors can't follow a link now, in a word or two.
-pub(super) fn obstacle(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
-    match link.state_at(now) {
-        _ if api.targets.blocks(link) => Some("Domain blocked"),
-        LinkState::Scheduled(_) => Some("Scheduled"),
-        LinkState::Live(_) => None,
-        LinkState::Limited(_) => {
-            let limit = link.content.as_ref()?.limit?;
-            (limit.visits >= limit.max).then_some("Used up")
-        }
-        LinkState::Disabled(disabled) => Some(if disabled.is_legal() { "Blocked" } else { "Disabled" }),
-        LinkState::Expired(_) => Some("Expired"),
-        LinkState::Deleted => Some("Deleted"),
-    }
 }

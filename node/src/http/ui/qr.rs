@@ -1,8 +1,7 @@
-//! A link as pages offer it for use: its short URL, and its QR code in the team's colour.
+//! A link as pages offer it for use: its short URL, whether it works, and its QR code in the team's colour.
 
 use serde::Deserialize;
 
-use super::links::obstacle;
 use crate::domain::color::DarkColor;
 use crate::domain::link::{Link, LinkState};
 use crate::domain::timestamp::UnixMs;
@@ -62,5 +61,21 @@ impl ShortLink {
             error: chosen.and_then(Result::err).map(|error| sentence(&error.to_string())),
         };
         Ok(Self { short: without_scheme(&url).to_owned(), code, url, qr })
+    }
+}
+
+/// Why visitors can't follow a link now, in a word or two.
+pub(super) fn obstacle(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
+    match link.state_at(now) {
+        _ if api.targets.blocks(link) => Some("Domain blocked"),
+        LinkState::Scheduled(_) => Some("Scheduled"),
+        LinkState::Live(_) => None,
+        LinkState::Limited(_) => {
+            let limit = link.content.as_ref()?.limit?;
+            (limit.visits >= limit.max).then_some("Used up")
+        }
+        LinkState::Disabled(disabled) => Some(if disabled.is_legal() { "Blocked" } else { "Disabled" }),
+        LinkState::Expired(_) => Some("Expired"),
+        LinkState::Deleted => Some("Deleted"),
     }
 }

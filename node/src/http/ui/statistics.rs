@@ -3,7 +3,6 @@
 
 mod chart;
 mod choices;
-mod many;
 mod panels;
 mod sources;
 mod tops;
@@ -13,11 +12,10 @@ use axum::response::Response;
 use self::chart::Chart;
 pub(super) use self::choices::StatisticsQuery;
 use self::choices::{Period, View};
-pub(super) use self::many::routes;
 use self::panels::Panel;
 use self::tops::{Change, TopList};
 use crate::domain::statistics::report::Counts;
-use crate::domain::statistics::values::Values;
+use crate::domain::statistics::values::{Kind, Values};
 use crate::domain::timestamp::UnixMs;
 use crate::http::error::Problem;
 use crate::http::html::format::number;
@@ -94,7 +92,9 @@ impl Statistics {
                 None => Ok(None),
             }
         };
-        let top = api.ranks.top(of, Comparison { period: calendar.whole(), before: before.clone() }, Case::Ignored);
+        // Links can be older than the sums, if they were handed over or tagged later.
+        let ranked = if query.wants_all() { query.longest(api, &period.zone)? } else { calendar.whole() };
+        let top = api.ranks.top(of, Comparison { period: ranked, before: before.clone() }, Case::Ignored);
         let (report, earlier, top) = tokio::try_join!(api.stats.report(of, calendar), earlier, top)?;
         let missing = match of.with_missing_codes() {
             Some(missing) => api.stats.report(&missing, &calendar.whole()).await?.values,
@@ -105,14 +105,15 @@ impl Statistics {
             change: earlier.as_ref().map(|earlier| Change::new(of(&report.total), of(&earlier.total))),
         };
         let (has_clicks, now) = (report.total.people + report.total.bots > 0, UnixMs::from_clock(api.clock.unix_ms()));
+        let lacks_campaigns = report.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
         Ok(Self {
             periods: query.periods(),
             bars: query.bars(&period),
             totals: [total(|it| it.people), total(|it| it.bots), total(|it| it.visitors)],
-            notes: notes(of.has_sums_of_tag(), top.is_partial),
+            notes: notes(of.has_sums_of_tag(), top.is_partial, lacks_campaigns),
             tops: tops::lists(api, &query, audience, &top, &report, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &report.intervals, now)),
-            is_new: !has_clicks && api.stats.first_day(of).await?.is_none(),
+            is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
             panels: panels::all(&report, &missing, &query),
             query,
             period,
@@ -120,12 +121,15 @@ impl Statistics {
     }
 }
 
-fn notes(has_sums_of_tag: bool, is_partial: bool) -> Vec<String> {
+fn notes(has_sums_of_tag: bool, is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
     let of_tag = format!("Over {most} links have this tag, so it has only the clicks that they got while they had it.");
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
-         clicks on every day can be missing. Tags have the clicks that links got while they had them."
+         clicks on every day can be missing. The top tags have the clicks that links got while they had them, so a \
+         tag’s own page can differ."
     );
-    [has_sums_of_tag.then_some(of_tag), is_partial.then_some(of_top)].into_iter().flatten().collect()
+    let of_campaigns = "There were too many campaigns to keep them all, so small ones can lack clicks.".to_owned();
+    let notes = [(has_sums_of_tag, of_tag), (is_partial, of_top), (lacks_campaigns, of_campaigns)];
+    notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
 }

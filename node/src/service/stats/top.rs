@@ -181,7 +181,7 @@ impl RankLinks {
         Ok(subjects.iter().map(|subject| (of(0, subject), of(1, subject))).collect())
     }
 
-    /// The stored sums of the best of these tags. A tag that was added late keeps at least the clicks that are known.
+    /// The stored sums of the best of these tags.
     async fn sums_of_tags(
         &self,
         mut tags: Vec<Tagged>,
@@ -195,7 +195,7 @@ impl RankLinks {
         let with_sums = |Tagged { ranked, spellings }| {
             let (clicks, before) =
                 counts.by_ref().take(spellings.len()).fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
-            Ranked { clicks: ranked.clicks.max(clicks), before: ranked.before.max(before), item: ranked.item }
+            Ranked { clicks, before, item: ranked.item }
         };
         Ok(tags.into_iter().map(with_sums).collect())
     }

@@ -54,6 +54,11 @@ impl Row {
         [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
     }
 
+    /// Whether something was typed into it, but no target.
+    fn is_begun(&self) -> bool {
+        self.url.is_empty() && !(self.languages.is_empty() && self.countries.is_empty())
+    }
+
     fn has_conditions(&self) -> bool {
         [&self.devices, &self.languages, &self.countries, &self.from, &self.until].iter().any(|it| !it.is_empty())
     }
@@ -89,13 +94,22 @@ impl LinkForm {
 
     /// The rows to show: those with a target in their order, and some empty ones to fill in.
     pub(super) fn offered_rows(&self) -> Vec<Row> {
-        let is_begun = |row: &Row| row.url.is_empty() && !(row.languages.is_empty() && row.countries.is_empty());
         let mut rows = self.filled_rows();
-        rows.extend(self.rows().into_iter().filter(is_begun));
+        rows.extend(self.rows().into_iter().filter(Row::is_begun));
         let phones = ["ios", "android"].into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
         let empty: Vec<_> = phones.chain(["", ""]).map(|it| Row { devices: it.to_owned(), ..Row::default() }).collect();
         rows.extend(empty.into_iter().take(MAX_RULES.saturating_sub(rows.len())));
         rows
+    }
+
+    /// Refuses a new row that lacks its target. Emptying the target of an earlier row removes it.
+    pub(super) fn check_rows(&self, before: &Self) -> Result<(), Problem> {
+        let earlier: Vec<Row> = before.rows().into_iter().map(|row| Row { url: String::new(), ..row }).collect();
+        let unfinished = self.rows().into_iter().filter(Row::is_begun).position(|row| !earlier.contains(&row));
+        unfinished.map_or(Ok(()), |at| {
+            let field = format!("rules[{}].url", self.filled_rows().len() + at);
+            Err(wrong(&field, "enter where these visitors go, or empty the row"))
+        })
     }
 
     pub(super) fn rules(&self) -> Result<Vec<RuleBody>, Problem> {

@@ -76,6 +76,7 @@ fn the_campaign_builder_changes_nothing_else_in_a_target() {
     let joined = campaign::join("https://a.example/?utm_campaign=old&x=%2f#top", ["Früh & spät", "", "", "", ""]);
     assert_eq!(joined, "https://a.example/?x=%2f&utm_campaign=Fr%C3%BCh%20%26%20sp%C3%A4t#top");
     assert_eq!(campaign::split(&joined).1[0], "Früh & spät");
+    assert_eq!(campaign::join("a.example", ["{{ad.name}}", "", "", "", ""]), "a.example?utm_campaign={{ad.name}}");
     assert_eq!(campaign::split("https://a.example/?&").0, "https://a.example/?&");
 }
 
@@ -87,6 +88,15 @@ fn rows_without_a_target_are_left_out_and_names_become_codes() {
         json!([{ "url": "b.example", "languages": ["de", "fr"] }])
     );
     assert_eq!(created("url=a.example&rule_url=&rule_devices=ios&tags=+"), created("url=a.example"));
+}
+
+#[test]
+fn a_new_row_needs_a_target_and_an_earlier_one_goes_without_it() {
+    let form = |fields: &str| serde_html_form::from_str::<LinkForm>(fields).unwrap();
+    let emptied = form("url=a.example&rule_url=&rule_countries=DE");
+    assert_eq!(emptied.creation(&berlin()).err().unwrap().invalid_field(), Some("rules[0].url"));
+    let removed = emptied.change(&form("url=a.example&rule_url=b.example&rule_countries=DE"), &berlin()).unwrap();
+    assert!(removed.rules.flatten().unwrap().is_empty());
 }
 
 #[test]

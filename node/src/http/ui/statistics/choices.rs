@@ -13,8 +13,13 @@ use crate::http::state::Api;
 
 const ALL: &str = "all";
 /// The periods that can be chosen: their names in addresses and on the page, and their days.
-const PERIODS: [(&str, &str, u16); 5] =
-    [("today", "Today", 1), ("7d", "7 days", 7), ("30d", "30 days", 30), ("year", "Year", 365), (ALL, "All", MAX_DAYS)];
+const PERIODS: [(&str, &str, u16); 5] = [
+    ("today", "Today", 1),
+    ("7d", "7 days", 7),
+    ("30d", "30 days", 30),
+    ("year", "365 days", 365),
+    (ALL, "All", MAX_DAYS),
+];
 const DEFAULT: (&str, &str, u16) = PERIODS[2];
 /// The sizes of bars: their names, for how many days they can be chosen, and up to how many they are the default.
 const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
@@ -70,7 +75,7 @@ pub(in crate::http::ui) struct View {
 }
 
 impl StatisticsQuery {
-    pub(super) fn campaign(&self) -> Option<&str> {
+    pub(in crate::http::ui) fn campaign(&self) -> Option<&str> {
         Some(self.campaign.trim()).filter(|name| !name.is_empty())
     }
 
@@ -104,6 +109,12 @@ impl StatisticsQuery {
             .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
         let before = calendar.before().filter(|_| !self.wants_all());
         Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err) })
+    }
+
+    /// All days that can be asked for, as one period.
+    pub(super) fn longest(&self, api: &Api, zone: &Zone) -> Result<Calendar, Problem> {
+        let long_ago = Day(0);
+        Ok(self.period(api, zone, Some(long_ago))?.calendar.whole())
     }
 
     fn dates(&self, today: Date) -> Result<(Date, Date), &'static str> {

@@ -63,7 +63,7 @@ fn the_quiet_zone_is_at_least_four_modules_wide_on_each_side() {
     let drawing = Drawing::of("https://s.example/4nBv2Kq", EcLevel::M).unwrap();
     for size in [drawing.whole(), 100, 333, 512] {
         let (_, dark) = pixels(&drawing.png(size).unwrap());
-        let quiet = (QUIET_ZONE * (size / drawing.whole())) as usize;
+        let quiet = (4 * (size / drawing.whole())) as usize;
         let size = size as usize;
         let inside = quiet..size - quiet;
         for (pixel, _) in dark.iter().enumerate().filter(|&(_, &dark)| dark) {

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 
-use super::{Audience, Statistics, StatisticsQuery};
+use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::domain::label::spellings;
 use crate::domain::permit::{Permit, ReadLinks, Whose};
 use crate::http::error::Problem;
@@ -27,7 +27,7 @@ use crate::service::shared_stats::Shown;
 use crate::service::stats::Selection;
 
 /// The routes of this page.
-pub(in crate::http::ui) fn routes() -> Router<Arc<Api>> {
+pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/statistics", get(show))
 }
 
