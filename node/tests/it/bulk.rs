@@ -138,3 +138,14 @@ async fn a_link_called_bulk_is_managed_like_any_other() {
     assert_eq!(client.patch(BULK, &json!({ "title": "B" })).await.json()["title"], "B");
     assert_eq!(node.visitor().location("bulk").await, "https://example.com/");
 }
+
+#[tokio::test]
+async fn the_first_row_gets_a_name_even_if_it_takes_longer() {
+    let node = TestNode::start().await;
+    let rows = json!([
+        { "url": "https://example.com/slow", "alias": "wanted", "password": "has to be hashed" },
+        { "url": "https://example.com/quick", "alias": "wanted" },
+    ]);
+    let results = send(&node.client(), "application/json", rows.to_string()).await.json();
+    assert_eq!([&results[0]["status"], &results[1]["status"]], [201, 409]);
+}

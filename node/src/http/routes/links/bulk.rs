@@ -8,6 +8,7 @@ mod answer;
 pub(in crate::http) mod prepared;
 mod refusals;
 mod rows;
+mod turns;
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use stint_idgen::Key;
 use self::answer::{BulkResult, answer};
 use self::refusals::Refusals;
 use self::rows::{RowError, Rows, Shape};
+use self::turns::Turns;
 use super::count;
 use super::wire::CreateLinkRequest;
 use crate::domain::alias::Alias;
@@ -94,6 +96,7 @@ struct Bulk {
     /// Rows with passwords take turns, because a thousand hashes take longer than a request may wait for one.
     hashing: tokio::sync::Mutex<()>,
     refusals: Mutex<Refusals>,
+    names: Turns,
 }
 
 /// The body as it arrives.
@@ -114,8 +117,8 @@ struct BodyReader {
 /// JSON object per line (`application/x-ndjson`). The response has the same format, with one result per row, in the
 /// same order.
 ///
-/// The status is 200 even if rows failed, so check the `status` of each row. If two rows have the same URL or alias,
-/// either can be first. If the body is cut short, the last result says so, and the rows before it are done. If
+/// The status is 200 even if rows failed, so check the `status` of each row. If two rows have the same alias, the
+/// first gets it. With the same URL, either can be first. If the body is cut short, the last result says so, and the rows before it are done. If
 /// the API key is revoked in the meantime, the remaining rows get 401.
 ///
 /// With an `Idempotency-Key`, you can repeat the whole request within 24 hours: rows that succeeded return the same
@@ -254,6 +257,7 @@ impl Bulk {
             allowance: Mutex::default(),
             hashing: tokio::sync::Mutex::default(),
             refusals: Mutex::default(),
+            names: Turns::default(),
         })
     }
 
@@ -352,6 +356,10 @@ impl Bulk {
         let BufferedRow { text, memory: _memory } = row;
         let request: CreateLinkRequest = parse_object(&text)?;
         drop(text);
+        let _name = match &request.alias {
+            Some(name) => Some(self.names.take(name).await),
+            None => None,
+        };
         self.check_available()?;
         let idempotency = self.idempotency_key.as_ref().map(|key| Idempotency {
             key: row_key(key, index),
