@@ -1,8 +1,8 @@
 //! Combines requests into batches without a timer: when the store is free, all waiting requests go to it together.
 //!
 //! While a batch is in progress, another one starts only if many requests wait. So each request pays only a small part
-//! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded. If it is full, a request is
-//! refused at once.
+//! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded.
+//! If it is full, a request is refused at once.
 
 pub mod portion;
 

@@ -26,6 +26,7 @@ mod visits;
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
@@ -53,6 +54,8 @@ pub struct PgStore {
     links: Batcher<Key, Option<Link>>,
     /// Reads the keys of aliases from the primary in the same way.
     aliases: Batcher<Alias, Option<Key>>,
+    /// Whether the last batch of new links had a known target. The next one then reads before it inserts.
+    has_reused: AtomicBool,
 }
 
 impl PgStore {
@@ -65,7 +68,7 @@ impl PgStore {
         let (aliases, worker) =
             Batcher::new(spawn.stopping(), 1, move |aliases| read_aliases(Arc::clone(&reading), aliases));
         spawn.spawn("alias reader", Box::pin(worker));
-        Self { servers, links, aliases }
+        Self { servers, links, aliases, has_reused: AtomicBool::new(false) }
     }
 
     /// Makes a change on the primary, and repeats it if the connection breaks. So it must be safe to run twice.

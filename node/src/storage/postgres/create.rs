@@ -1,14 +1,16 @@
 //! Creates many links at once, in two steps: read everything that they may conflict with, then insert the new ones.
-//! Each step is one statement, however many links and kinds of links there are.
+//! Each step is one statement, however many links and kinds of links there are. Plain links skip the first step.
 //!
 //! If another node creates something in between that conflicts, the insert fails as a whole, and both steps are
 //! repeated. If the connection breaks, the insert may have been committed. The next attempt recognizes such links.
 
 mod existing;
 mod insert;
+mod plain;
 #[cfg(test)]
 mod tests;
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use sqlx::PgConnection;
@@ -67,11 +69,18 @@ impl PgStore {
         earlier: &mut Earlier,
     ) -> Result<Vec<CreateOutcome>, sqlx::Error> {
         let (began, before) = (Instant::now(), *earlier);
-        let creating = async {
+        let tries_plain =
+            before == Earlier::None && !self.has_reused.load(Relaxed) && batch.iter().all(plain::is_plain);
+        // Boxed, because opening a connection needs a large future, and each one around it would copy that.
+        let creating = Box::pin(async {
             let mut connection = primary.pool.acquire().await?;
+            if tries_plain && let Some(outcomes) = plain::create(&mut connection, batch).await? {
+                return Ok((outcomes, true));
+            }
             let (outcomes, inserts) = existing::find(&mut connection, batch, before).await?.decide(batch);
+            self.has_reused.store(outcomes.iter().any(|it| matches!(it, CreateOutcome::Reused(_))), Relaxed);
             Ok((outcomes, insert::run(&mut connection, &inserts).await?))
-        };
+        });
         let (outcomes, has_written) = self.servers.run_on(primary, creating).await.inspect_err(|error| {
             *earlier = before.max(if is_broken(error) { Earlier::InDoubt } else { Earlier::Undone });
         })?;

@@ -65,6 +65,9 @@ fn of_newest([select, rest]: [&str; 2], query: &ListQuery) -> AssertSqlSafe<Stri
 
 /// The matches among older links. Without MATERIALIZED, Postgres might go through all links in order and compare each.
 /// The index looks up `$5` and `$8`. `$9` has the keys of all links with `$5`, if they are known, and `$10` the others.
+///
+/// `IS TRUE` hides a condition from the indexes by owner and time. Until Postgres has analyzed a large import, it
+/// expects few links there, and would read them all.
 fn older(domain: OnDomain) -> AssertSqlSafe<String> {
     let on_domain = key_on_domain(domain);
     AssertSqlSafe(format!(
@@ -72,9 +75,10 @@ fn older(domain: OnDomain) -> AssertSqlSafe<String> {
     WITH found AS MATERIALIZED (
         SELECT key, created_at FROM link_search AS link
         WHERE CASE WHEN $9::bigint[] IS NULL THEN text LIKE $5 AND ($8::text IS NULL OR text LIKE $8)
+                                                 AND ($1::integer IS NULL OR owner_id = $1)
                    ELSE key = ANY($9) END
           AND NOT EXISTS (SELECT FROM unnest($10::text[]) AS word WHERE strpos(text, word) = 0)
-          AND ($1::integer IS NULL OR owner_id = $1) AND (created_at, key) < ($2, $3) AND created_at <= $4
+          AND (($1 IS NULL OR owner_id = $1) AND (created_at, key) < ($2, $3) AND created_at <= $4) IS TRUE
           AND {on_domain}
           AND ($6::text IS NULL OR EXISTS (
               SELECT FROM link_tags AS tagged WHERE tagged.owner_id = link.owner_id AND tagged.tag = $6

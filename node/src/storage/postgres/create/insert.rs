@@ -1,6 +1,8 @@
 //! The statement that inserts new links, with everything that belongs to them.
 
-use sqlx::PgConnection;
+use sqlx::postgres::PgArguments;
+use sqlx::query::Query;
+use sqlx::{PgConnection, Postgres};
 
 use crate::storage::link_row::{self, Cell, Cells};
 use crate::storage::new_links::{Inserts, starting_clicks};
@@ -25,12 +27,7 @@ static INSERT_BELOW: Statement = Statement::new(|| {
 /// and every batch writes to the tables in the same order. So two batches can't wait for each other (a deadlock).
 /// `more_aliases` adds rows for the table of aliases.
 fn statement(more_aliases: &str) -> String {
-    let arrays = link_row::list(FIRST_COLUMN, |number, _, cell| match cell {
-        Cell::Integer(_) => format!("${number}::bigint[]"),
-        Cell::Text(_) | Cell::Tags(_) => format!("${number}::text[]"),
-    });
-    let names = link_row::list(FIRST_COLUMN, |_, name, _| name.to_owned());
-    let values = link_row::list(FIRST_COLUMN, |_, name, cell| row::stored(name, cell));
+    let [arrays, names, values] = arrays_and_values(FIRST_COLUMN);
     format!(
         "
     WITH input AS MATERIALIZED (
@@ -61,6 +58,16 @@ fn statement(more_aliases: &str) -> String {
     )
 }
 
+/// For each of [`link_row::columns`]: its parameter, counted from `first`, its name, and the value to store.
+pub(super) fn arrays_and_values(first: usize) -> [String; 3] {
+    let arrays = link_row::list(first, |number, _, cell| match cell {
+        Cell::Integer(_) => format!("${number}::bigint[]"),
+        Cell::Text(_) | Cell::Tags(_) => format!("${number}::text[]"),
+    });
+    let names = link_row::list(first, |_, name, _| name.to_owned());
+    [arrays, names, link_row::list(first, |_, name, cell| row::stored(name, cell))]
+}
+
 /// Inserts new links and requests. Returns whether there were any.
 pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) -> Result<bool, sqlx::Error> {
     if inserts.links.is_empty() && inserts.requests.is_empty() {
@@ -69,7 +76,7 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
     let links = || inserts.links.iter().map(|(new, _)| *new);
     let requests = || inserts.requests.iter();
     let free: Vec<&str> = inserts.free_parents.iter().map(|name| name.as_str()).collect();
-    let mut query = sqlx::query(if free.is_empty() { INSERT.as_str() } else { INSERT_BELOW.as_str() })
+    let query = sqlx::query(if free.is_empty() { INSERT.as_str() } else { INSERT_BELOW.as_str() })
         .bind(requests().map(|(new, ..)| owner_id(new.owner)).collect::<Vec<i32>>())
         .bind(requests().map(|(_, request, ..)| request.key.as_str()).collect::<Vec<&str>>())
         .bind(requests().map(|(_, request, ..)| request.request_hash).collect::<Vec<[u8; 32]>>())
@@ -84,7 +91,17 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
         .bind(column(links().map(|new| new.nonce)))
         .bind(column(inserts.links.iter().map(|(_, hash)| *hash)))
         .bind(column(links().map(starting_clicks)));
-    let rows: Vec<Cells<'_>> = links().map(link_row::of_new).collect();
+    let query = bind_columns(query, inserts);
+    let query = if free.is_empty() { query } else { query.bind(free) };
+    query.execute(connection).await.map(|_| true)
+}
+
+/// Adds a list for each of [`link_row::columns`].
+pub(super) fn bind_columns<'q>(
+    mut query: Query<'q, Postgres, PgArguments>,
+    inserts: &Inserts<'_>,
+) -> Query<'q, Postgres, PgArguments> {
+    let rows: Vec<Cells<'_>> = inserts.links.iter().map(|(new, _)| link_row::of_new(new)).collect();
     for (index, (_, kind)) in link_row::columns().iter().enumerate() {
         let cells = rows.iter().map(|row| &row[index].1);
         query = match kind {
@@ -92,8 +109,7 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
             Cell::Text(_) | Cell::Tags(_) => query.bind(column(cells.map(row::text))),
         };
     }
-    let query = if free.is_empty() { query } else { query.bind(free) };
-    query.execute(connection).await.map(|_| true)
+    query
 }
 
 /// The values of a column that is often NULL. If all are NULL, the list is empty. `unnest` treats both in the same way,

@@ -42,7 +42,7 @@ async fn a_name_is_not_inserted_below_one_that_another_owner_got_after_the_read(
 }
 
 #[tokio::test]
-async fn a_batch_takes_one_statement_to_read_and_one_to_write() {
+async fn a_batch_takes_one_statement_to_read_and_one_to_write_and_a_plain_one_only_that() {
     let url = logging_database();
     let store = open(&url);
     let whole = |number: i64| NewLink {
@@ -52,15 +52,17 @@ async fn a_batch_takes_one_statement_to_read_and_one_to_write() {
     };
     let plain = |number: i64| plain(number, &format!("https://example.com/{}", number % 10_000));
     let batches: [Vec<NewLink>; 2] = [(1..=512).map(whole).collect(), (1001..=1512).map(plain).collect()];
-    for batch in batches {
+    for (batch, statements) in batches.into_iter().zip([2, 1]) {
         let before = executed(&url);
         assert!(store.create(batch).await.unwrap().iter().all(is_created));
-        assert_eq!(executed(&url) - before, 2);
+        assert_eq!(executed(&url) - before, statements);
     }
-    let before = executed(&url);
-    let again = store.create((11_001..=11_512).map(plain).collect()).await.unwrap();
-    assert!(again.iter().all(|outcome| matches!(outcome, CreateOutcome::Reused(_))));
-    assert_eq!(executed(&url) - before, 1, "there is nothing to write");
+    for statements in [2, 1] {
+        let before = executed(&url);
+        let again = store.create((11_001..=11_512).map(plain).collect()).await.unwrap();
+        assert!(again.iter().all(|outcome| matches!(outcome, CreateOutcome::Reused(_))));
+        assert_eq!(executed(&url) - before, statements, "after known targets, the next batch reads first");
+    }
     assert_eq!(orphans(&store).await, 0);
     assert_eq!(number(&store, "SELECT count(*) FROM link_tags").await, 2 * 512);
     assert_eq!(number(&store, "SELECT count(*) FROM idempotency").await, 512);
@@ -76,6 +78,8 @@ async fn small_tables_are_not_read_as_a_whole() {
         for number in numbers {
             let idempotency = Some(Idempotency { key: number.to_string(), request_hash: [1; 32] });
             let link = NewLink { idempotency, ..plain(number, &format!("https://example.com/{number}")) };
+            assert!(store.create(vec![link]).await.unwrap().iter().all(is_created));
+            let link = plain(number + 100, &format!("https://example.com/plain/{number}"));
             assert!(store.create(vec![link]).await.unwrap().iter().all(is_created));
             assert!(store.find(key(number)).await.unwrap().is_some());
         }

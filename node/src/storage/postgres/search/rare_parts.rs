@@ -17,7 +17,7 @@ const SAMPLE: &str =
     "SELECT left(text, 256) FROM link_search TABLESAMPLE SYSTEM ($1) REPEATABLE (0) WHERE key % 11 = 0 LIMIT 500";
 const CANDIDATES: &str = "SELECT key, strpos(text, $2) > 0 FROM link_search WHERE text LIKE $1 LIMIT $3";
 
-/// The keys of all links, of any owner, that contain `letters`. `None` if it is better to look up the whole text.
+/// The keys of all links, of any owner, that contain `letters`. `None` if there are too many candidates.
 pub(super) async fn find(connection: &mut PgConnection, letters: &str) -> Result<Option<Vec<i64>>, sqlx::Error> {
     let sample: Vec<String> = sqlx::query_scalar(SAMPLE).bind(SAMPLED).fetch_all(&mut *connection).await?;
     let Some(pattern) = pattern(letters, &sample) else { return Ok(None) };
@@ -28,7 +28,7 @@ pub(super) async fn find(connection: &mut PgConnection, letters: &str) -> Result
 }
 
 /// A pattern for `LIKE` with the rarest trigrams, whose counts add up to at most half the sample size. Other letters
-/// become `_`. `None` if that would leave all letters, or none.
+/// become `_`. `None` if that would leave no letters.
 fn pattern(letters: &str, sample: &[String]) -> Option<String> {
     // The index ignores case.
     let lower = letters.to_ascii_lowercase();
@@ -49,7 +49,7 @@ fn pattern(letters: &str, sample: &[String]) -> Option<String> {
         }
     }
     let kept = kept.trim_matches('_');
-    (!kept.is_empty() && kept != letters).then(|| format!("%{kept}%"))
+    (!kept.is_empty()).then(|| format!("%{kept}%"))
 }
 
 #[cfg(test)]
@@ -62,7 +62,7 @@ mod tests {
         assert_eq!(pattern("githubBcomAstint", &sample).unwrap(), "%mAstint%");
         assert_eq!(pattern("mygithubBorg", &sample).unwrap(), "%mygi___bBorg%");
         assert_eq!(pattern("github", &sample), None, "everything is common");
-        assert_eq!(pattern("stint", &sample), None, "everything is rare");
-        assert_eq!(pattern("github", &[]), None, "there are too few links for a sample");
+        assert_eq!(pattern("stint", &sample).unwrap(), "%stint%", "everything is rare");
+        assert_eq!(pattern("github", &[]).unwrap(), "%github%", "there are too few links for a sample");
     }
 }

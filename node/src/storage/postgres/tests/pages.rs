@@ -3,7 +3,9 @@
 use super::{database, number, open_single, run};
 use crate::domain::access::OwnerId;
 use crate::domain::on_domain::OnDomain;
+use crate::domain::search_text::search_terms;
 use crate::domain::short_domain::DomainId;
+use crate::ports::link_search::LinkSearch as _;
 use crate::ports::link_store::{LinkStore as _, ListQuery};
 use crate::storage::postgres::links::list_statement;
 
@@ -54,4 +56,19 @@ async fn a_page_reads_only_the_links_it_shows() {
         let scan = plan.lines().find(|line| line.contains(index)).expect(&plan);
         assert!(scan.contains("rows=20 ") && !plan.contains("Sort"), "{plan}");
     }
+}
+
+#[tokio::test]
+async fn a_search_reads_few_links_before_postgres_has_analyzed_an_import() {
+    let store = open_single(&database());
+    run(&store, "ALTER TABLE link_search SET (autovacuum_enabled = off)").await;
+    run(&store, "INSERT INTO link_search SELECT n, n, 1, 'page' || n FROM generate_series(1, 20000) AS n").await;
+    for owner in [Some(OwnerId(1)), None] {
+        let query = ListQuery { owner, tag: None, domain: OnDomain::Any, deleted: false, after: None, limit: 20 };
+        assert_eq!(store.search(query, search_terms("missing").remove(0)).await.unwrap(), []);
+    }
+    run(&store, "SELECT pg_stat_force_next_flush()").await;
+    let read = "SELECT sum(idx_tup_read)::bigint FROM pg_stat_user_indexes WHERE relname = 'link_search'";
+    let read = number(&store, read).await;
+    assert!((1..100).contains(&read), "{read} entries were read");
 }

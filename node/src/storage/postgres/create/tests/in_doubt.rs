@@ -99,6 +99,18 @@ async fn links_of_a_commit_whose_answer_was_lost_are_recognized() {
 }
 
 #[tokio::test]
+async fn so_are_plain_links_which_were_not_looked_up_before() {
+    let proxy = Proxy::before(&database()).await;
+    let store = open(&proxy.url);
+    assert!(store.create(vec![plain(1, "https://doubt.example/1")]).await.unwrap().iter().all(is_created));
+    proxy.swallow_the_answer_to("https://doubt.example");
+    let batch = vec![plain(2, "https://doubt.example/2").tagged(&["a"])];
+    assert_eq!(store.create(batch.clone()).await.unwrap(), [CreateOutcome::Created(batch[0].link())]);
+    assert!(proxy.swallow.lock().is_none(), "the answer was swallowed");
+    assert_eq!(number(&store, "SELECT count(*) FROM link_tags").await, 1);
+}
+
+#[tokio::test]
 async fn after_a_lost_answer_links_of_other_requests_are_not_mistaken_for_own_ones() {
     let proxy = Proxy::before(&database()).await;
     let store = open(&proxy.url);
