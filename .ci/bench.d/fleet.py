@@ -43,10 +43,8 @@ class Fleet:
         began = time.monotonic()
         self.fill(size)
         print(f"  created after {time.monotonic() - began:.0f} s", flush=True)
-        # Each node indexes with one connection.
-        with self.node(), self.node():
-            while self.postgres.sql("stint", "SELECT 1 FROM search_queue LIMIT 1"):
-                time.sleep(1)
+        with self.node():
+            self.wait_for_index()
         print(f"  indexed for the search after {time.monotonic() - began:.0f} s", flush=True)
         # As many rows for pgbench.
         self.postgres.sql(
@@ -58,16 +56,21 @@ class Fleet:
         )
         self.postgres.sql("stint", "VACUUM ANALYZE", "CHECKPOINT")
 
-    def node(self, cpu=None, **settings):
+    def node(self, **settings):
         """Starts a node. `settings` replace the common ones."""
         common = {"DATABASE_URL": self.postgres.url("stint"), "REDIS_URL": f"redis://127.0.0.1:{self.redis.port}"}
-        return Node(self.work, self.stint, self.allocators, cpu, **{**common, **settings})
+        return Node(self.work, self.stint, self.allocators, **{**common, **settings})
+
+    def wait_for_index(self):
+        """Waits until a node has added all links to the search index."""
+        while self.postgres.sql("stint", "SELECT 1 FROM search_queue LIMIT 1"):
+            time.sleep(0.25)
 
     def fill(self, total, seconds=float("inf")):
         """Creates links with bulk requests until there are `total`, or until the time is over. Keeps up to a million of
         the codes, from all parts of the database."""
         deadline = time.monotonic() + seconds
-        step = -(-total // MAX_CODES)
+        step = max(-(-total // MAX_CODES), 1)
         with self.node() as node, ThreadPoolExecutor(BULK_REQUESTS) as requests:
 
             def create(start):

@@ -25,12 +25,15 @@ class Round(NamedTuple):
 
 class Contender(NamedTuple):
     """`work` takes a number of seconds, and returns how many operations it did and how long that took. `servers` are
-    those whose CPU time counts."""
+    those whose CPU time counts. `prepare` runs before each round."""
 
     work: object
     servers: list
+    prepare: object = None
 
     def round(self, seconds):
+        if self.prepare:
+            self.prepare()
         before = [server.cpu_seconds() for server in self.servers]
         count, took = self.work(seconds)
         time.sleep(SETTLED_AFTER)
@@ -49,28 +52,32 @@ def alternate(rounds, seconds, *contenders):
     return results
 
 
-def wrk(port, requests, seconds, files="", path="/", connections=CONNECTIONS, cpu=None, **variables):
+def wrk(port, requests, seconds, files="", **options):
     """Sends HTTP requests from `requests.lua`. Returns their number and the time."""
-    command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s", "-s", REQUESTS]
-    if cpu is not None:
-        command = ["taskset", "-c", cpu, *command]
-    variables = {name: str(value) for name, value in variables.items()}
-    environment = {"PATH": os.environ["PATH"], "REQUESTS": requests, "FILES": str(files), "KEY": ADMIN_KEY, **variables}
-    output = run([*command, f"http://127.0.0.1:{port}{path}"], timeout=seconds + 60, env=environment)
-    result = re.search(r"^RESULT (\d+) (\d+) (\d+)$", output, re.MULTILINE)
-    if not result:
-        raise Failed(f"wrk printed no result: {output[-500:]}")
-    count, microseconds, failed = map(int, result.groups())
-    if failed > count / 1000:
-        raise Failed(f"{failed} of {count} requests failed ({requests})")
+    count, microseconds, *_ = wrk_result(port, requests, seconds, files, **options)
     return count, microseconds / 1e6
 
 
-def pgbench(postgres, statements, seconds):
+def wrk_result(port, requests, seconds, files, path="/", connections=CONNECTIONS, **variables):
+    """The same, with the time in microseconds, followed by the p50, p99 and longest of the response times."""
+    command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s", "-s", REQUESTS]
+    variables = {name: str(value) for name, value in variables.items()}
+    environment = {"PATH": os.environ["PATH"], "REQUESTS": requests, "FILES": str(files), "KEY": ADMIN_KEY, **variables}
+    output = run([*command, f"http://127.0.0.1:{port}{path}"], timeout=seconds + 60, env=environment)
+    result = re.search(r"^RESULT ([\d ]+)$", output, re.MULTILINE)
+    if not result:
+        raise Failed(f"wrk printed no result: {output[-500:]}")
+    failed, count, *times = map(int, result[1].split())
+    if failed > count / 1000:
+        raise Failed(f"{failed} of {count} requests failed ({requests})")
+    return count, *times
+
+
+def pgbench(postgres, statements, seconds, connections=CONNECTIONS):
     """Runs a script of pgbench with prepared statements. Returns the number of transactions and the time."""
     script = postgres.data.parent / "pgbench.sql"
     script.write_text(statements)
-    clients = ["-c", CONNECTIONS, "-j", 1, "-T", seconds, "-M", "prepared", "-n", "-f", script]
+    clients = ["-c", connections, "-j", 1, "-T", seconds, "-M", "prepared", "-n", "-f", script]
     server = ["-h", "127.0.0.1", "-p", postgres.port, "-U", "postgres", "plain"]
     output = run([program("pgbench"), *clients, *server], timeout=seconds + 60)
     count = int(re.search(r"actually processed: (\d+)", output)[1])

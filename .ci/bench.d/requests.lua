@@ -74,8 +74,24 @@ elseif kind == "next" then
   wrk.method, wrk.headers["X-Api-Key"] = "POST", key
 end
 
-function done(summary)
+-- With RATE, requests follow a timetable of so many a second. A connection waits for the next free place in it, to the
+-- millisecond. Requests that are late go out at once.
+local rate = tonumber(os.getenv("RATE"))
+if rate then
+  local ffi = require("ffi")
+  ffi.cdef("typedef struct { long s, ns; } moment; int clock_gettime(int clock, moment *now);")
+  local now, began, planned = ffi.new("moment"), nil, 0
+  function delay()
+    ffi.C.clock_gettime(1, now)
+    local ms = tonumber(now.s) * 1e3 + tonumber(now.ns) / 1e6
+    began, planned = began or ms, planned + 1
+    return math.max(0, math.floor(began + planned * 1000 / rate - ms))
+  end
+end
+
+function done(summary, times)
   local errors = summary.errors
   local failed = errors.connect + errors.read + errors.write + errors.status + errors.timeout
-  io.write(string.format("RESULT %d %d %d\n", summary.requests, summary.duration, failed))
+  io.write(string.format("RESULT %d %d %d %d %d %d\n", failed, summary.requests, summary.duration,
+    times:percentile(50), times:percentile(99), times.max))
 end

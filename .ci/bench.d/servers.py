@@ -47,15 +47,13 @@ def ask(port, method, path, body=None, kind="application/json", timeout=30):
 
 
 class Server:
-    """A process that runs until the end of a `with` block. `cpu` pins it to one core."""
+    """A process that runs until the end of a `with` block."""
 
     stop_signal = signal.SIGTERM
 
-    def __init__(self, work, name, command, cpu=None, **environment):
+    def __init__(self, work, name, command, **environment):
         self.name = name
         self.log = work / f"{name}.log"
-        if cpu is not None:
-            command = ["taskset", "-c", str(cpu), *command]
         # Stint refuses unknown variables that begin with `STINT_`, so nothing else is inherited.
         environment = {"PATH": os.environ["PATH"], **{key: value for key, value in environment.items() if value}}
         command = [str(word) for word in command]
@@ -124,9 +122,10 @@ def answers(port):
 
 
 class Redis(Server):
-    def __init__(self, work):
+    def __init__(self, work, is_durable=False):
         self.port = free_port()
-        settings = ["--port", self.port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"]
+        settings = ["--port", self.port, "--bind", "127.0.0.1", "--save", "", "--dir", work]
+        settings += ["--appendonly", "yes", "--appendfsync", "always"] if is_durable else []
         super().__init__(work, "redis", ["redis-server", *settings])
 
     def is_ready(self):
@@ -136,23 +135,23 @@ class Redis(Server):
 class Nginx(Server):
     """Answers each request with a redirect from its configuration."""
 
-    def __init__(self, work, cpu):
+    def __init__(self, work):
         self.port = free_port()
         names = ["client_body", "proxy", "fastcgi", "scgi", "uwsgi"]
         temporary = "".join(f"{name}_temp_path {work}/nginx-{name};" for name in names)
         (work / "nginx.conf").write_text(
-            f"""worker_processes 1; daemon off; pid {work}/nginx.pid; error_log {work}/nginx.log;
+            f"""worker_processes auto; daemon off; pid {work}/nginx.pid; error_log {work}/nginx.log;
             events {{ worker_connections 1024; }}
             http {{
               access_log off; keepalive_requests 100000000; {temporary}
               server {{
-                listen 127.0.0.1:{self.port};
+                listen 127.0.0.1:{self.port} reuseport;
                 add_header Cache-Control "private, no-cache";
                 return 302 https://example.com/bench;
               }}
             }}"""
         )
-        super().__init__(work, "nginx", ["nginx", "-c", work / "nginx.conf"], cpu)
+        super().__init__(work, "nginx", ["nginx", "-c", work / "nginx.conf"])
 
     def is_ready(self):
         return answers(self.port)
@@ -231,7 +230,7 @@ class Allocator(Server):
 class Node(Server):
     """A node that serves links and IDs."""
 
-    def __init__(self, work, stint, allocators, cpu=None, **environment):
+    def __init__(self, work, stint, allocators, **environment):
         self.port, self.admin_port = free_port(), free_port()
         addresses = ["--listen", f"127.0.0.1:{self.port}", "--admin-listen", f"127.0.0.1:{self.admin_port}"]
         common = {
@@ -241,7 +240,7 @@ class Node(Server):
             "STINT_LOG__FILTER": "warn",
         }
         command = [stint, "serve", *addresses, "--allocators", ",".join(allocators)]
-        super().__init__(work, "node", command, cpu, **common, **environment)
+        super().__init__(work, "node", command, **common, **environment)
 
     def is_ready(self):
         try:
