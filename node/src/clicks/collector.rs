@@ -225,7 +225,8 @@ impl Visits {
         };
         for (number, stored) in (1..).zip(self.list) {
             let profile = stored.profile.map(|StoredProfile { sender, country, lengths }| {
-                let [agent, referrer, language, query] = lengths.map(&mut next_text);
+                let (agent, referrer) = (next_text(lengths[0]), next_text(lengths[1]));
+                let (language, query) = (next_text(lengths[2]), next_text(lengths[3]));
                 Profile { sender, country, agent, referrer, language, query }
             });
             let StoredVisit { at, clicked, tags_length, utm_length, is_person, .. } = stored;

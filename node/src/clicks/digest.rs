@@ -222,8 +222,11 @@ impl Digest {
 impl Describer {
     /// The campaign of a target says nothing about the visitor, so it also counts for those who aren't tracked.
     fn describe(&self, tally: &mut Tally, quarter: Quarter, person: Option<(Profile<'_>, Agent)>, utm: &[u8]) {
-        for (kind, value) in campaign(person.map_or(b"", |(profile, _)| profile.query), utm) {
-            tally.values.count(kind, value);
+        let own = person.map_or(&b""[..], |(profile, _)| profile.query);
+        if !(own.is_empty() && utm.is_empty()) {
+            for (kind, value) in campaign(own, utm) {
+                tally.values.count(kind, value);
+            }
         }
         let Some((profile, agent)) = person else { return };
         if let Some(sender) = profile.sender {

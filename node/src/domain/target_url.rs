@@ -99,7 +99,8 @@ impl TargetUrl {
 
     /// The query, without its question mark. Empty if there is none.
     pub fn query(&self) -> &str {
-        around_query(&self.0).1
+        // Every redirect asks, and this is quicker if there is none.
+        if self.0.as_bytes().contains(&b'?') { around_query(&self.0).1 } else { "" }
     }
 
     /// The scheme as it is written, without the colon.
