@@ -341,7 +341,6 @@ class Interview:
             self.ask(f"GET /{name}", key=None, user_agent=COMPUTER, host=SHORT_DOMAIN)
         self.ask("POST /api/v1/links/binned/restore")
         if self.api.has_top_links():
-            self.ask(f"GET /api/v1/stats?days=2&until={datetime.now(UTC).date()}&group=code,tag", key=key_of("alice"))
             self.api.browse("/login", {"key": ADMIN_KEY})
             shared = re.findall(r"/ui/shared/\w+", self.api.browse("/ui/statistics?tag=shared"))[0]
             self.ask(f"GET {shared}", key=None)
@@ -350,7 +349,7 @@ class Interview:
         self.exchanges.append(sign_in)
 
     def about_everything(self, keys: list[str], issued: dict[str, list[int]]) -> Json:
-        """Requests that change something come last."""
+        """Requests that change something come last. Visits do too: they are counted a moment later."""
         self.about_keys(keys)
         self.about_ids(issued)
         links = self.ask("GET /api/v1/links?owner=all")["links"]
