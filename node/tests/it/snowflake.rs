@@ -108,12 +108,12 @@ impl Drawing {
     }
 }
 
-/// The directory of the library, as installed by the distribution or by an operator.
+/// The library's variant for threads. The other one sometimes gives a wrong time while two threads read its file.
 pub(crate) fn faketime() -> PathBuf {
     let mut folders: Vec<PathBuf> = ["/usr/lib", "/usr/lib64", "/usr/local/lib"].map(PathBuf::from).into();
     // Debian has it one level deeper, in a directory for the architecture.
     folders.extend(std::fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path()));
-    let library = folders.iter().map(|folder| folder.join("faketime/libfaketime.so.1")).find(|file| file.is_file());
+    let library = folders.iter().map(|folder| folder.join("faketime/libfaketimeMT.so.1")).find(|file| file.is_file());
     library.expect("libfaketime is installed; `make tools` does it")
 }
 
