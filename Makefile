@@ -123,7 +123,7 @@ sizes: tools
 	cargo build --release --bin stint
 	python3 -B .ci/bench.d/sizes.py $(or $(CARGO_TARGET_DIR),target)/release/stint
 
-## Checks that redirects, IDs and codes don't need more instructions than before.
+## Checks that redirects, creates, IDs and codes don't need more instructions than before.
 instructions:
 	.ci/instructions
 
