@@ -5,7 +5,6 @@ pub mod changes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -101,14 +100,14 @@ pub async fn forget_old_changes(feed: Arc<dyn ChangeFeed>, stop: CancellationTok
 }
 
 /// Adds new and changed links to the search index. A batch that fails is made smaller. If even one link fails, it is
-/// left out until the others are done. While it catches up, `backlog` has its last batch.
-pub async fn index_links(lists: Arc<ListLinks>, backlog: watch::Sender<Option<IndexBatch>>, stop: CancellationToken) {
+/// left out until the others are done.
+pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
     let mut portion = Portion::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
     portion = portion.at_least(SMALL_INDEX_BATCH);
     let (mut waiting, mut skipped, mut is_failing) = (0, 0, false);
     loop {
-        let (started, batch) = (Instant::now(), IndexBatch { cost: portion.size(), skipped });
-        let rest = match lists.index(batch).await {
+        let started = Instant::now();
+        let rest = match lists.index(IndexBatch { cost: portion.size(), skipped }).await {
             Ok(Indexed { cost: 0, .. }) => {
                 is_failing &= skipped > 0;
                 (waiting, skipped) = (0, 0);
@@ -134,25 +133,10 @@ pub async fn index_links(lists: Arc<ListLinks>, backlog: watch::Sender<Option<In
                 INDEX_LINKS_EVERY
             }
         };
-        backlog.send_replace((rest.is_zero() && !is_failing).then_some(batch));
         if !pause(rest, &stop).await {
             return;
         }
     }
-}
-
-/// Indexes on a second connection while [`index_links`] works without a pause; never returns. It leaves failures to
-/// that task.
-pub async fn help_to_index(lists: Arc<ListLinks>, mut backlog: watch::Receiver<Option<IndexBatch>>) {
-    while backlog.changed().await.is_ok() {
-        loop {
-            let Some(batch) = *backlog.borrow_and_update() else { break };
-            if !lists.index(batch).await.is_ok_and(|indexed| indexed.cost > 0) {
-                break;
-            }
-        }
-    }
-    std::future::pending::<()>().await;
 }
 
 /// Follows the changes of blocked and allowed domains; never returns.

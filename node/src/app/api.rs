@@ -275,8 +275,8 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         clock: clock(),
         entropy: entropy(),
     });
-    let (audit, lists) = (common.audit.clone(), start_lists(&create, store(), links.write_batches, background));
-    let ranks = RankLinks { store: links.click_store, lists, reads: Arc::new(LongReads::new(links.connections)) };
+    let (audit, reads) = (common.audit.clone(), Arc::new(LongReads::new(links.connections)));
+    let ranks = RankLinks { store: links.click_store, lists: start_lists(&create, store(), background), reads };
     Api {
         tokens: Tokens::new(code_key, common.callers.clone(), Arc::clone(&keys)),
         people: ManagePeople::new(store(), people, common.callers.clone(), audit.clone(), entropy()),
@@ -330,8 +330,8 @@ fn start_links(
     links
 }
 
-/// Starts to keep the search index up to date, in a store that takes so many `writes` at a time.
-fn start_lists(create: &CreateLinks, search: Arc<dyn LinkSearch>, writes: usize, background: &Tasks) -> Arc<ListLinks> {
+/// Starts to keep the search index up to date.
+fn start_lists(create: &CreateLinks, search: Arc<dyn LinkSearch>, background: &Tasks) -> Arc<ListLinks> {
     let lists = Arc::new(ListLinks {
         store: Arc::clone(&create.store),
         search,
@@ -339,11 +339,7 @@ fn start_lists(create: &CreateLinks, search: Arc<dyn LinkSearch>, writes: usize,
         resolve: Arc::clone(&create.resolve),
         targets: Arc::clone(&create.targets),
     });
-    let (backlog, for_helper) = tokio::sync::watch::channel(None);
-    background.start("search index", tasks::index_links(Arc::clone(&lists), backlog, background.stopping()));
-    if writes > 1 {
-        background.start_endless("search index helper", tasks::help_to_index(Arc::clone(&lists), for_helper));
-    }
+    background.start("search index", tasks::index_links(Arc::clone(&lists), background.stopping()));
     lists
 }
 
