@@ -6,10 +6,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from fleet import Fleet
-from load import response_times
-from servers import ADMIN_KEY
+from servers import Failed, ask
 
 LINKS = 400_000
+# In seconds.
+PATIENCE = 120
 
 
 def measure(work: Path, stint: Path) -> Iterator[tuple[str, float, str]]:
@@ -20,10 +21,15 @@ def measure(work: Path, stint: Path) -> Iterator[tuple[str, float, str]]:
         node = stack.enter_context(fleet.node())
 
         def search() -> float:
-            return float(response_times(node.port, "/api/v1/links?q=qxzqxz", 0, {"X-Api-Key": ADMIN_KEY})[0])
+            """The time until a search succeeds. One that has to read too many links gets 503, and is repeated."""
+            asked = time.monotonic()
+            while (status := ask(node.port, "GET", "/api/v1/links?q=qxzqxz")[0]) != 200:
+                if status != 503 or time.monotonic() > asked + PATIENCE:
+                    raise Failed(f"the search got the status {status}")
+            return time.monotonic() - asked
 
         began = time.monotonic()
-        yield f"a search right after creating {LINKS:,} links", search(), "ms"
+        yield f"time until a search succeeds, right after creating {LINKS:,} links", search(), "s"
         fleet.wait_for_index()
         yield "time until one node has indexed them", time.monotonic() - began, "s"
-        yield "the first search after that", search(), "ms"
+        yield "the first search after that", 1000 * search(), "ms"
