@@ -7,7 +7,7 @@
 //!
 //! Run it with `make bench-cluster`. `SECONDS=5`, `CLIENTS=128` and `ROUNDS=3` set the length of a round, the number of
 //! clients, and how often the workloads take turns. `PARTS=holders` runs only that part (or `compare`, or `failover`).
-//! `make bench` runs the comparison too.
+//! `make bench PARTS=allocators` runs the comparison too.
 
 #![expect(clippy::print_stdout, reason = "a bench prints what it measured")]
 
