@@ -27,6 +27,9 @@ use crate::ports::short_domain_store::{Registered, ShortDomainStore};
 pub const MAX_DOMAINS: usize = 500;
 /// For how long a node relies on what it has read. It reads more than twice as often, so requests rarely wait.
 const LEASE: Duration = Duration::from_secs(1);
+/// How often requests try to renew it. They all fail together, so a single read that finds the database busy must not
+/// decide that.
+const RENEWALS: usize = 3;
 
 /// Why a domain can't be used or changed.
 #[derive(Debug, thiserror::Error)]
@@ -87,7 +90,7 @@ pub struct ShortDomains {
 struct LastRead {
     /// The version of the domains in memory. `None` until they were read.
     version: Option<String>,
-    /// When the latest read failed, and why.
+    /// When requests last gave up renewing the lease, and why.
     failure: Option<(Duration, StoreError)>,
 }
 
@@ -199,16 +202,22 @@ impl ShortDomains {
         if let Some((_, error)) = last.failure.as_ref().filter(|(at, _)| *at > now) {
             return Err(error.clone());
         }
-        self.read(&mut last).await
+        let mut tries = 1..RENEWALS;
+        loop {
+            let Err(error) = self.read(&mut last).await else { return Ok(()) };
+            if !error.retryable() || tries.next().is_none() {
+                last.failure = Some((self.clock.monotonic(), error.clone()));
+                return Err(error);
+            }
+        }
     }
 
     async fn read(&self, last: &mut LastRead) -> Result<(), StoreError> {
         let began = self.clock.monotonic();
-        let changed = self.store.changed_short_domains(last.version.as_deref()).await;
-        last.failure = changed.as_ref().err().map(|error| (self.clock.monotonic(), error.clone()));
-        if let Some(registered) = changed? {
+        if let Some(registered) = self.store.changed_short_domains(last.version.as_deref()).await? {
             self.install(last, registered);
         }
+        last.failure = None;
         self.lease_ends.store(microseconds(began + LEASE), Ordering::Release);
         Ok(())
     }

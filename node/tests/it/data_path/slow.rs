@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::fleet::{Fleet, FleetOptions, create, create_eventually, database_through, followed, ready};
-use crate::support::{Client, TcpProxy, eventually, in_parallel};
+use crate::support::{Client, DEADLINE, TcpProxy, eventually, in_parallel};
 
 /// The additional time of each statement.
 const SLOW: Duration = Duration::from_millis(200);
@@ -87,4 +87,29 @@ async fn a_slow_database_delays_no_cached_redirect_and_its_queue_is_limited() {
         client.post("/api/v1/links", &body).await.status.as_u16()
     });
     assert!(all.await.into_iter().all(|status| status == 201), "the node has recovered");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_link_survives_a_failed_read_of_the_domains() {
+    const CANCEL: &str = "SELECT pg_cancel_backend(pid) FROM pg_locks
+                          WHERE relation = 'short_domains'::regclass AND NOT granted";
+    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
+    let node = fleet.serve(1, &[("STINT_HTTP__REQUEST_TIMEOUT", "30s")]).await;
+    ready(&node).await;
+    let mut lock = PgConnection::connect(&fleet.database_url()).await.unwrap();
+    sqlx::raw_sql("BEGIN; LOCK TABLE short_domains").execute(&mut lock).await.unwrap();
+    // What the node has read is valid for a second.
+    sleep(Duration::from_millis(1100)).await;
+    let fail_once = async {
+        sleep(Duration::from_millis(300)).await;
+        while sqlx::query(CANCEL).fetch_all(&mut lock).await.unwrap().is_empty() {
+            sleep(Duration::from_millis(10)).await;
+        }
+        sleep(Duration::from_millis(100)).await;
+        lock.close().await.unwrap();
+    };
+    let (client, body) = (node.client(), json!({ "url": "https://example.com/patient" }));
+    let (answer, failed) = tokio::join!(client.post("/api/v1/links", &body), timeout(DEADLINE, fail_once));
+    failed.expect("the node reads the domains");
+    assert_eq!(answer.status, 201, "{}", answer.text());
 }
