@@ -82,6 +82,12 @@ impl Words {
         self.all().filter(|word| !is_short(word))
     }
 
+    /// A part that every text with these words has. It has no space, which may stand for another character.
+    pub fn clue(&self) -> &str {
+        let longest = self.all().flat_map(str::split_whitespace).max_by_key(|part| part.len()).unwrap_or_default();
+        &longest[..longest.floor_char_boundary(WORD_END)]
+    }
+
     /// All words.
     pub fn all(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)

@@ -22,6 +22,20 @@ pub type TextOf = dyn Fn(&Link) -> Option<String> + Send + Sync;
 /// Receives links one at a time.
 pub type EachLink<'a> = dyn Fn(Link) + Send + Sync + 'a;
 
+/// What a search needs of the links that aren't indexed. A store may leave out those that certainly don't match.
+pub struct Clues<'a> {
+    /// One of these is in the text of each match. See [`Words::clue`].
+    pub parts: [&'a str; 2],
+    /// Whether the code of this key contains one of them.
+    pub are_in_code: &'a (dyn Fn(Key) -> bool + Sync),
+}
+
+impl std::fmt::Debug for Clues<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Clues").field("parts", &self.parts).finish_non_exhaustive()
+    }
+}
+
 /// Which links to index next.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexBatch {
@@ -61,6 +75,7 @@ pub trait LinkSearch: Send + Sync + std::fmt::Debug + 'static {
     async fn unindexed(
         &self,
         owner: Option<OwnerId>,
+        clues: &Clues<'_>,
         after: i64,
         each: &EachLink<'_>,
     ) -> Result<Option<i64>, StoreError>;

@@ -20,7 +20,7 @@ use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
 use crate::domain::permit::{Permit, ReadLinks, Whose};
 use crate::domain::search_text::{Words, search_terms, search_text};
-use crate::ports::link_search::{ClickPosition, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest};
+use crate::ports::link_search::{ClickPosition, Clues, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest};
 use crate::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 
 /// After this time, a search starts no further statement.
@@ -242,8 +242,13 @@ impl ListLinks {
                 }
             }
         };
-        let mut after = i64::MIN;
-        while let Some(next) = self.search.unindexed(query.owner, after, &compare).await? {
+        let parts = [terms.first(), terms.last()].map(|words| words.map_or("", Words::clue));
+        let are_in_code = |key| {
+            let code = self.codec.code(key).as_str().to_ascii_lowercase();
+            parts.iter().any(|part| code.contains(part))
+        };
+        let (clues, mut after) = (Clues { parts, are_in_code: &are_in_code }, i64::MIN);
+        while let Some(next) = self.search.unindexed(query.owner, &clues, after, &compare).await? {
             if Instant::now() > until {
                 let operation = "search the links that aren't indexed yet";
                 return Err(StoreError::Unavailable { operation, source: Arc::new(TooSlow) });

@@ -6,8 +6,8 @@ use super::{DELETE, Store, at, insert, key, new, url, with_tags};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::{search_terms, search_text};
-use crate::ports::link_search::{IndexBatch, PAGE_BYTES, is_full_page};
+use crate::domain::search_text::{Words, search_terms, search_text};
+use crate::ports::link_search::{Clues, IndexBatch, PAGE_BYTES, is_full_page};
 use crate::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
 
 fn text_of(link: &Link) -> Option<String> {
@@ -16,9 +16,20 @@ fn text_of(link: &Link) -> Option<String> {
 
 /// The live links that aren't indexed.
 async fn unindexed(store: &dyn Store, owner: Option<i64>) -> Vec<i64> {
+    unindexed_with(store, owner, &search_terms("://")[0], |_| true).await
+}
+
+/// Those of them that the store offers to a search for `words`, if `keep` accepts their text.
+async fn unindexed_with(
+    store: &dyn Store,
+    owner: Option<i64>,
+    words: &Words,
+    keep: impl Fn(&str) -> bool + Send + Sync,
+) -> Vec<i64> {
     let (keys, mut after) = (Mutex::new(Vec::new()), i64::MIN);
-    let note = |link: Link| keys.lock().extend(link.content.map(|_| link.key.get()));
-    while let Some(next) = store.unindexed(owner.map(OwnerId), after, &note).await.unwrap() {
+    let note = |link: Link| keys.lock().extend(text_of(&link).filter(|text| keep(text)).map(|_| link.key.get()));
+    let clues = Clues { parts: [words.clue(); 2], are_in_code: &|key| format!("code{key}").contains(words.clue()) };
+    while let Some(next) = store.unindexed(owner.map(OwnerId), &clues, after, &note).await.unwrap() {
         after = next;
     }
     let mut keys = keys.into_inner();
@@ -73,13 +84,14 @@ pub(in crate::storage) async fn any_part_of_any_field_is_found_in_any_script(sto
     let links = (1..).zip(targets).map(|(number, target)| new(number).leading_to(target));
     insert(store, links).await;
     let titled = with_tags(5, &["Spring sale"]).with(|it| it.title = Some("“Été” 🏖️ 50% off_".parse().unwrap()));
-    insert(store, [titled]).await;
-    index_all(store).await;
-    for (text, expected) in [
+    let plain = with_tags(6, &["Say \"Hi\""]).with(|it| it.title = Some("Plain TITLE".parse().unwrap()));
+    insert(store, [titled, plain, with_tags(7, &["Autumn"]).with(|it| it.title = Some("OFFER".parse().unwrap()))])
+        .await;
+    let cases = [
         ("/?b", &[1][..]),
         ("\"c\"", &[1]),
         ("%22&D=", &[1]),
-        ("://", &[5, 4, 3, 2, 1]),
+        ("://", &[7, 6, 5, 4, 3, 2, 1]),
         ("え.j", &[2]),
         ("xn--r8jz45g", &[2]),
         ("京", &[2]),
@@ -96,7 +108,19 @@ pub(in crate::storage) async fn any_part_of_any_field_is_found_in_any_script(sto
         ("sale score", &[]),
         ("a.example/under_score/more", &[]),
         ("nowhere", &[]),
-    ] {
+        ("ode4", &[4]),
+        ("\"hi\"", &[6]),
+        ("offer", &[7]),
+        ("autumn", &[7]),
+        ("ÉTÉ", &[5]),
+    ];
+    for (text, expected) in cases {
+        let words = search_terms(text).swap_remove(0);
+        let keys = unindexed_with(store, None, &words, |text| words.are_in(text)).await;
+        assert!(keys.iter().rev().eq(expected), "{text}, before it is indexed: {keys:?}");
+    }
+    index_all(store).await;
+    for (text, expected) in cases {
         assert_eq!(found(store, None, None, text, 10).await, expected, "{text}");
         assert_eq!(found(store, Some(1), None, text, 10).await, expected, "{text}, of its owner");
         assert_eq!(found(store, Some(2), None, text, 10).await, [0; 0], "{text}, of another owner");

@@ -6,22 +6,22 @@
 
 mod index;
 mod rare_parts;
+mod unindexed;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::TryStreamExt as _;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgPool;
 
-use super::row::{self, LinkRow, Statement, owner_id, select_links, select_page};
+use super::row::{self, LinkRow, Statement, owner_id, select_page};
 use super::{PgStore, failed};
 use crate::domain::access::OwnerId;
 use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
 use crate::domain::search_text::{Words, tag_term};
 use crate::domain::timestamp::UnixMs;
-use crate::ports::link_search::{ClickPosition, EachLink, IndexBatch, Indexed, LinkSearch, TextOf};
+use crate::ports::link_search::{ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf};
 use crate::ports::link_store::{ListQuery, StoreError};
 use crate::storage::letters::to_letters;
 use crate::storage::on_domain::{key_on_domain, on_domain, total_on_domain};
@@ -91,14 +91,6 @@ fn older(domain: OnDomain) -> AssertSqlSafe<String> {
 static FOUND: Statement =
     Statement::new(|| select_page("FROM links WHERE key = ANY($1) ORDER BY created_at DESC, key DESC"));
 
-static IN_RANGES: Statement = Statement::new(|| {
-    select_links(
-        "FROM unnest($1::bigint[], $2::bigint[]) AS range (first_key, last_key)
-         JOIN links ON links.key BETWEEN range.first_key AND range.last_key
-         WHERE $3::integer IS NULL OR links.owner_id = $3",
-    )
-});
-
 #[derive(sqlx_macros::FromRow)]
 struct ClickedRow {
     #[sqlx(flatten)]
@@ -116,11 +108,13 @@ impl LinkSearch for PgStore {
     async fn unindexed(
         &self,
         owner: Option<OwnerId>,
+        clues: &Clues<'_>,
         after: i64,
         each: &EachLink<'_>,
     ) -> Result<Option<i64>, StoreError> {
         let owner = owner.map(owner_id);
-        self.read_anywhere("read links that aren't indexed", |pool| unindexed(pool, owner, after, each)).await
+        self.read_anywhere("read links that aren't indexed", |pool| unindexed::read(pool, owner, clues, after, each))
+            .await
     }
 
     async fn index_links(&self, text_of: &TextOf, batch: IndexBatch) -> Result<Indexed, StoreError> {
@@ -198,18 +192,6 @@ async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Li
     transaction.commit().await?;
     links.truncate(query.limit);
     Ok(links)
-}
-
-async fn unindexed(pool: PgPool, owner: Option<i32>, after: i64, each: &EachLink<'_>) -> sqlx::Result<Option<i64>> {
-    let waiting: Vec<(i64, i64, i64)> = sqlx::query_as(index::WAITING).bind(after).fetch_all(&pool).await?;
-    let (ids, first, last): (Vec<i64>, Vec<i64>, Vec<i64>) = waiting.into_iter().collect();
-    if !ids.is_empty() {
-        let mut rows = sqlx::query_as(IN_RANGES.as_str()).bind(first).bind(last).bind(owner).fetch(&pool);
-        while let Some(row) = rows.try_next().await? {
-            each(row::link(row)?);
-        }
-    }
-    Ok(ids.into_iter().max())
 }
 
 async fn by_clicks(

@@ -20,7 +20,7 @@ use crate::domain::on_domain::OnDomain;
 use crate::domain::search_text::{Words, tag_term};
 use crate::domain::timestamp::UnixMs;
 use crate::ports::link_search::{
-    ClickPosition, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
+    ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
 };
 use crate::ports::link_store::{ListQuery, StoreError};
 use crate::storage::letters::to_letters;
@@ -96,6 +96,7 @@ impl LinkSearch for SqliteStore {
     async fn unindexed(
         &self,
         owner: Option<OwnerId>,
+        _: &Clues<'_>,
         after: i64,
         each: &EachLink<'_>,
     ) -> Result<Option<i64>, StoreError> {
