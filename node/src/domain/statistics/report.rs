@@ -1,7 +1,10 @@
 //! Puts together the statistics that people see, from the stored clicks.
 
+use std::collections::BTreeMap;
+
 use super::calendar::Calendar;
 use super::period::{Day, Quarter};
+use super::subject::Subject;
 use super::tally::{History, Tally};
 use super::values::{MAX_REPORTED, Values};
 
@@ -25,6 +28,8 @@ pub struct Report {
     pub intervals: Vec<Counts>,
     /// What is known about the clicks by people.
     pub values: Values,
+    /// The clicks by people on each subject.
+    pub by_subject: BTreeMap<Subject, u64>,
 }
 
 impl Report {
@@ -33,7 +38,8 @@ impl Report {
     ///
     /// Clicks whose time of day isn't known count for their UTC date, at noon in the calendar's time zone.
     pub fn new(calendar: &Calendar, history: &History) -> Self {
-        let mut report = Self { intervals: vec![Counts::default(); calendar.len()], ..Self::default() };
+        let (intervals, by_subject) = (vec![Counts::default(); calendar.len()], history.by_subject.clone());
+        let mut report = Self { intervals, by_subject, ..Self::default() };
         for (day, tally) in &history.days {
             let start = history.quarters.partition_point(|(quarter, _)| *quarter < day.start());
             let end = history.quarters.partition_point(|(quarter, _)| *quarter < day.end());
@@ -91,7 +97,7 @@ impl Counts {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeSet;
 
     use jiff::tz::TimeZone;
     use jiff::{Timestamp, Zoned};

@@ -28,7 +28,7 @@ pub struct History {
     /// The quarter hours of some of these days, in order. They can have fewer clicks than their day, because the time
     /// of some clicks isn't known.
     pub quarters: Vec<(Quarter, Tally)>,
-    /// Only in the history of a campaign: its clicks on each subject.
+    /// The clicks on each subject in the days that were asked for.
     pub by_subject: BTreeMap<Subject, u64>,
 }
 

@@ -4,7 +4,7 @@
 //! The format is stored, and newer versions of Stint may add kinds. This version keeps their values as they are.
 
 use std::borrow::Cow;
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 
 use crate::domain::label::caseless;
 
@@ -60,6 +60,9 @@ struct Entry {
     clicks: u64,
 }
 
+/// The kind and text of an entry, and its clicks.
+type Borrowed<'a> = ((u8, Option<&'a [u8]>), u64);
+
 /// The most frequent values of a kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ranking {
@@ -106,6 +109,10 @@ impl Kind {
 }
 
 impl Entry {
+    fn borrowed(&self) -> Borrowed<'_> {
+        ((self.kind, self.text.as_deref().map(str::as_bytes)), self.clicks)
+    }
+
     /// About how many bytes it takes when it is stored.
     fn size(&self) -> usize {
         4 + self.text.as_ref().map_or(0, |text| text.len())
@@ -128,9 +135,50 @@ impl Values {
 
     /// Adds the clicks of `others`. If the values then take more than `max_size` bytes, rare ones are counted together.
     pub fn merge(&mut self, others: &Self, max_size: usize) {
-        self.entries.extend_from_slice(&others.entries);
-        self.combine();
-        self.limit(max_size);
+        let entries = others.entries.iter().map(|entry| (entry.borrowed(), entry));
+        self.add_sorted(entries, Entry::clone, max_size);
+    }
+
+    /// The same for values in their stored form. Only those that are new are checked and copied. If the bytes are cut,
+    /// all are left out, and a damaged text counts among the others.
+    pub fn merge_stored(&mut self, bytes: &[u8], max_size: usize) {
+        let own = |((kind, text), clicks): Borrowed<'_>| {
+            let text = text.and_then(|text| String::from_utf8(text.to_owned()).ok());
+            Entry { kind, text: text.map(Cow::Owned), clicks }
+        };
+        if let Some(entries) = read_entries(bytes) {
+            self.add_sorted(entries.into_iter().map(|entry| (entry, entry)), own, max_size);
+        }
+    }
+
+    /// Goes through both sorted lists once. `own` makes an entry for a value that is new.
+    fn add_sorted<'a, T>(
+        &mut self,
+        others: impl Iterator<Item = (Borrowed<'a>, T)>,
+        own: impl Fn(T) -> Entry,
+        max_size: usize,
+    ) {
+        let (known, mut at) = (self.entries.len(), 0);
+        for ((value, clicks), other) in others {
+            let mut order = Ordering::Greater;
+            while at < known {
+                order = self.entries[at].borrowed().0.cmp(&value);
+                if order.is_ge() {
+                    break;
+                }
+                at += 1;
+            }
+            if order.is_eq() {
+                self.entries[at].clicks += clicks;
+                at += 1;
+            } else {
+                self.entries.push(own(other));
+            }
+        }
+        if self.entries.len() > known {
+            self.combine();
+            self.limit(max_size);
+        }
     }
 
     /// Takes clicks out that were added before. If their value wasn't kept, they are among the others.
@@ -150,10 +198,12 @@ impl Values {
 
     /// The clicks with this value, in any letter case.
     pub fn clicks_with(&self, kind: Kind, value: &str) -> u64 {
-        let value = caseless(value);
-        let of_kind = self.entries.iter().filter(|entry| entry.kind == kind as u8);
-        let same = of_kind.filter(|entry| entry.text.as_ref().is_some_and(|text| caseless(text) == value));
-        same.map(|entry| entry.clicks).sum()
+        clicks_with(self.entries.iter().map(Entry::borrowed), kind, value)
+    }
+
+    /// The same for values in their stored form.
+    pub fn stored_clicks_with(bytes: &[u8], kind: Kind, value: &str) -> u64 {
+        clicks_with(read_entries(bytes).into_iter().flatten(), kind, value)
     }
 
     /// The most frequent values of a kind, at most `limit`. Equally frequent ones are in alphabetical order.
@@ -181,7 +231,8 @@ impl Values {
     }
 
     fn add(&mut self, kind: u8, text: Option<Cow<'static, str>>, clicks: u64) {
-        match self.entries.binary_search_by(|entry| (entry.kind, &entry.text).cmp(&(kind, &text))) {
+        let value = (kind, text.as_deref().map(str::as_bytes));
+        match self.entries.binary_search_by(|entry| entry.borrowed().0.cmp(&value)) {
             Ok(at) => self.entries[at].clicks += clicks,
             Err(at) => self.entries.insert(at, Entry { kind, text, clicks }),
         }
@@ -238,18 +289,31 @@ impl Values {
     }
 
     /// Reads the stored form. `None` if it is damaged.
-    pub fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
-        let mut entries = Vec::new();
-        while let [kind, length, rest @ ..] = bytes {
-            let (text, rest) = rest.split_at_checked(usize::from(*length).saturating_sub(1))?;
-            let text = (*length > 0).then(|| std::str::from_utf8(text)).transpose().ok()?;
-            let (clicks, rest) = read_number(rest)?;
-            entries.push(Entry { kind: *kind, text: text.map(|text| Cow::Owned(text.to_owned())), clicks });
-            bytes = rest;
-        }
-        let is_sorted = entries.is_sorted_by(|one, next| (one.kind, &one.text) < (next.kind, &next.text));
-        (bytes.is_empty() && is_sorted).then_some(Self { entries })
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let own = |((kind, text), clicks): Borrowed<'_>| {
+            let text = text.map(std::str::from_utf8).transpose().ok()?;
+            Some(Entry { kind, text: text.map(|text| Cow::Owned(text.to_owned())), clicks })
+        };
+        let entries = read_entries(bytes).filter(|entries| entries.is_sorted_by(|one, next| one.0 < next.0))?;
+        Some(Self { entries: entries.into_iter().map(own).collect::<Option<_>>()? })
     }
+}
+
+fn clicks_with<'a>(entries: impl Iterator<Item = Borrowed<'a>>, kind: Kind, value: &str) -> u64 {
+    let value = caseless(value);
+    let is_same = |text| std::str::from_utf8(text).is_ok_and(|text| caseless(text) == value);
+    entries.filter(|((its, text), _)| *its == kind as u8 && text.is_some_and(is_same)).map(|(_, clicks)| clicks).sum()
+}
+
+fn read_entries(mut bytes: &[u8]) -> Option<Vec<Borrowed<'_>>> {
+    let mut entries = Vec::with_capacity(bytes.len() / 4);
+    while let [kind, length, rest @ ..] = bytes {
+        let (text, rest) = rest.split_at_checked(usize::from(*length).saturating_sub(1))?;
+        let (clicks, rest) = read_number(rest)?;
+        entries.push(((*kind, (*length > 0).then_some(text)), clicks));
+        bytes = rest;
+    }
+    bytes.is_empty().then_some(entries)
 }
 
 /// Writes 7 bits in each byte, the lowest first. The highest bit says that more follow.
@@ -274,6 +338,8 @@ fn read_number(bytes: &[u8]) -> Option<(u64, &[u8])> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::collection::vec;
+
     use super::*;
 
     fn values(counts: &[(Kind, &str, u64)]) -> Values {
@@ -339,6 +405,25 @@ mod tests {
         assert_eq!(Values::from_bytes(&values.to_bytes()), Some(values.clone()));
         assert!(values.to_bytes().len() <= values.size() + 8);
         assert_eq!(Values::from_bytes(&[]), Some(Values::default()));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn merging_gives_the_same_as_counting_each_click(
+            parts in vec(vec((0..3_usize, "[ab]{0,2}", 1..300_u64), 0..12), 0..5)
+        ) {
+            let [mut merged, mut from_stored, mut counted] = [(); 3].map(|()| Values::default());
+            for part in &parts {
+                let part: Vec<_> = part.iter().map(|(kind, text, clicks)| (Kind::ALL[*kind], &**text, *clicks)).collect();
+                merged.merge(&values(&part), MAX_STORED);
+                from_stored.merge_stored(&values(&part).to_bytes(), MAX_STORED);
+                from_stored.merge_stored(&[1, 1, 5, 0xff], MAX_STORED);
+                for (kind, text, clicks) in part {
+                    counted.add(kind as u8, Some(text.to_owned().into()), clicks);
+                }
+            }
+            assert_eq!([&merged, &from_stored], [&counted; 2]);
+        }
     }
 
     #[test]

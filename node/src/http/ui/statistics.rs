@@ -23,7 +23,7 @@ use crate::http::html::zone::Zone;
 use crate::http::routes::stats::answer;
 use crate::http::routes::stats::view::StatsView;
 use crate::http::state::Api;
-use crate::service::stats::{Case, Comparison, MAX_EXACT, Selection};
+use crate::service::stats::{Case, Comparison, MAX_EXACT, Selection, Top};
 
 /// Who looks at statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,8 +94,14 @@ impl Statistics {
         };
         // Links can be older than the sums, if they were handed over or tagged later.
         let ranked = if query.wants_all() { query.longest(api, &period.zone)? } else { calendar.whole() };
-        let top = api.ranks.top(of, Comparison { period: ranked, before: before.clone() }, Case::Ignored);
+        let top = async {
+            if of.has_links() && !query.wants_all() {
+                return Ok(None);
+            }
+            api.ranks.top(of, Comparison { period: ranked, before: before.clone() }, Case::Ignored).await.map(Some)
+        };
         let (report, earlier, top) = tokio::try_join!(api.stats.report(of, calendar), earlier, top)?;
+        let top = top.unwrap_or_else(|| Top::of_reports(of, &report, earlier.as_ref()));
         let missing = match of.with_missing_codes() {
             Some(missing) => api.stats.report(&missing, &calendar.whole()).await?.values,
             None => Values::default(),

@@ -68,6 +68,11 @@ impl Selection {
         Self { campaign: campaign.map(str::to_owned), ..self }
     }
 
+    /// Whether it consists of single links, so that its reports have the clicks of each.
+    pub const fn has_links(&self) -> bool {
+        self.tagged.is_some()
+    }
+
     /// Whether it has a tag's stored sums, and not all clicks of the links that have the tag now.
     pub fn has_sums_of_tag(&self) -> bool {
         self.tagged.is_none() && self.among.as_ref().is_some_and(|among| !among.tags.is_empty())

@@ -16,6 +16,7 @@ use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
 use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::leaders::{Leaders, MAX_LEADERS};
+use crate::domain::statistics::report::Report;
 use crate::domain::statistics::subject::Subject;
 use crate::ports::click_store::{ClickStore, HistoryQuery};
 use crate::ports::link_store::StoreError;
@@ -80,6 +81,18 @@ pub struct Top {
     pub tags: Vec<Ranked<String>>,
     /// Whether only candidates were counted. Tags then have their stored sums.
     pub is_partial: bool,
+}
+
+impl Top {
+    /// The top links of a selection that [has its links](Selection::has_links), from its reports.
+    pub fn of_reports(of: &Selection, report: &Report, before: Option<&Report>) -> Self {
+        let ranked = |link: &Link| {
+            let clicks = |report: &Report| report.by_subject.get(&Subject::link(link.key)).copied().unwrap_or(0);
+            Ranked { item: link.clone(), clicks: clicks(report), before: before.map_or(0, clicks) }
+        };
+        let links = of.tagged.iter().flat_map(|links| links.iter()).map(ranked).collect();
+        Self { links: most_first(links), ..Self::default() }
+    }
 }
 
 impl RankLinks {

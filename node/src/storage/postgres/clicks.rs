@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
-use sqlx::{PgPool, Postgres, Transaction};
+use sqlx::{FromRow, PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 
 use super::connection::was_rolled_back;
@@ -157,10 +157,10 @@ impl ClickStore for PgClickStore {
                         WHERE cardinality($4::integer[]) > 0 AND key = ANY($1)
                           AND quarter BETWEEN $2 * 96 AND $3 * 96 + 95 AND quarter / 96 = ANY ($4)";
             let parts: Vec<i32> = query.parts.iter().map(|day| day.0).collect();
-            let find = sqlx::query_as(find).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
+            let find = sqlx::query(find).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
             let (mut rows, mut sums) = (find.bind(parts).bind(query.campaign.is_some()).fetch(&pool), query.sums());
             while let Some(row) = rows.try_next().await? {
-                sums.add(row).map_err(decode_error)?;
+                sums.add(FromRow::from_row(&row)?).map_err(decode_error)?;
             }
             Ok(sums.finish())
         };

@@ -72,7 +72,7 @@ impl ClickStore for SqliteStore {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let parts: serde_json::Value = query.parts.iter().map(|day| day.0).collect();
-        let mut rows = sqlx::query_as(
+        let mut rows = sqlx::query(
             "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details
              FROM click_days WHERE key IN (SELECT value FROM json_each(?1)) AND day BETWEEN ?2 AND ?3
              UNION ALL
@@ -89,7 +89,7 @@ impl ClickStore for SqliteStore {
         .fetch(&self.readers);
         let mut sums = query.sums();
         while let Some(row) = rows.try_next().await.map_err(failed("read the history of clicks"))? {
-            sums.add(row)?;
+            sums.add(sqlx::FromRow::from_row(&row).map_err(failed("read the history of clicks"))?)?;
         }
         Ok(sums.finish())
     }
