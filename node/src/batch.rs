@@ -1,4 +1,4 @@
-//! Combines requests into batches without a timer: when the store is free, all waiting requests go to it together.
+//! Combines requests into batches: when the store is free, all waiting requests go to it together.
 //!
 //! While a batch is in progress, another one starts only if many requests wait. So each request pays only a small part
 //! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded.
@@ -8,10 +8,12 @@ pub mod portion;
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::ports::link_store::StoreError;
@@ -54,6 +56,13 @@ struct Waiting<I, O> {
     reply: oneshot::Sender<Result<O, StoreError>>,
 }
 
+/// When a batch may start.
+#[derive(Clone, Copy)]
+struct Pace {
+    max_concurrent: usize,
+    longest_pause: Duration,
+}
+
 /// Sends requests to a batch worker.
 #[derive(Debug)]
 pub struct Batcher<I, O> {
@@ -74,9 +83,34 @@ impl<I, O> Batcher<I, O> {
         W: Fn(Vec<I>) -> F,
         F: Future<Output = Result<Vec<O>, StoreError>>,
     {
+        Self::start(stop, Pace { max_concurrent, longest_pause: Duration::ZERO }, work)
+    }
+
+    /// The same for work that costs as much for one request as for many. Callers that send their next request right
+    /// after an answer would form two groups that take turns. So the next batch waits for the callers of the last one:
+    /// for as long as that took, but at most for `longest_pause`. A single caller never waits.
+    pub fn gathering<W, F>(
+        stop: CancellationToken,
+        longest_pause: Duration,
+        work: W,
+    ) -> (Self, impl Future<Output = ()>)
+    where
+        I: Clone,
+        W: Fn(Vec<I>) -> F,
+        F: Future<Output = Result<Vec<O>, StoreError>>,
+    {
+        Self::start(stop, Pace { max_concurrent: 1, longest_pause }, work)
+    }
+
+    fn start<W, F>(stop: CancellationToken, pace: Pace, work: W) -> (Self, impl Future<Output = ()>)
+    where
+        I: Clone,
+        W: Fn(Vec<I>) -> F,
+        F: Future<Output = Result<Vec<O>, StoreError>>,
+    {
         // The worker takes the next batch out of the channel before it can start it. Its requests still wait.
         let (queue, waiting) = mpsc::channel(QUEUE_LENGTH - LARGEST_BATCH);
-        (Self { queue }, run(waiting, stop, max_concurrent, work))
+        (Self { queue }, run(waiting, stop, pace, work))
     }
 
     /// Adds an item to the next batch and waits for its result.
@@ -96,7 +130,7 @@ impl<I, O> Batcher<I, O> {
 async fn run<I, O, W, F>(
     mut queue: mpsc::Receiver<Waiting<I, O>>,
     stop: CancellationToken,
-    max_concurrent: usize,
+    Pace { max_concurrent, longest_pause }: Pace,
     work: W,
 ) where
     I: Clone,
@@ -106,11 +140,16 @@ async fn run<I, O, W, F>(
     let mut in_progress = FuturesUnordered::new();
     let mut next = Vec::new();
     let mut is_open = true;
+    // How many requests the next batch waits for, and until when.
+    let (mut expected, mut until) = (0, Instant::now());
     loop {
         let are_many = next.len() >= WORTH_A_BATCH;
-        let can_start = in_progress.is_empty() || (are_many && in_progress.len() < max_concurrent);
+        let are_all = next.len() >= expected || !is_open;
+        let can_start = (are_all && in_progress.is_empty()) || (are_many && in_progress.len() < max_concurrent);
         if can_start && !next.is_empty() {
-            in_progress.push(carry_out(std::mem::take(&mut next), &work));
+            let begun = (next.len(), Instant::now());
+            in_progress.push(carry_out(std::mem::take(&mut next), &work).map(move |()| begun));
+            expected = 0;
         }
         if !is_open && in_progress.is_empty() {
             // If all senders are gone, the worker still waits until it may end.
@@ -119,7 +158,10 @@ async fn run<I, O, W, F>(
         let room = LARGEST_BATCH - next.len();
         tokio::select! {
             received = queue.recv_many(&mut next, room), if is_open && room > 0 => is_open = received > 0,
-            Some(()) = in_progress.next() => {}
+            Some((size, began)) = in_progress.next() => if !longest_pause.is_zero() {
+                (expected, until) = (size + next.len(), Instant::now() + began.elapsed().min(longest_pause));
+            },
+            () = async { sleep_until(until).await }, if expected > 1 => expected = 0,
             () = stop.cancelled(), if !queue.is_closed() => queue.close(),
         }
     }
@@ -221,6 +263,31 @@ mod tests {
         };
         assert!(outcomes.into_iter().flatten().all(|outcome| outcome.is_ok()));
         assert_eq!(*started.lock(), [1, WORTH_A_BATCH, LARGEST_BATCH, 1]);
+    }
+
+    /// The sizes of the batches, and the milliseconds until all callers have had three answers. A batch takes 5 ms. Each
+    /// caller begins 1 ms after the one before, and pauses for `pause_ms` after an answer.
+    async fn gathered(callers: u64, pause_ms: u64) -> (Vec<usize>, u128) {
+        let (sizes, began, ms) = (Mutex::new(Vec::new()), Instant::now(), Duration::from_millis);
+        let (batcher, worker) = Batcher::gathering(CancellationToken::new(), ms(2), |items: Vec<u64>| {
+            sizes.lock().push(items.len());
+            tokio::time::sleep(ms(5)).map(|()| Ok(items))
+        });
+        let call = async |caller| {
+            for pause in [caller, pause_ms, pause_ms] {
+                tokio::time::sleep(ms(pause)).await;
+                assert_eq!(batcher.submit(caller).await.unwrap(), caller);
+            }
+        };
+        tokio::select! { _ = join_all((0..callers).map(call)) => {}, () = worker => unreachable!("it never ends") }
+        (sizes.into_inner(), began.elapsed().as_millis())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_gathering_batch_waits_briefly_for_the_callers_of_the_last_one() {
+        assert_eq!(gathered(4, 1).await, (vec![1, 4, 4, 3], 24));
+        assert_eq!(gathered(1, 1).await, (vec![1, 1, 1], 17), "a single caller never waits");
+        assert_eq!(gathered(2, 100).await.0, [1; 6], "nobody waits for a slow caller");
     }
 
     #[tokio::test]

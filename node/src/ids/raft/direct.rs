@@ -21,6 +21,8 @@ use crate::ports::id_source::IdError;
 /// Requests for more IDs than this have a command of their own. So a full batch stays below the allocators' limit for
 /// one command, and small requests don't wait behind large ones.
 pub(super) const MAX_SHARED: u64 = 100_000;
+/// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
+const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 
 /// Takes IDs of one namespace with a command for each request.
 #[derive(Debug)]
@@ -51,10 +53,11 @@ impl OrderedIds {
     /// Starts the task that sends the commands.
     pub(super) fn start(namespace: NamespaceName, context: &Arc<Context>) -> Self {
         let shared = Arc::clone(context);
-        let (requests, worker) = Batcher::new(context.spawn.stopping(), 1, move |counts: Vec<u64>| {
-            let (context, namespace) = (Arc::clone(&shared), namespace.clone());
-            async move { Ok(take_together(&context, &namespace, counts).await) }
-        });
+        let (requests, worker) =
+            Batcher::gathering(context.spawn.stopping(), LONGEST_PAUSE, move |counts: Vec<u64>| {
+                let (context, namespace) = (Arc::clone(&shared), namespace.clone());
+                async move { Ok(take_together(&context, &namespace, counts).await) }
+            });
         context.spawn.spawn("ordered IDs", Box::pin(worker));
         Self(requests)
     }
