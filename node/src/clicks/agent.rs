@@ -4,6 +4,8 @@ mod kind;
 
 use std::collections::HashMap;
 
+use quick_cache::DefaultHashBuilder;
+
 pub(crate) use self::kind::AgentKind;
 
 /// Only this many bytes of a `User-Agent` are read. Real ones are shorter.
@@ -74,9 +76,9 @@ pub(crate) struct Agent {
     pub(crate) kind: AgentKind,
 }
 
-/// The clients that were recognized before.
+/// The clients that were recognized before. Each click looks here, so it has the fast, seeded hash of the caches.
 #[derive(Debug, Default)]
-pub(super) struct Agents(HashMap<Box<[u8]>, Agent>);
+pub(super) struct Agents(HashMap<Box<[u8]>, Agent, DefaultHashBuilder>);
 
 impl Agents {
     /// Recognizes a client by its `User-Agent`.

@@ -15,7 +15,8 @@ const UTM: [(&str, Kind); 5] = [
 
 /// The host of a URL in `Referer`, without `www.`. Apps send the name of their package. Empty if there is none.
 pub(super) fn referrer(header: &[u8]) -> String {
-    let Some((_, rest)) = std::str::from_utf8(header).ok().and_then(|url| url.split_once("://")) else {
+    let scheme = header.windows(3).position(|part| part == b"://");
+    let Some(rest) = scheme.and_then(|length| std::str::from_utf8(header).ok()?.get(length + 3..)) else {
         return String::new();
     };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();

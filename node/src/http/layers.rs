@@ -82,8 +82,11 @@ impl<'a> Exchange<'a> {
     /// Begins with a request that arrived at the monotonic time `started`.
     pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &Request<B>, started: Duration) -> Self {
         let method = method_label(request.method());
-        let id = given_id(request.headers()).unwrap_or_else(|| api.request_ids.next());
-        let span = api.traces.begin(method.0, route, TraceContext::of_headers(request.headers()));
+        // Most requests have neither header, and one pass costs less than hashing both names.
+        let given = Some(request.headers())
+            .filter(|headers| headers.keys().any(|name| matches!(name.as_str(), "x-request-id" | "traceparent")));
+        let id = given.and_then(given_id).unwrap_or_else(|| api.request_ids.next());
+        let span = api.traces.begin(method.0, route, given.and_then(TraceContext::of_headers));
         Self { api, route, method, started, id, span }
     }
 

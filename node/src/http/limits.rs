@@ -58,7 +58,7 @@ impl LimitedClients {
 
     /// Whether this peer of a connection is a trusted proxy.
     pub(super) fn is_proxy(&self, peer: IpAddr) -> bool {
-        self.trusts(peer.to_canonical())
+        !self.trusted_proxies.is_empty() && self.trusts(peer.to_canonical())
     }
 
     fn trusts(&self, address: IpAddr) -> bool {
@@ -68,8 +68,11 @@ impl LimitedClients {
     /// The nearest address that doesn't belong to a trusted proxy. Everything before it in the header may be forged.
     pub(super) fn address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut nearest = peer.to_canonical();
-        if !self.trusts(nearest) && headers.contains_key(FORWARDED_FOR) {
-            self.warn_of(nearest);
+        if !self.trusts(nearest) {
+            if headers.keys().any(|name| name == FORWARDED_FOR) {
+                self.warn_of(nearest);
+            }
+            return nearest;
         }
         let values = headers.get_all(FORWARDED_FOR).iter().rev();
         let mut hops = values.flat_map(|value| value.as_bytes().rsplit(|&byte| byte == b','));

@@ -53,16 +53,24 @@ pub(super) fn profile<'a>(
     sender: Option<IpAddr>,
     country: Option<[u8; 2]>,
 ) -> Option<Profile<'a>> {
-    if headers.iter().any(|(name, value)| matches!(name.as_str(), "sec-gpc" | "dnt") && value == "1") {
-        return None;
+    let (mut agent, mut referrer, mut language) = (None, None, None);
+    // One pass costs less than looking each header up.
+    for (name, value) in headers {
+        let first = match name.as_str() {
+            "sec-gpc" | "dnt" if value == "1" => return None,
+            "user-agent" => &mut agent,
+            "referer" => &mut referrer,
+            "accept-language" => &mut language,
+            _ => continue,
+        };
+        first.get_or_insert(value.as_bytes());
     }
-    let text = |name| headers.get(name).map_or(&b""[..], HeaderValue::as_bytes);
     Some(Profile {
         sender,
         country,
-        agent: text(header::USER_AGENT),
-        referrer: text(header::REFERER),
-        language: text(header::ACCEPT_LANGUAGE),
+        agent: agent.unwrap_or_default(),
+        referrer: referrer.unwrap_or_default(),
+        language: language.unwrap_or_default(),
         query: query.unwrap_or_default().as_bytes(),
     })
 }

@@ -102,10 +102,11 @@ impl KnowsDomains for KnownDomains {
 impl Snapshot {
     /// Most requests name the host exactly as it is stored.
     fn find(&self, host: &[u8]) -> Option<&Arc<ShortDomain>> {
-        let host = without_port(host);
+        let host = if host.last().is_some_and(u8::is_ascii_lowercase) { host } else { without_port(host) };
         self.find_exactly(host).or_else(|| self.find_respelled(host))
     }
 
+    #[inline(never)]
     fn find_respelled(&self, host: &[u8]) -> Option<&Arc<ShortDomain>> {
         if !host.is_ascii() {
             return self.find_exactly(host_in(str::from_utf8(host).ok()?)?.as_bytes());
