@@ -265,29 +265,36 @@ mod tests {
         assert_eq!(*started.lock(), [1, WORTH_A_BATCH, LARGEST_BATCH, 1]);
     }
 
-    /// The sizes of the batches, and the milliseconds until all callers have had three answers. A batch takes 5 ms. Each
-    /// caller begins 1 ms after the one before, and pauses for `pause_ms` after an answer.
-    async fn gathered(callers: u64, pause_ms: u64) -> (Vec<usize>, u128) {
-        let (sizes, began, ms) = (Mutex::new(Vec::new()), Instant::now(), Duration::from_millis);
-        let (batcher, worker) = Batcher::gathering(CancellationToken::new(), ms(2), |items: Vec<u64>| {
-            sizes.lock().push(items.len());
-            tokio::time::sleep(ms(5)).map(|()| Ok(items))
-        });
-        let call = async |caller| {
-            for pause in [caller, pause_ms, pause_ms] {
-                tokio::time::sleep(ms(pause)).await;
-                assert_eq!(batcher.submit(caller).await.unwrap(), caller);
-            }
-        };
-        tokio::select! { _ = join_all((0..callers).map(call)) => {}, () = worker => unreachable!("it never ends") }
-        (sizes.into_inner(), began.elapsed().as_millis())
-    }
-
     #[tokio::test(start_paused = true)]
     async fn a_gathering_batch_waits_briefly_for_the_callers_of_the_last_one() {
-        assert_eq!(gathered(4, 1).await, (vec![1, 4, 4, 3], 24));
-        assert_eq!(gathered(1, 1).await, (vec![1, 1, 1], 17), "a single caller never waits");
-        assert_eq!(gathered(2, 100).await.0, [1; 6], "nobody waits for a slow caller");
+        let (started, gate) = (Mutex::new(Vec::new()), Semaphore::new(0));
+        let longest_pause = Duration::from_millis(20);
+        let (batcher, worker) = Batcher::gathering(CancellationToken::new(), longest_pause, |items: Vec<usize>| {
+            started.lock().push(items.len());
+            gate.acquire().map(|permit| {
+                permit.unwrap().forget();
+                Ok(items)
+            })
+        });
+        let (mut worker, mut requests) = (pin!(worker), Vec::new());
+        for (what, ms, finished, new, expected) in [
+            ("the first request starts at once", 0, 0, 1, &[1][..]),
+            ("its batch ends", 50, 1, 0, &[1]),
+            ("a single caller never waits", 0, 0, 1, &[1, 1]),
+            ("three more arrive", 0, 0, 3, &[1, 1]),
+            ("they wait for the first caller", 50, 1, 0, &[1, 1]),
+            ("who comes back", 1, 0, 1, &[1, 1, 4]),
+            ("their batch ends", 50, 1, 0, &[1, 1, 4]),
+            ("only two come back", 10, 0, 2, &[1, 1, 4]),
+            ("the pause ends", 12, 0, 0, &[1, 1, 4, 2]),
+        ] {
+            tokio::time::advance(Duration::from_millis(ms)).await;
+            gate.add_permits(finished);
+            let mut more = join_all((0..new).map(|item| batcher.submit(item)));
+            assert!((new == 0 || poll!(&mut more).is_pending()) && poll!(&mut worker).is_pending());
+            assert_eq!(*started.lock(), expected, "{what}");
+            requests.push(more);
+        }
     }
 
     #[tokio::test]

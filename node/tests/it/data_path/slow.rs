@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use serde_json::json;
-use sqlx::{Connection as _, PgConnection};
-use tokio::time::{Instant, sleep, timeout};
+use sqlx::{Connection as _, PgConnection, PgPool};
+use tokio::time::Instant;
 
 use crate::support::fleet::{Fleet, FleetOptions, create, create_eventually, database_through, followed, ready};
-use crate::support::{Client, DEADLINE, TcpProxy, eventually, in_parallel};
+use crate::support::{Client, TcpProxy, eventually, in_parallel};
 
 /// The additional time of each statement.
 const SLOW: Duration = Duration::from_millis(200);
@@ -33,6 +33,7 @@ async fn a_slow_database_delays_no_cached_redirect_and_its_queue_is_limited() {
         ("STINT_DATABASE__POOL_SIZE", "2"),
         ("STINT_AUTH__ANONYMOUS_CREATE", "true"),
         ("STINT_HTTP__REQUEST_TIMEOUT", "30s"),
+        ("STINT_CACHE__L1_TTL", "60s"),
     ];
     let node = fleet.serve(1, &settings).await;
     ready(&node).await;
@@ -91,25 +92,30 @@ async fn a_slow_database_delays_no_cached_redirect_and_its_queue_is_limited() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_link_survives_a_failed_read_of_the_domains() {
-    const CANCEL: &str = "SELECT pg_cancel_backend(pid) FROM pg_locks
-                          WHERE relation = 'short_domains'::regclass AND NOT granted";
+    /// Finds the reads that have waited for `$1` seconds, and cancels them if `$2` is set.
+    const WAITING: &str = "SELECT CASE WHEN $2 THEN pg_cancel_backend(pid) END
+        FROM pg_locks JOIN pg_stat_activity USING (pid)
+        WHERE relation = 'short_domains'::regclass AND NOT granted AND query_start < now() - $1 * interval '1s'";
     let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
     let node = fleet.serve(1, &[("STINT_HTTP__REQUEST_TIMEOUT", "30s")]).await;
     ready(&node).await;
     let mut lock = PgConnection::connect(&fleet.database_url()).await.unwrap();
     sqlx::raw_sql("BEGIN; LOCK TABLE short_domains").execute(&mut lock).await.unwrap();
-    // What the node has read is valid for a second.
-    sleep(Duration::from_millis(1100)).await;
-    let fail_once = async {
-        sleep(Duration::from_millis(300)).await;
-        while sqlx::query(CANCEL).fetch_all(&mut lock).await.unwrap().is_empty() {
-            sleep(Duration::from_millis(10)).await;
-        }
-        sleep(Duration::from_millis(100)).await;
+    let watcher = PgPool::connect(&fleet.database_url()).await.unwrap();
+    let find_read = async |seconds: f64, cancels: bool| {
+        let find = || sqlx::query(WAITING).bind(seconds).bind(cancels).fetch_all(&watcher);
+        eventually("the node reads the domains", || async { !find().await.unwrap().is_empty() }).await;
+    };
+    // What the node has read before is valid for a second.
+    find_read(1.0, false).await;
+    let fail_twice = async {
+        // First the node's regular read, then the request's own.
+        find_read(1.5, true).await;
+        find_read(0.1, true).await;
+        find_read(0.1, false).await;
         lock.close().await.unwrap();
     };
     let (client, body) = (node.client(), json!({ "url": "https://example.com/patient" }));
-    let (answer, failed) = tokio::join!(client.post("/api/v1/links", &body), timeout(DEADLINE, fail_once));
-    failed.expect("the node reads the domains");
+    let (answer, ()) = tokio::join!(client.post("/api/v1/links", &body), fail_twice);
     assert_eq!(answer.status, 201, "{}", answer.text());
 }
