@@ -183,7 +183,7 @@ where
         let items = part.iter().map(|entry| entry.item.clone()).collect();
         match work(items).await {
             Ok(outcomes) => {
-                debug_assert_eq!(outcomes.len(), part.len(), "one outcome for each item");
+                assert_eq!(outcomes.len(), part.len(), "one outcome for each item");
                 for (entry, outcome) in part.into_iter().zip(outcomes) {
                     // If the caller no longer waits, its item was written all the same.
                     let _ = entry.reply.send(Ok(outcome));

@@ -27,7 +27,7 @@ pub struct IdRun {
 impl IdRun {
     /// `count` IDs, starting with `first`, with the distance `step`. `count` and `step` must not be 0.
     pub const fn new(first: u64, count: u64, step: u64) -> Self {
-        debug_assert!(count > 0 && step > 0);
+        assert!(count > 0 && step > 0);
         Self { first, count, step }
     }
 
