@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use async_trait::async_trait;
 use stint_idgen::Key;
 
-pub use self::history::{HistoryQuery, HistoryRow, HistorySums};
+pub use self::history::{Depth, HistoryQuery, HistoryRow, HistorySums, Part};
 use super::link_store::StoreError;
 use crate::domain::statistics::leaders::Leaders;
 use crate::domain::statistics::period::{Day, Period, Quarter, Window};

@@ -25,7 +25,10 @@ pub struct IdRun {
 }
 
 impl IdRun {
-    /// `count` IDs, starting with `first`, with the distance `step`. `count` and `step` must not be 0.
+    /// `count` IDs, starting with `first`, with the distance `step`.
+    ///
+    /// # Panics
+    /// If `count` or `step` is 0.
     pub const fn new(first: u64, count: u64, step: u64) -> Self {
         assert!(count > 0 && step > 0);
         Self { first, count, step }

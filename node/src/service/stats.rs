@@ -26,7 +26,7 @@ use crate::domain::statistics::period::Day;
 use crate::domain::statistics::report::Report;
 use crate::domain::statistics::subject::Subject;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ClickStore, ClickTotals, HistoryQuery};
+use crate::ports::click_store::{ClickStore, ClickTotals, Depth, HistoryQuery};
 use crate::ports::clock::Clock;
 use crate::ports::link_store::StoreError;
 
@@ -108,7 +108,8 @@ impl LinkStats {
             // The days are those of UTC, so no quarter hours are needed.
             totals.days.retain(|(day, _)| days.position_of_day(*day).is_some());
         } else {
-            let clicks = self.report(&link.into(), days).await?.intervals.into_iter().map(|counts| counts.people);
+            let report = self.report(&link.into(), days, Depth::Comparison).await?;
+            let clicks = report.intervals.into_iter().map(|counts| counts.people);
             totals.days = days.dates().zip(clicks).filter(|(_, clicks)| *clicks > 0).rev().collect();
         }
         Ok(totals)
@@ -133,12 +134,12 @@ impl LinkStats {
         total
     }
 
-    /// Everything that is known about the clicks in the intervals of `calendar`.
+    /// What is known about the clicks in the intervals of `calendar`.
     ///
     /// # Errors
     /// [`ReadError`].
-    pub async fn report(&self, of: &Selection, calendar: &Calendar) -> Result<Report, ReadError> {
-        let query = HistoryQuery::new(of.subjects.clone(), calendar, of.campaign.as_deref());
+    pub async fn report(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<Report, ReadError> {
+        let query = HistoryQuery::new(of.subjects.clone(), calendar, of.campaign.as_deref(), depth);
         let (store, first_domain) = (Arc::clone(&self.store), of.first_domain.clone());
         let read = async move {
             let all = store.history(&query).await?;

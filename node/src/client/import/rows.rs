@@ -9,7 +9,7 @@ use crate::import::{Layout, ReadError, Reader, Row};
 /// No further row is added to a request with so many bytes. By default, nginx accepts 1 MiB.
 const MAX_REQUEST: usize = 512 << 10;
 /// How many rows are read ahead: those of the largest request.
-const AHEAD: usize = 1024;
+const AHEAD: usize = 4096;
 
 /// The rows that are left to import.
 pub(super) struct Rows {

@@ -203,7 +203,13 @@ impl Values {
 
     /// The same for values in their stored form.
     pub fn stored_clicks_with(bytes: &[u8], kind: Kind, value: &str) -> u64 {
-        clicks_with(read_entries(bytes).into_iter().flatten(), kind, value)
+        clicks_with(read_entries(Self::stored_of_kind(bytes, kind)).into_iter().flatten(), kind, value)
+    }
+
+    /// The part of the stored form that has the values of one kind.
+    pub fn stored_of_kind(bytes: &[u8], kind: Kind) -> &[u8] {
+        let from = skip_while(bytes, |other| other < kind as u8);
+        &from[..from.len() - skip_while(from, |other| other == kind as u8).len()]
     }
 
     /// The most frequent values of a kind, at most `limit`. Equally frequent ones are in alphabetical order.
@@ -307,13 +313,27 @@ fn clicks_with<'a>(entries: impl Iterator<Item = Borrowed<'a>>, kind: Kind, valu
 
 fn read_entries(mut bytes: &[u8]) -> Option<Vec<Borrowed<'_>>> {
     let mut entries = Vec::with_capacity(bytes.len() / 4);
-    while let [kind, length, rest @ ..] = bytes {
-        let (text, rest) = rest.split_at_checked(usize::from(*length).saturating_sub(1))?;
-        let (clicks, rest) = read_number(rest)?;
-        entries.push(((*kind, (*length > 0).then_some(text)), clicks));
+    while let Some((entry, rest)) = read_entry(bytes) {
+        entries.push(entry);
         bytes = rest;
     }
     bytes.is_empty().then_some(entries)
+}
+
+/// What follows the first entries, as long as their kind fits.
+fn skip_while(mut bytes: &[u8], fits: impl Fn(u8) -> bool) -> &[u8] {
+    while let Some((_, rest)) = read_entry(bytes).filter(|(((kind, _), _), _)| fits(*kind)) {
+        bytes = rest;
+    }
+    bytes
+}
+
+/// The first entry, and what follows it.
+fn read_entry(bytes: &[u8]) -> Option<(Borrowed<'_>, &[u8])> {
+    let [kind, length, rest @ ..] = bytes else { return None };
+    let (text, rest) = rest.split_at_checked(usize::from(*length).saturating_sub(1))?;
+    let (clicks, rest) = read_number(rest)?;
+    Some((((*kind, (*length > 0).then_some(text)), clicks), rest))
 }
 
 /// Writes 7 bits in each byte, the lowest first. The highest bit says that more follow.
@@ -418,6 +438,10 @@ mod tests {
                 merged.merge(&values(&part), MAX_STORED);
                 from_stored.merge_stored(&values(&part).to_bytes(), MAX_STORED);
                 from_stored.merge_stored(&[1, 1, 5, 0xff], MAX_STORED);
+                for kind in Kind::ALL {
+                    let of_kind: Vec<_> = part.iter().copied().filter(|entry| entry.0 == kind).collect();
+                    assert_eq!(Values::stored_of_kind(&values(&part).to_bytes(), kind), values(&of_kind).to_bytes());
+                }
                 for (kind, text, clicks) in part {
                     counted.add(kind as u8, Some(text.to_owned().into()), clicks);
                 }

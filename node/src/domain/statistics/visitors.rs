@@ -49,7 +49,15 @@ impl Visitors {
     /// Adds the visitors of `other`.
     pub fn merge(&mut self, other: &Self) {
         match (&mut self.0, &other.0) {
-            (_, Sketch::Hashes(hashes)) => hashes.iter().for_each(|hash| self.insert(*hash)),
+            (Sketch::Hashes(hashes), Sketch::Hashes(others)) => {
+                add_sorted(hashes, others);
+                self.limit();
+            }
+            (Sketch::Registers(registers), Sketch::Hashes(hashes)) => {
+                for hash in hashes {
+                    record(registers, *hash);
+                }
+            }
             (Sketch::Registers(registers), Sketch::Registers(others)) => {
                 for (register, other) in registers.iter_mut().zip(others.iter()) {
                     *register = (*register).max(*other);
@@ -116,6 +124,19 @@ impl Visitors {
         let hashes: Vec<u32> = hashes.iter().map(|hash| u32::from_le_bytes(*hash)).collect();
         let is_valid = rest.is_empty() && hashes.len() <= MAX_HASHES && hashes.is_sorted_by(|one, next| one < next);
         is_valid.then_some(Self(Sketch::Hashes(hashes)))
+    }
+}
+
+/// Goes through both sorted lists once.
+fn add_sorted(hashes: &mut Vec<u32>, others: &[u32]) {
+    let mut at = 0;
+    for other in others {
+        while hashes.get(at).is_some_and(|hash| hash < other) {
+            at += 1;
+        }
+        if hashes.get(at) != Some(other) {
+            hashes.insert(at, *other);
+        }
     }
 }
 

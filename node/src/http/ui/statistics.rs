@@ -12,7 +12,7 @@ use axum::response::Response;
 use self::chart::Chart;
 pub(super) use self::choices::StatisticsQuery;
 use self::choices::{Period, View};
-use self::panels::Panel;
+use self::panels::{ALL_ROWS, Panel, ROWS};
 use self::tops::{Change, TopList};
 use crate::domain::statistics::report::Counts;
 use crate::domain::statistics::values::{Kind, Values};
@@ -23,6 +23,7 @@ use crate::http::html::zone::Zone;
 use crate::http::routes::stats::answer;
 use crate::http::routes::stats::view::StatsView;
 use crate::http::state::Api;
+use crate::ports::click_store::Depth;
 use crate::service::stats::{Case, Comparison, MAX_EXACT, Selection, Top};
 
 /// Who looks at statistics.
@@ -88,7 +89,7 @@ impl Statistics {
         let Period { calendar, before, interval, .. } = &period;
         let earlier = async {
             match before {
-                Some(before) => api.stats.report(of, before).await.map(Some),
+                Some(before) => api.stats.report(of, before, Depth::Comparison).await.map(Some),
                 None => Ok(None),
             }
         };
@@ -98,12 +99,14 @@ impl Statistics {
             if of.has_links() && !query.wants_all() {
                 return Ok(None);
             }
-            api.ranks.top(of, Comparison { period: ranked, before: before.clone() }, Case::Ignored).await.map(Some)
+            let shown = if query.all.is_empty() { ROWS } else { ALL_ROWS };
+            let periods = Comparison { period: ranked, before: before.clone(), shown };
+            api.ranks.top(of, periods, Case::Ignored).await.map(Some)
         };
-        let (report, earlier, top) = tokio::try_join!(api.stats.report(of, calendar), earlier, top)?;
-        let top = top.unwrap_or_else(|| Top::of_reports(of, &report, earlier.as_ref()));
+        let (report, earlier, top) = tokio::try_join!(api.stats.report(of, calendar, Depth::Overview), earlier, top)?;
+        let top = top.unwrap_or_else(|| Top::of_reports(of, &report, earlier.as_ref(), Case::Ignored));
         let missing = match of.with_missing_codes() {
-            Some(missing) => api.stats.report(&missing, &calendar.whole()).await?.values,
+            Some(missing) => api.stats.report(&missing, &calendar.whole(), Depth::Overview).await?.values,
             None => Values::default(),
         };
         let total = |of: fn(&Counts) -> u64| Total {

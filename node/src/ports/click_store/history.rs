@@ -2,6 +2,7 @@
 //! number for each subject.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::{number, valid_day};
 use crate::domain::statistics::calendar::Calendar;
@@ -20,13 +21,36 @@ pub struct HistoryQuery {
     pub first: Day,
     /// The last day.
     pub last: Day,
-    /// The days of which the quarter hours are needed as well. Without a campaign, their values are needed only on the
-    /// first and last day.
-    pub parts: Vec<Day>,
+    /// The quarter hours that are needed as well, in order.
+    pub parts: Vec<Part>,
+    /// Only the values of this kind are needed.
+    pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number is known.
     pub campaign: Option<String>,
     /// The days in which the clicks are also added up for each subject.
     pub window: Option<Window>,
+}
+
+/// Consecutive quarter hours, and what is needed of them besides their numbers of clicks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Part {
+    /// Their numbers.
+    pub quarters: Range<i32>,
+    /// Whether their visitors are needed.
+    pub has_visitors: bool,
+    /// Whether their values are needed. Without both, a store may add up the rows of all subjects.
+    pub has_values: bool,
+}
+
+/// What a report is for. Outside UTC, the visitors of each interval take up to 96 rows for a subject and day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    /// It has everything.
+    Full,
+    /// Of the visitors, only the total is valid.
+    Overview,
+    /// The same, and it has no values but campaigns.
+    Comparison,
 }
 
 /// A row of (subject, quarter hour, day, clicks by people, requests by programs, visitors, values). The row of a whole
@@ -44,22 +68,44 @@ pub struct HistorySums<'a> {
 impl HistoryQuery {
     /// The whole days from `first` to `last`.
     pub const fn of_days(subjects: Vec<Subject>, first: Day, last: Day) -> Self {
-        Self { subjects, first, last, parts: Vec::new(), campaign: None, window: None }
+        Self { subjects, first, last, parts: Vec::new(), kind: None, campaign: None, window: None }
     }
 
     /// What is needed for a report with these intervals.
-    pub fn new(subjects: Vec<Subject>, calendar: &Calendar, campaign: Option<&str>) -> Self {
-        let parts: Vec<Day> = calendar.days().filter(|day| calendar.position_of_day(*day).is_none()).collect();
+    pub fn new(subjects: Vec<Subject>, calendar: &Calendar, campaign: Option<&str>, depth: Depth) -> Self {
+        let parts = parts(calendar, campaign.is_some(), depth);
+        let kind = (depth == Depth::Comparison).then_some(Kind::UtmCampaign);
         let mut days = calendar.days();
         let first = days.next().unwrap_or(Day(0));
         let (campaign, window) = (campaign.map(str::to_owned), Some(calendar.window()));
-        Self { subjects, first, last: days.next_back().unwrap_or(first), parts, campaign, window }
+        Self { subjects, first, last: days.next_back().unwrap_or(first), parts, kind, campaign, window }
     }
 
     /// Begins to add up its rows.
     pub const fn sums(&self) -> HistorySums<'_> {
         HistorySums { query: self, periods: BTreeMap::new(), by_subject: BTreeMap::new() }
     }
+}
+
+/// The quarter hours of the days that don't belong to a single interval. A report counts the rest of a day at noon, so
+/// those of that interval are only needed for their details.
+fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
+    let mut parts: Vec<Part> = Vec::new();
+    for day in calendar.days().filter(|day| calendar.position_of_day(*day).is_none()) {
+        let (quarters, noon) = (day.start().0..day.end().0, calendar.position_of_date(day));
+        let is_cut = [quarters.start, quarters.end - 1].iter().any(|at| calendar.position(Quarter(*at)).is_none());
+        let (has_visitors, has_values) =
+            (!is_of_campaign && (is_cut || depth == Depth::Full), is_of_campaign || is_cut);
+        let is_needed = |position: Option<usize>| position != noon || (has_visitors && position.is_some());
+        for quarter in quarters.filter(|at| is_needed(calendar.position(Quarter(*at)))) {
+            let needs = (quarter, has_visitors, has_values);
+            match parts.last_mut().filter(|last| (last.quarters.end, last.has_visitors, last.has_values) == needs) {
+                Some(last) => last.quarters.end += 1,
+                None => parts.push(Part { quarters: quarter..quarter + 1, has_visitors, has_values }),
+            }
+        }
+    }
+    parts
 }
 
 impl HistorySums<'_> {
@@ -79,7 +125,8 @@ impl HistorySums<'_> {
         let tally = if let Some(campaign) = &self.query.campaign {
             Tally::of_people(Values::stored_clicks_with(values, Kind::UtmCampaign, campaign))
         } else {
-            sum.values.merge_stored(values, MAX_STORED);
+            let wanted = self.query.kind.map_or(values, |kind| Values::stored_of_kind(values, kind));
+            sum.values.merge_stored(wanted, MAX_STORED);
             Tally { people: number(people)?, bots: number(bots)?, ..Tally::from_stored(visitors, None) }
         };
         sum.merge(&tally);
@@ -101,5 +148,71 @@ impl HistorySums<'_> {
             }
         }
         history
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::tz::TimeZone;
+
+    use super::*;
+    use crate::domain::statistics::calendar::Interval;
+    use crate::domain::statistics::report::Report;
+
+    fn calendar(zone: &str, days: u16, interval: Interval) -> Calendar {
+        Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-27".parse().unwrap(), days, interval).unwrap()
+    }
+
+    /// What a store would read if somebody clicked in two of three quarter hours. Some clicks have no time.
+    fn report(calendar: &Calendar, query: &HistoryQuery) -> Report {
+        let mut sums = query.sums();
+        for day in query.first.0..=query.last.0 {
+            let mut all = Tally::of_people(u64::from(day.unsigned_abs() % 2));
+            for quarter in (Day(day).start().0..Day(day).end().0).filter(|quarter| quarter % 3 != 0) {
+                let mut one = Tally::of_people(1);
+                one.visitors.insert(quarter.unsigned_abs() % 40);
+                one.values.count(Kind::Country, "AT");
+                one.values.count(Kind::UtmCampaign, format!("c{}", quarter % 4));
+                all.merge(&one);
+                for part in query.parts.iter().filter(|part| part.quarters.contains(&quarter)) {
+                    let visitors = part.has_visitors.then(|| one.visitors.to_bytes());
+                    let values = part.has_values.then(|| one.values.to_bytes());
+                    sums.add((1, Some(quarter), day, 1, 0, visitors.as_deref(), values.as_deref())).unwrap();
+                }
+            }
+            let (visitors, values) = (all.visitors.to_bytes(), all.values.to_bytes());
+            sums.add((1, None, day, all.people.cast_signed(), 0, Some(&visitors), Some(&values))).unwrap();
+        }
+        Report::new(calendar, &sums.finish())
+    }
+
+    #[test]
+    fn the_quarter_hours_that_are_left_out_change_no_number() {
+        let zones = ["UTC", "Europe/Berlin", "Asia/Kathmandu", "America/St_Johns", "Pacific/Kiritimati", "Etc/GMT+12"];
+        let shapes = [(1, Interval::Day), (2, Interval::Hour), (5, Interval::Day), (9, Interval::Week)];
+        for (zone, (days, interval)) in zones.iter().flat_map(|zone| shapes.map(|shape| (zone, shape))) {
+            let calendar = calendar(zone, days, interval);
+            for campaign in [None, Some("c1")] {
+                let query = |depth| HistoryQuery::new(Vec::new(), &calendar, campaign, depth);
+                let full = query(Depth::Full);
+                let every = Part { quarters: 0..i32::MAX, has_visitors: true, has_values: true };
+                let expected = report(&calendar, &HistoryQuery { parts: vec![every], ..full.clone() });
+                assert_eq!(report(&calendar, &full), expected, "{zone} {interval:?} {campaign:?}");
+                for (depth, kind) in [(Depth::Overview, Kind::Country), (Depth::Comparison, Kind::UtmCampaign)] {
+                    let numbers = |it: &Report| {
+                        let bars: Vec<u64> = it.intervals.iter().map(|counts| counts.people).collect();
+                        (it.total, bars, it.by_subject.clone(), it.values.ranking(kind, 9))
+                    };
+                    let found = numbers(&report(&calendar, &query(depth)));
+                    assert_eq!(found, numbers(&expected), "{zone} {interval:?} {campaign:?} {depth:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_overview_reads_only_the_hours_between_the_two_midnights_and_its_last_day() {
+        let query = HistoryQuery::new(Vec::new(), &calendar("Africa/Lagos", 30, Interval::Day), None, Depth::Overview);
+        assert_eq!(query.parts.iter().map(|part| part.quarters.len()).sum::<usize>(), 30 * 4 + 96);
     }
 }

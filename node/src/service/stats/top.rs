@@ -18,16 +18,14 @@ use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::leaders::{Leaders, MAX_LEADERS};
 use crate::domain::statistics::report::Report;
 use crate::domain::statistics::subject::Subject;
-use crate::ports::click_store::{ClickStore, HistoryQuery};
+use crate::ports::click_store::{ClickStore, Depth, HistoryQuery};
 use crate::ports::link_store::StoreError;
 use crate::service::lists::{Among, ListLinks};
 use crate::service::long_reads::{LongReads, ReadError};
 
 /// How many links are counted one by one: for the top links, and for a tag.
 pub const MAX_EXACT: usize = 1000;
-/// Above that, how many of the days' leading links are counted.
-const CANDIDATES: usize = 2 * MAX_LEADERS;
-/// How many of the links with the most clicks of all time are counted too.
+/// Above that, how many of the links with the most clicks of all time are counted, besides the days' leading links.
 const EVERGREENS: usize = 50;
 /// How many tags of these links are counted.
 const CANDIDATE_TAGS: usize = 50;
@@ -43,13 +41,15 @@ pub struct RankLinks {
     pub reads: Arc<LongReads>,
 }
 
-/// The periods in which to count.
+/// What to count.
 #[derive(Clone, Debug)]
 pub struct Comparison {
     /// The one by which links are sorted.
     pub period: Calendar,
     /// The one to compare it with.
     pub before: Option<Calendar>,
+    /// How many links are shown. Only these are certain to have their clicks of the period before.
+    pub shown: usize,
 }
 
 /// Whether `xmas` and `Xmas` are two tags.
@@ -84,14 +84,18 @@ pub struct Top {
 }
 
 impl Top {
-    /// The top links of a selection that [has its links](Selection::has_links), from its reports.
-    pub fn of_reports(of: &Selection, report: &Report, before: Option<&Report>) -> Self {
+    /// The top links and tags of a selection that [has its links](Selection::has_links), from its reports.
+    pub fn of_reports(of: &Selection, report: &Report, before: Option<&Report>, case: Case) -> Self {
         let ranked = |link: &Link| {
             let clicks = |report: &Report| report.by_subject.get(&Subject::link(link.key)).copied().unwrap_or(0);
             Ranked { item: link.clone(), clicks: clicks(report), before: before.map_or(0, clicks) }
         };
-        let links = of.tagged.iter().flat_map(|links| links.iter()).map(ranked).collect();
-        Self { links: most_first(links), ..Self::default() }
+        Self::of_all(of.tagged.iter().flat_map(|links| links.iter()).map(ranked).collect(), case)
+    }
+
+    fn of_all(links: Vec<Ranked<Link>>, case: Case) -> Self {
+        let tags = add_up_tags(&links, case).into_values().map(|tag| tag.ranked).collect();
+        Self { links: most_first(links), tags: most_first(tags), is_partial: false }
     }
 }
 
@@ -123,17 +127,23 @@ impl RankLinks {
         let Some(among) = &of.among else { return Ok(Top::default()) };
         let (links, is_partial) = match &of.tagged {
             Some(links) => (links.to_vec(), false),
-            None => self.candidates(among, &periods.period).await?,
+            None => self.candidates(among, periods).await?,
         };
-        let subjects: Vec<Subject> = links.iter().map(|link| Subject::link(link.key)).collect();
-        let counts = self.count(&subjects, periods, of.campaign.as_deref()).await?;
-        let links: Vec<_> =
-            links.into_iter().zip(counts).map(|(item, (clicks, before))| Ranked { item, clicks, before }).collect();
-        let tags = if among.owners.contains(&None) {
-            Vec::new()
-        } else if !is_partial {
-            add_up_tags(&links, case).into_values().map(|tag| tag.ranked).collect()
-        } else if among.domain == OnDomain::Any && among.tags.is_empty() && of.campaign.is_none() {
+        let mut links: Vec<_> = links.into_iter().map(|item| Ranked { item, clicks: 0, before: 0 }).collect();
+        let subjects = |links: &[Ranked<Link>]| links.iter().map(|it| Subject::link(it.item.key)).collect::<Vec<_>>();
+        let campaign = of.campaign.as_deref();
+        let clicks = self.count(&subjects(&links), Some(&periods.period), campaign).await?;
+        links.iter_mut().zip(clicks).for_each(|(link, clicks)| link.clicks = clicks);
+        links.sort_by_key(|link| Reverse(link.clicks));
+        // Tags are added up from all links, unless they have their stored sums.
+        let compared = if is_partial { periods.shown.min(links.len()) } else { links.len() };
+        let before = self.count(&subjects(&links[..compared]), periods.before.as_ref(), campaign).await?;
+        links.iter_mut().zip(before).for_each(|(link, before)| link.before = before);
+        let has_tags = !among.owners.contains(&None);
+        if has_tags && !is_partial {
+            return Ok(Top::of_all(links, case));
+        }
+        let tags = if has_tags && among.domain == OnDomain::Any && among.tags.is_empty() && campaign.is_none() {
             self.sums_of_tags(add_up_tags(&links, case).into_values().collect(), periods).await?
         } else {
             Vec::new()
@@ -148,7 +158,7 @@ impl RankLinks {
     }
 
     /// The links to count, and whether there are others with clicks.
-    async fn candidates(&self, among: &Among, period: &Calendar) -> Result<(Vec<Link>, bool), StoreError> {
+    async fn candidates(&self, among: &Among, periods: &Comparison) -> Result<(Vec<Link>, bool), StoreError> {
         if !among.tags.is_empty()
             && let Some(links) = self.all_of(among).await?
         {
@@ -161,37 +171,34 @@ impl RankLinks {
             return Ok((links, false));
         }
         links.truncate(EVERGREENS);
-        let (mut days, (first, last)) = (Vec::new(), (period.window().start.day(), period.window().end.day()));
+        let (mut days, window) = (Vec::new(), periods.period.window());
         for owner in &among.owners {
-            days.extend(self.store.leaders(Subject::links_of(*owner), first, last).await?);
+            days.extend(self.store.leaders(Subject::links_of(*owner), window.start.day(), window.end.day()).await?);
         }
         let known: HashSet<_> = links.iter().map(|link| link.key).collect();
-        let leading = Leaders::of_days(&days, CANDIDATES).into_iter().filter(|key| !known.contains(key));
+        let leading = Leaders::of_days(&days, MAX_LEADERS.max(2 * periods.shown));
+        let leading = leading.into_iter().filter(|key| !known.contains(key));
         let found = try_join_all(leading.map(|key| self.lists.store.find(key))).await?;
         links.extend(found.into_iter().flatten().filter(|link| among.includes(link)));
         Ok((links, true))
     }
 
-    /// The clicks of each subject in both periods.
+    /// The clicks of each subject in a period.
     async fn count(
         &self,
         subjects: &[Subject],
-        periods: &Comparison,
+        period: Option<&Calendar>,
         campaign: Option<&str>,
-    ) -> Result<Vec<(u64, u64)>, StoreError> {
-        let mut counts = [HashMap::new(), HashMap::new()];
-        for (count, period) in counts.iter_mut().zip([Some(&periods.period), periods.before.as_ref()]) {
-            *count = match (period, campaign) {
-                (None, _) => continue,
-                (Some(period), None) => self.store.clicks_within(subjects, period.window()).await?,
-                (Some(period), Some(_)) => {
-                    let query = HistoryQuery::new(subjects.to_vec(), &period.whole(), campaign);
-                    self.store.history(&query).await?.by_subject.into_iter().collect()
-                }
-            };
-        }
-        let of = |period: usize, subject| counts[period].get(subject).copied().unwrap_or(0);
-        Ok(subjects.iter().map(|subject| (of(0, subject), of(1, subject))).collect())
+    ) -> Result<Vec<u64>, StoreError> {
+        let counts = match (period, campaign) {
+            (None, _) => HashMap::new(),
+            (Some(period), None) => self.store.clicks_within(subjects, period.window()).await?,
+            (Some(period), Some(_)) => {
+                let query = HistoryQuery::new(subjects.to_vec(), &period.whole(), campaign, Depth::Comparison);
+                self.store.history(&query).await?.by_subject.into_iter().collect()
+            }
+        };
+        Ok(subjects.iter().map(|subject| counts.get(subject).copied().unwrap_or(0)).collect())
     }
 
     /// The stored sums of the best of these tags.
@@ -204,7 +211,8 @@ impl RankLinks {
         tags.truncate(CANDIDATE_TAGS);
         let spellings = tags.iter().flat_map(|tag| &tag.spellings);
         let subjects: Vec<Subject> = spellings.map(|(owner, tag)| Subject::tag(*owner, tag)).collect();
-        let mut counts = self.count(&subjects, periods, None).await?.into_iter();
+        let clicks = self.count(&subjects, Some(&periods.period), None).await?;
+        let mut counts = clicks.into_iter().zip(self.count(&subjects, periods.before.as_ref(), None).await?);
         let with_sums = |Tagged { ranked, spellings }| {
             let (clicks, before) =
                 counts.by_ref().take(spellings.len()).fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));

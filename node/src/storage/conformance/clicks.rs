@@ -7,7 +7,7 @@ use crate::domain::statistics::period::{Day, Period, Quarter};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::{History, Tally};
 use crate::domain::statistics::values::Kind;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, Count, HistoryQuery};
+use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, Count, HistoryQuery, Part};
 
 const TODAY: Day = Day(20_454);
 const YESTERDAY: Day = Day(20_453);
@@ -19,6 +19,10 @@ fn chunk(process: u128, seq: u64, clicks: &[(i64, Day, u64)]) -> ClickChunk {
         tally: Tally::of_people(*clicks),
     };
     ClickChunk { id: ChunkId { process, seq }, counts: clicks.iter().map(count).collect() }
+}
+
+fn whole(day: Day) -> Part {
+    Part { quarters: day.start().0..day.end().0, has_visitors: true, has_values: true }
 }
 
 fn link(number: i64) -> Subject {
@@ -151,7 +155,7 @@ pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quart
     for (seq, counts) in (1..).zip([&clicks[..2], &clicks[2..3], &clicks[3..4], &clicks[4..5], &clicks[5..]]) {
         add(store, &[ClickChunk { id: ChunkId { process: 1, seq }, counts: counts.to_vec() }]).await;
     }
-    let query = HistoryQuery { parts: vec![TODAY], ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY) };
+    let query = HistoryQuery { parts: vec![whole(TODAY)], ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY) };
     let counted = |wanted: &[Quarter]| {
         let is_wanted = |count: &Count| wanted.iter().any(|quarter| count.period == Period::Quarter(*quarter));
         let mut sum = Tally::default();
@@ -170,8 +174,11 @@ pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quart
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals { total: 4, days: vec![(TODAY, 4)] });
     let all = HistoryQuery { subjects: vec![Subject::ALL], parts: Vec::new(), ..query.clone() };
     assert_eq!(store.history(&all).await.unwrap().days, [(TODAY, clicks[6].tally.clone())]);
-    // On days in the middle, the values of quarter hours aren't needed, so they are not read.
-    let middle = HistoryQuery { last: Day(TODAY.0 + 1), ..query };
+    let of_both = Part { quarters: early.0..late.0, has_visitors: false, has_values: false };
+    let of_both = HistoryQuery { subjects: vec![link(5), link(6)], parts: vec![of_both], ..query.clone() };
+    let sum = Tally::of_people(counted(&[early]).people + 1);
+    assert_eq!(store.history(&of_both).await.unwrap().quarters, [(early, sum)]);
+    let middle = HistoryQuery { parts: vec![Part { has_values: false, ..whole(TODAY) }], ..query };
     let quarters = store.history(&middle).await.unwrap().quarters;
     assert!(quarters.iter().all(|(_, tally)| tally.values == Tally::default().values));
     assert_eq!(quarters.iter().map(|(_, tally)| tally.visitors.count()).collect::<Vec<_>>(), [2, 1]);
@@ -182,8 +189,10 @@ pub(in crate::storage) async fn old_counts_are_deleted_and_totals_kept(store: &d
     add(store, &[ClickChunk { id: ChunkId { process: 1, seq: 1 }, counts }]).await;
     assert_eq!(store.forget_counts_before(YESTERDAY, YESTERDAY.noon(), 9).await.unwrap(), 0);
     assert_eq!(store.forget_counts_before(YESTERDAY, TODAY.start(), 9).await.unwrap(), 1);
-    let query =
-        HistoryQuery { parts: vec![YESTERDAY, TODAY], ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY) };
+    let query = HistoryQuery {
+        parts: [YESTERDAY, TODAY].map(whole).into(),
+        ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY)
+    };
     let left = store.history(&query).await.unwrap();
     assert_eq!((left.days.len(), left.quarters.len()), (2, 1));
     assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), 9).await.unwrap(), 1);

@@ -148,17 +148,31 @@ impl ClickStore for PgClickStore {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let find = |pool: PgPool| async move {
-            let find = "SELECT key, NULL::integer AS quarter, day, clicks, bots, visitors, details
+            let find = "WITH part AS (
+                            SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
+                                AS part (first, after, has_visitors, has_values)
+                        )
+                        SELECT key, NULL::integer AS quarter, day, clicks, bots, visitors, details
                         FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3
                         UNION ALL
-                        SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN NOT $5 THEN visitors END,
-                            CASE WHEN $5 OR quarter / 96 IN ($2, $3) THEN details END
-                        FROM click_quarters
-                        WHERE cardinality($4::integer[]) > 0 AND key = ANY($1)
-                          AND quarter BETWEEN $2 * 96 AND $3 * 96 + 95 AND quarter / 96 = ANY ($4)";
-            let parts: Vec<i32> = query.parts.iter().map(|day| day.0).collect();
+                        SELECT found.* FROM part CROSS JOIN LATERAL (
+                            SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN has_visitors THEN visitors END,
+                                CASE WHEN has_values THEN details END
+                            FROM click_quarters WHERE key = ANY($1) AND quarter >= first AND quarter < after OFFSET 0
+                        ) AS found WHERE has_visitors OR has_values
+                        UNION ALL
+                        SELECT found.* FROM part CROSS JOIN LATERAL (
+                            SELECT min(key), quarter, quarter / 96, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea,
+                                NULL::bytea AS details
+                            FROM click_quarters WHERE key = ANY($1) AND quarter >= first AND quarter < after
+                            GROUP BY quarter
+                        ) AS found WHERE NOT (has_visitors OR has_values)";
+            let parts =
+                query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
+            let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
             let find = sqlx::query(find).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
-            let (mut rows, mut sums) = (find.bind(parts).bind(query.campaign.is_some()).fetch(&pool), query.sums());
+            let find = find.bind(starts).bind(ends).bind(visitors).bind(values);
+            let (mut rows, mut sums) = (find.fetch(&pool), query.sums());
             while let Some(row) = rows.try_next().await? {
                 sums.add(FromRow::from_row(&row)?).map_err(decode_error)?;
             }

@@ -71,8 +71,7 @@ impl PgStore {
         let (began, before) = (Instant::now(), *earlier);
         let tries_plain =
             before == Earlier::None && !self.has_reused.load(Relaxed) && batch.iter().all(plain::is_plain);
-        // Boxed, because opening a connection needs a large future, and each one around it would copy that.
-        let creating = Box::pin(async {
+        let creating = async {
             let mut connection = primary.pool.acquire().await?;
             if tries_plain && let Some(outcomes) = plain::create(&mut connection, batch).await? {
                 return Ok((outcomes, true));
@@ -80,7 +79,7 @@ impl PgStore {
             let (outcomes, inserts) = existing::find(&mut connection, batch, before).await?.decide(batch);
             self.has_reused.store(outcomes.iter().any(|it| matches!(it, CreateOutcome::Reused(_))), Relaxed);
             Ok((outcomes, insert::run(&mut connection, &inserts).await?))
-        });
+        };
         let (outcomes, has_written) = self.servers.run_on(primary, creating).await.inspect_err(|error| {
             *earlier = before.max(if is_broken(error) { Earlier::InDoubt } else { Earlier::Undone });
         })?;

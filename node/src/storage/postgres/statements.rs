@@ -6,11 +6,13 @@
 //! on a commit that had to wait, another commit must succeed first.
 
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use sqlx::postgres::PgPool;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, Timeout, timeout};
 
 use super::connection::{ANSWERED_WITHIN, is_broken, is_server_failure, no_answer};
 use super::servers::{Commits, Primary, Servers};
@@ -105,37 +107,43 @@ impl Servers {
 
     /// Waits for an answer of the primary. Reports a failure if the error means that the server may no longer be the
     /// primary.
-    pub(super) async fn run_on<T>(
+    pub(super) fn run_on<T>(
         &self,
         primary: &Primary,
         work: impl Future<Output = Result<T, sqlx::Error>>,
-    ) -> Result<T, sqlx::Error> {
-        let answer = timeout(ANSWERED_WITHIN, work).await.unwrap_or_else(|_| {
-            primary.report_silence();
-            Err(no_answer())
-        });
-        if let Err(error) = &answer
-            && is_server_failure(error)
-        {
-            self.report_failure(primary, error);
-        }
-        answer
+    ) -> impl Future<Output = Result<T, sqlx::Error>> {
+        boxed_within(ANSWERED_WITHIN, work).map(|answer| {
+            let answer = answer.unwrap_or_else(|_| {
+                primary.report_silence();
+                Err(no_answer())
+            });
+            if let Err(error) = &answer
+                && is_server_failure(error)
+            {
+                self.report_failure(primary, error);
+            }
+            answer
+        })
     }
 
     /// A replica's answer, if it arrives in time. The time limit is shorter if the primary can be asked instead.
-    pub(super) async fn ask_replica<T>(
+    pub(super) fn ask_replica<T>(
         &self,
         work: impl Future<Output = Result<T, sqlx::Error>>,
-    ) -> Result<T, sqlx::Error> {
-        let time_limit = if self.primary().is_ok() { REPLICA_ANSWERED_WITHIN } else { ANSWERED_WITHIN };
-        within(time_limit, work).await
+    ) -> impl Future<Output = Result<T, sqlx::Error>> {
+        within(if self.primary().is_ok() { REPLICA_ANSWERED_WITHIN } else { ANSWERED_WITHIN }, work)
     }
 }
 
 /// The result of `work`, if it arrives in time.
-pub(super) async fn within<T>(
+pub(super) fn within<T>(
     time_limit: Duration,
     work: impl Future<Output = Result<T, sqlx::Error>>,
-) -> Result<T, sqlx::Error> {
-    timeout(time_limit, work).await.unwrap_or_else(|_| Err(no_answer()))
+) -> impl Future<Output = Result<T, sqlx::Error>> {
+    boxed_within(time_limit, work).map(|answer| answer.unwrap_or_else(|_| Err(no_answer())))
+}
+
+/// Work that may open a connection needs a large future, and each one around it would have its own copy.
+fn boxed_within<F: Future>(time_limit: Duration, work: F) -> Timeout<Pin<Box<F>>> {
+    timeout(time_limit, Box::pin(work))
 }

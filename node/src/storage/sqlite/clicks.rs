@@ -15,7 +15,7 @@ use crate::domain::statistics::period::{Day, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt};
+use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Part, Salt};
 use crate::ports::link_store::StoreError;
 use crate::storage::click_sums::{Span, by_subject, spans, sums, totals, was_added_whole};
 
@@ -71,21 +71,22 @@ impl ClickStore for SqliteStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        let parts: serde_json::Value = query.parts.iter().map(|day| day.0).collect();
+        let part = |it: &Part| serde_json::json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
+        let parts: serde_json::Value = query.parts.iter().map(part).collect();
         let mut rows = sqlx::query(
             "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details
              FROM click_days WHERE key IN (SELECT value FROM json_each(?1)) AND day BETWEEN ?2 AND ?3
              UNION ALL
-             SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN NOT ?5 THEN visitors END,
-                 CASE WHEN ?5 OR quarter / 96 IN (?2, ?3) THEN details END
-             FROM click_quarters WHERE ?4 <> '[]' AND key IN (SELECT value FROM json_each(?1))
-                 AND quarter BETWEEN ?2 * 96 AND ?3 * 96 + 95 AND quarter / 96 IN (SELECT value FROM json_each(?4))",
+             SELECT found.key, quarter, quarter / 96, clicks, bots, iif(part.value ->> 2, visitors, NULL),
+                 iif(part.value ->> 3, details, NULL)
+             FROM json_each(?4) AS part CROSS JOIN click_quarters AS found
+             WHERE found.key IN (SELECT value FROM json_each(?1))
+                 AND quarter >= part.value ->> 0 AND quarter < part.value ->> 1",
         )
         .bind(rows::json(&query.subjects))
         .bind(query.first.0)
         .bind(query.last.0)
         .bind(parts.to_string())
-        .bind(query.campaign.is_some())
         .fetch(&self.readers);
         let mut sums = query.sums();
         while let Some(row) = rows.try_next().await.map_err(failed("read the history of clicks"))? {

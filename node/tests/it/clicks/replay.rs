@@ -18,7 +18,7 @@ use stint::domain::statistics::report::{Counts, Report};
 use stint::domain::statistics::subject::Subject;
 use stint::domain::statistics::values::{Kind, Values};
 use stint::domain::timestamp::UnixMs;
-use stint::ports::click_store::{ClickStore as _, HistoryQuery};
+use stint::ports::click_store::{ClickStore as _, Depth, HistoryQuery};
 use stint::ports::clock::{Clock, SystemClock};
 
 use super::node::{Database, Fault, Node, fresh_database, link, options};
@@ -215,7 +215,8 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
             for (at, click) in local.iter().filter(|(at, click)| at.date() == sunday && links.contains(&click.link)) {
                 by_hour.entry(at.strftime("%H %:z").to_string()).or_default().push(click);
             }
-            let history = database.history(&HistoryQuery::new(vec![subject], &calendar, None)).await.unwrap();
+            let query = HistoryQuery::new(vec![subject], &calendar, None, Depth::Full);
+            let history = database.history(&query).await.unwrap();
             let within = database.clicks_within(&[subject], calendar.window()).await.unwrap();
             assert_eq!(within[&subject], Report::new(&calendar, &history).total.people);
             let report = Report::new(&calendar, &history);

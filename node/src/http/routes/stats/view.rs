@@ -15,6 +15,7 @@ use crate::domain::statistics::values::Kind;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::routes::links::list::{on_domain, whose};
 use crate::http::state::Api;
+use crate::ports::click_store::Depth;
 use crate::service::lists::Among;
 use crate::service::stats::{Case, Comparison, Ranked, Selection, Top, Visible};
 
@@ -152,9 +153,15 @@ impl StatsView {
 
     /// Reads the statistics.
     pub(in crate::http) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
-        let (calendar, report) = (&self.calendar, api.stats.report(of, &self.calendar).await?);
-        let periods = Comparison { period: calendar.whole(), before: None };
-        let top = if self.tops.is_empty() { Top::default() } else { api.ranks.top(of, periods, Case::Exact).await? };
+        let (calendar, report) = (&self.calendar, api.stats.report(of, &self.calendar, Depth::Full).await?);
+        let top = if self.tops.is_empty() {
+            Top::default()
+        } else if of.has_links() {
+            Top::of_reports(of, &report, None, Case::Exact)
+        } else {
+            let periods = Comparison { period: calendar.whole(), before: None, shown: self.limit };
+            api.ranks.top(of, periods, Case::Exact).await?
+        };
         let intervals = calendar.starts().iter().zip(&report.intervals).map(|(start, counts)| IntervalStats {
             start: rfc_3339(start),
             people: counts.people,
