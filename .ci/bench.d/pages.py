@@ -11,17 +11,21 @@ from servers import ADMIN_KEY, Failed, Node, ask
 TAGGED = 1_000
 # As many links as a day keeps as its leaders.
 LEADERS = 100
-# The links of the tag, and the 300 most followed ones, were clicked on every day of the last year, as the link with the
-# 50th most clicks was today. Of the quarter hours, those around midnight in Berlin matter.
+# All links of the tag `shop`, every tenth of the tag `news`, and the 300 most followed links were clicked on every day of
+# the last year, as the link with the 50th most clicks was today. The other links of `news` were clicked on one day.
+# Of the quarter hours, those around midnight in Berlin matter.
 BUSY = """
 CREATE TEMPORARY TABLE busy AS
     (SELECT key FROM click_totals WHERE key < 2 ^ 61 ORDER BY clicks DESC LIMIT 300)
-    UNION SELECT key FROM links WHERE url LIKE 'https://shop.example/%';
+    UNION SELECT key FROM links WHERE url LIKE 'https://shop.example/%' OR url LIKE 'https://news.example/%0?%';
 CREATE TEMPORARY TABLE model AS
     SELECT * FROM click_days WHERE key < 2 ^ 61 AND day = (SELECT max(day) FROM click_days) ORDER BY clicks DESC OFFSET 50 LIMIT 1;
 INSERT INTO click_days (key, day, clicks, bots, visitors, details)
     SELECT busy.key, day - age, clicks + (busy.key + age) % 50, bots, visitors, details
     FROM busy, model, generate_series(1, 366) AS age ON CONFLICT DO NOTHING;
+INSERT INTO click_days (key, day, clicks, bots, visitors, details)
+    SELECT links.key, day - 1 - (links.key % 60)::integer, clicks, bots, visitors, details
+    FROM links, model WHERE url LIKE 'https://news.example/%' ON CONFLICT DO NOTHING;
 INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
     FROM busy, model, generate_series(1, 99) AS age ON CONFLICT DO NOTHING;
@@ -45,15 +49,17 @@ def views(code: str) -> dict[str, str]:
         "statistics, 30 days": "/ui/statistics",
         "statistics, a year": "/ui/statistics?period=year",
         "statistics of a campaign, 30 days": "/ui/statistics?campaign=sale",
+        f"statistics of a tag with {TAGGED:,} links, a tenth of them busy, 30 days": "/ui/statistics?tag=news",
         f"statistics of a tag with {TAGGED:,} busy links, 7 days": "/ui/statistics?tag=shop&period=7d",
         f"statistics of a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
     }
 
 
 def prepare(fleet: Fleet, node: Node) -> None:
-    """Adds a tag with busy links, and the leaders of past days."""
-    rows = [{"url": f"https://shop.example/{number}?utm_campaign=sale", "tags": ["shop"]} for number in range(TAGGED)]
-    ask(node.port, "POST", "/api/v1/links/bulk", json.dumps(rows))
+    """Adds two tags with busy links, and the leaders of past days."""
+    for tag in ("shop", "news"):
+        rows = [{"url": f"https://{tag}.example/{number}?utm_campaign=sale", "tags": [tag]} for number in range(TAGGED)]
+        ask(node.port, "POST", "/api/v1/links/bulk", json.dumps(rows))
     fleet.postgres.sql("stint", BUSY)
     days: dict[int, list[int]] = defaultdict(list)
     for line in fleet.postgres.sql("stint", LEADING).splitlines():

@@ -174,7 +174,7 @@ fn an_import_saves_its_progress_next_to_its_input() {
     assert_eq!(import("stint links import -").state_path(), None);
     assert_eq!(import("stint links import - --state s").state_path(), Some("s".into()));
     let plain = import("stint links import -");
-    assert_eq!((plain.input, plain.jobs, plain.format), (StdioPath::Stdio, 1000, crate::import::Format::Auto));
+    assert_eq!((plain.input, plain.jobs, plain.format), (StdioPath::Stdio, 4000, crate::import::Format::Auto));
 }
 
 #[test]

@@ -48,6 +48,11 @@ pub(super) struct Inserts<'a> {
 }
 
 impl Existing {
+    /// Whether the store has found nothing.
+    pub(super) fn is_empty(&self) -> bool {
+        self.links.is_empty()
+    }
+
     /// Adds a link that the store has found. This takes its key.
     pub(super) fn add_link(&mut self, link: Link) {
         self.links.insert(link.key, link);

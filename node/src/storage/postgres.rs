@@ -56,6 +56,7 @@ pub struct PgStore {
     aliases: Batcher<Alias, Option<Key>>,
     /// Whether the last batch of new links had a known target. The next one then reads before it inserts.
     has_reused: AtomicBool,
+    streak: create::Streak,
 }
 
 impl PgStore {
@@ -68,7 +69,7 @@ impl PgStore {
         let (aliases, worker) =
             Batcher::new(spawn.stopping(), 1, move |aliases| read_aliases(Arc::clone(&reading), aliases));
         spawn.spawn("alias reader", Box::pin(worker));
-        Self { servers, links, aliases, has_reused: AtomicBool::new(false) }
+        Self { servers, links, aliases, has_reused: AtomicBool::new(false), streak: create::Streak::default() }
     }
 
     /// Makes a change on the primary, and repeats it if the connection breaks. So it must be safe to run twice.

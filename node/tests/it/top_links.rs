@@ -59,6 +59,8 @@ async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counte
             assert_eq!((&*group(&stats, "code"), &stats["partial"]), ("late=4 later=3", &json!(true)));
         }
         assert_eq!(group(&shop.get("/api/v1/stats?group=tag").await.json(), "tag"), "old=150 new=7");
+        let decade = shop.get("/api/v1/stats?group=code,tag&limit=2&days=3650").await.json();
+        assert_eq!([group(&decade, "code"), group(&decade, "tag")], ["late=4 later=3", "old=150 new=7"]);
         let tagged = shop.get("/api/v1/stats?tag=old&tagged=now").await.json();
         assert_eq!((&tagged["people"], &tagged["partial"]), (&json!(150), &json!(true)));
         assert!(browser.open("/ui/statistics?tag=old").await.text().contains("Over 1,000 links have this tag"));

@@ -25,8 +25,13 @@ use crate::service::long_reads::{LongReads, ReadError};
 
 /// How many links are counted one by one: for the top links, and for a tag.
 pub const MAX_EXACT: usize = 1000;
-/// Above that, how many of the links with the most clicks of all time are counted, besides the days' leading links.
+/// Above that, how many of the days' leading links are candidates.
+const LEADING: usize = 2 * MAX_LEADERS;
+/// How many of the links with the most clicks of all time are candidates too.
 const EVERGREENS: usize = 50;
+/// Counting takes a row for each link and day. In a long period, only the best candidates are counted: as many as
+/// take about so many rows, but three for each link that is shown.
+const MAX_ROWS: usize = 15_000;
 /// How many tags of these links are counted.
 const CANDIDATE_TAGS: usize = 50;
 
@@ -127,9 +132,11 @@ impl RankLinks {
         let Some(among) = &of.among else { return Ok(Top::default()) };
         let (links, is_partial) = match &of.tagged {
             Some(links) => (links.to_vec(), false),
-            None => self.candidates(among, periods).await?,
+            None => self.candidates(among, &periods.period).await?,
         };
         let mut links: Vec<_> = links.into_iter().map(|item| Ranked { item, clicks: 0, before: 0 }).collect();
+        let affordable = (MAX_ROWS / periods.period.days().count()).max(3 * periods.shown);
+        let uncounted = links.split_off(if is_partial { affordable.min(links.len()) } else { links.len() });
         let subjects = |links: &[Ranked<Link>]| links.iter().map(|it| Subject::link(it.item.key)).collect::<Vec<_>>();
         let campaign = of.campaign.as_deref();
         let clicks = self.count(&subjects(&links), Some(&periods.period), campaign).await?;
@@ -144,7 +151,8 @@ impl RankLinks {
             return Ok(Top::of_all(links, case));
         }
         let tags = if has_tags && among.domain == OnDomain::Any && among.tags.is_empty() && campaign.is_none() {
-            self.sums_of_tags(add_up_tags(&links, case).into_values().collect(), periods).await?
+            let tags = add_up_tags(links.iter().chain(&uncounted), case);
+            self.sums_of_tags(tags.into_values().collect(), periods).await?
         } else {
             Vec::new()
         };
@@ -157,8 +165,8 @@ impl RankLinks {
         Ok(page.next.is_none().then_some(page.links))
     }
 
-    /// The links to count, and whether there are others with clicks.
-    async fn candidates(&self, among: &Among, periods: &Comparison) -> Result<(Vec<Link>, bool), StoreError> {
+    /// The links to count, the most promising first, and whether there are others with clicks.
+    async fn candidates(&self, among: &Among, period: &Calendar) -> Result<(Vec<Link>, bool), StoreError> {
         if !among.tags.is_empty()
             && let Some(links) = self.all_of(among).await?
         {
@@ -171,16 +179,17 @@ impl RankLinks {
             return Ok((links, false));
         }
         links.truncate(EVERGREENS);
-        let (mut days, window) = (Vec::new(), periods.period.window());
+        let (mut days, window) = (Vec::new(), period.window());
         for owner in &among.owners {
             days.extend(self.store.leaders(Subject::links_of(*owner), window.start.day(), window.end.day()).await?);
         }
-        let known: HashSet<_> = links.iter().map(|link| link.key).collect();
-        let leading = Leaders::of_days(&days, MAX_LEADERS.max(2 * periods.shown));
-        let leading = leading.into_iter().filter(|key| !known.contains(key));
-        let found = try_join_all(leading.map(|key| self.lists.store.find(key))).await?;
-        links.extend(found.into_iter().flatten().filter(|link| among.includes(link)));
-        Ok((links, true))
+        let found = try_join_all(Leaders::of_days(&days, LEADING).into_iter().map(|key| self.lists.store.find(key)));
+        let leading = found.await?.into_iter().flatten().filter(|link| among.includes(link));
+        // After every four leading links comes one of the others.
+        let mut ranked: Vec<_> = (0..).zip(leading).chain((3..).step_by(LEADING / EVERGREENS).zip(links)).collect();
+        ranked.sort_by_key(|(rank, _): &(usize, Link)| *rank);
+        let mut seen = HashSet::new();
+        Ok((ranked.into_iter().map(|(_, link)| link).filter(|link| seen.insert(link.key)).collect(), true))
     }
 
     /// The clicks of each subject in a period.
@@ -228,7 +237,7 @@ struct Tagged {
     spellings: BTreeSet<(OwnerId, String)>,
 }
 
-fn add_up_tags(links: &[Ranked<Link>], case: Case) -> BTreeMap<String, Tagged> {
+fn add_up_tags<'a>(links: impl IntoIterator<Item = &'a Ranked<Link>>, case: Case) -> BTreeMap<String, Tagged> {
     let mut tags = BTreeMap::new();
     for Ranked { item: link, clicks, before } in links {
         let mut counted = HashSet::new();

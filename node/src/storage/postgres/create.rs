@@ -1,5 +1,6 @@
 //! Creates many links at once, in two steps: read everything that they may conflict with, then insert the new ones.
-//! Each step is one statement, however many links and kinds of links there are. Plain links skip the first step.
+//! Each step is one statement, however many links and kinds of links there are. Plain links and large imports skip the
+//! first step.
 //!
 //! If another node creates something in between that conflicts, the insert fails as a whole, and both steps are
 //! repeated. If the connection breaks, the insert may have been committed. The next attempt recognizes such links.
@@ -7,6 +8,7 @@
 mod existing;
 mod insert;
 mod plain;
+mod streak;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +18,7 @@ use std::time::Duration;
 use sqlx::PgConnection;
 use tokio::time::{Instant, sleep};
 
+pub(super) use self::streak::Streak;
 use super::connection::{code, is_broken, is_contended, is_server_failure};
 use super::servers::Primary;
 use super::statements::MAX_RETRY_TIME;
@@ -76,7 +79,14 @@ impl PgStore {
             if tries_plain && let Some(outcomes) = plain::create(&mut connection, batch).await? {
                 return Ok((outcomes, true));
             }
-            let (outcomes, inserts) = existing::find(&mut connection, batch, before).await?.decide(batch);
+            let assumed = if before == Earlier::None { self.streak.assume_new(batch) } else { None };
+            let (outcomes, inserts) = if let Some(decided) = assumed {
+                decided
+            } else {
+                let found = existing::find(&mut connection, batch, before).await?;
+                self.streak.note(batch, &found);
+                found.decide(batch)
+            };
             self.has_reused.store(outcomes.iter().any(|it| matches!(it, CreateOutcome::Reused(_))), Relaxed);
             Ok((outcomes, insert::run(&mut connection, &inserts).await?))
         };

@@ -20,8 +20,8 @@ pub(in crate::http::ui) struct TopList {
     pub(in crate::http::ui) name: &'static str,
     pub(in crate::http::ui) title: &'static str,
     pub(in crate::http::ui) rows: Vec<TopRow>,
-    /// How many there are, and the address that shows them, unless all are shown.
-    pub(in crate::http::ui) more: Option<(usize, String)>,
+    /// The address that shows more rows, unless all are shown.
+    pub(in crate::http::ui) more: Option<String>,
 }
 
 #[derive(Debug)]
@@ -117,7 +117,7 @@ fn list<T>(
         TopRow { name, about, address, clicks: number(*clicks), percent: 100 * clicks / most, change }
     };
     let rows = all.iter().take(if is_whole { ALL_ROWS } else { ROWS }).map(row).collect();
-    TopList { name, title, rows, more: (!is_whole).then(|| (all.len().min(ALL_ROWS), query.with(&[("all", name)]))) }
+    TopList { name, title, rows, more: (!is_whole).then(|| query.with(&[("all", name)])) }
 }
 
 #[cfg(test)]

@@ -70,6 +70,38 @@ async fn a_batch_takes_one_statement_to_read_and_one_to_write_and_a_plain_one_on
 }
 
 #[tokio::test]
+async fn after_many_new_links_a_large_batch_is_not_read_first_and_conflicts_are_still_found() {
+    let url = logging_database();
+    let (store, mut next) = (open(&url), 1);
+    let mut create = async |first: Option<NewLink>| {
+        next += 512;
+        let new = (next..next + 511).map(|number| named(number, &format!("the-name-{number}")));
+        let (batch, before) = (first.into_iter().chain(new).collect(), executed(&url));
+        let mut outcomes = store.create(batch).await.unwrap();
+        assert!(outcomes[1..].iter().all(is_created));
+        (outcomes.swap_remove(0), executed(&url) - before)
+    };
+    let request = |hash| Some(Idempotency { key: "once".to_owned(), request_hash: [hash; 32] });
+    let first = NewLink { idempotency: request(1), ..named(1, "our-shop") };
+    store.create(vec![first]).await.unwrap();
+    let below = |parent| NewLink { parents: vec![parent], owner: OwnerId(2), ..named(2, "our-shop/login") };
+    for (conflict, expected, statements) in [
+        (named(2, "our-shop"), CreateOutcome::AliasTaken, 3),
+        (named(1, "another-name"), CreateOutcome::KeyTaken, 3),
+        (NewLink { idempotency: request(2), ..named(2, "another-name") }, CreateOutcome::IdempotencyMismatch, 3),
+        (below(Parent::Name("our-shop".parse().unwrap())), CreateOutcome::BelowOtherLink, 2),
+        (below(Parent::Key(key(1))), CreateOutcome::BelowOtherLink, 2),
+    ] {
+        for _ in 0..streak::LONG_STREAK / 512 {
+            create(None).await;
+        }
+        assert_eq!([create(None).await.1, create(None).await.1], [2, 1]);
+        assert_eq!(create(Some(conflict)).await, (expected, statements));
+    }
+    assert_eq!(orphans(&store).await, 0);
+}
+
+#[tokio::test]
 async fn single_links_are_not_planned_one_by_one() {
     let store = open_single(&database());
     for number in 1..=20 {
