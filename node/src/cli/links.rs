@@ -152,7 +152,7 @@ pub struct ImportArgs {
     /// The short domain for links without a host, or whose host isn't registered [default: the first one]
     #[arg(long, value_name = "HOST", value_parser = host)]
     pub domain: Option<String>,
-    /// How many links to send in one request; a low number leaves more of the server to others
+    /// How many links to send in one request, up to 4096; a low number leaves more of the server to others
     #[arg(long, default_value_t = 4000, value_parser = RangedU64ValueParser::<usize>::new().range(1..=4096))]
     pub jobs: usize,
     /// Write the result of each line to this file, as NDJSON; the file must be new or empty

@@ -149,3 +149,16 @@ async fn the_first_row_gets_a_name_even_if_it_takes_longer() {
     let results = send(&node.client(), "application/json", rows.to_string()).await.json();
     assert_eq!([&results[0]["status"], &results[1]["status"]], [201, 409]);
 }
+
+#[tokio::test]
+async fn the_first_row_gets_its_further_names_too() {
+    let node = TestNode::start().await;
+    let restore = json!({ "drawn_code": "the-drawn-one", "former_codes": ["the-former-one", "The-Former-One"] });
+    let rows = json!([
+        { "url": "https://example.com/slow", "alias": "wanted", "password": "has to be hashed", "restore": restore },
+        { "url": "https://example.com/quick", "alias": "the-drawn-one" },
+        { "url": "https://example.com/quick", "alias": "the-former-one" },
+    ]);
+    let results = send(&node.admin(), "application/json", rows.to_string()).await.json();
+    assert_eq!([0, 1, 2].map(|row| &results[row]["status"]), [201, 409, 409]);
+}

@@ -356,10 +356,7 @@ impl Bulk {
         let BufferedRow { text, memory: _memory } = row;
         let request: CreateLinkRequest = parse_object(&text)?;
         drop(text);
-        let _name = match &request.alias {
-            Some(name) => Some(self.names.take(name).await),
-            None => None,
-        };
+        let _names = self.names.take(request.names()).await;
         self.check_available()?;
         let idempotency = self.idempotency_key.as_ref().map(|key| Idempotency {
             key: row_key(key, index),

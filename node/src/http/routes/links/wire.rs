@@ -9,7 +9,7 @@ pub(in crate::http) use self::response::LinkResponse;
 use super::rules::{self, RuleBody};
 use crate::domain::disabled::Disabled;
 use crate::domain::label::Tags;
-use crate::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit};
+use crate::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit, max_former_codes};
 use crate::domain::redirect::RedirectOptions;
 use crate::domain::short_domain::DomainId;
 use crate::domain::target_url::TargetUrl;
@@ -231,6 +231,14 @@ impl CreateLinkRequest {
             None => None,
         };
         self.validate_on(domain, author, idempotency)
+    }
+
+    /// All names that the link would have, unless it has too many and is refused.
+    pub(super) fn names(&self) -> Vec<&str> {
+        let further = self.restore.iter().flat_map(|restore| {
+            restore.drawn_code.iter().chain(restore.former_codes.iter().flatten().take(max_former_codes(true)))
+        });
+        self.alias.iter().chain(further).map(String::as_str).collect()
     }
 
     fn validate_on(

@@ -12,6 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 #[into_params(parameter_in = Query)]
 pub(in crate::http) struct StatsParams {
     /// The number of days, including the last one: 1 to 3,660, or 1 to 31 with `interval=hour`. The default is 30.
+    /// With `interval=week` or `month`, the period begins with a whole one, so it can be longer.
     #[param(minimum = 1, maximum = 3660)]
     pub(super) days: Option<u16>,
     /// The first day, instead of `days`. The first week or month then begins with this day.

@@ -1,30 +1,44 @@
 //! Lets the rows of a bulk request that want the same name take turns, so that the first one gets it. Otherwise, they
 //! could be in two batches that the database commits in either order.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 
+use futures_util::future::join_all;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-/// Above this many names, those that no row waits for are forgotten.
+/// After at least so many more names, those that no row waits for are forgotten.
 const REMEMBERED: usize = 4096;
 
 #[derive(Default)]
-pub(super) struct Turns(parking_lot::Mutex<HashMap<String, Weak<Mutex<()>>>>);
+pub(super) struct Turns(parking_lot::Mutex<Names>);
+
+#[derive(Default)]
+struct Names {
+    locks: HashMap<String, Weak<Mutex<()>>>,
+    /// How many were left when names were last forgotten.
+    kept: usize,
+}
 
 impl Turns {
-    /// Waits until the earlier rows with this name, in any letter case, have dropped their guards.
-    pub(super) async fn take(&self, name: &str) -> OwnedMutexGuard<()> {
+    /// Waits until the earlier rows with any of these names, in any letter case, have dropped their guards.
+    ///
+    /// A row queues for all its names at once. So it only ever waits for earlier rows, and there is no deadlock.
+    pub(super) async fn take(&self, names: Vec<&str>) -> Vec<OwnedMutexGuard<()>> {
+        let names: BTreeSet<String> = names.into_iter().map(str::to_lowercase).collect();
+        let locks: Vec<_> = names.into_iter().map(|name| self.0.lock().lock_of(name).lock_owned()).collect();
         // Without its budget, Tokio would make some rows yield before they have queued, and later ones could pass.
-        tokio::task::unconstrained(self.lock_of(name).lock_owned()).await
+        tokio::task::unconstrained(join_all(locks)).await
     }
+}
 
-    fn lock_of(&self, name: &str) -> Arc<Mutex<()>> {
-        let mut names = self.0.lock();
-        if names.len() >= REMEMBERED {
-            names.retain(|_, lock| lock.strong_count() > 0);
+impl Names {
+    fn lock_of(&mut self, name: String) -> Arc<Mutex<()>> {
+        if self.locks.len() >= 2 * self.kept + REMEMBERED {
+            self.locks.retain(|_, lock| lock.strong_count() > 0);
+            self.kept = self.locks.len();
         }
-        let known = names.entry(name.to_lowercase()).or_default();
+        let known = self.locks.entry(name).or_default();
         let lock = known.upgrade().unwrap_or_default();
         *known = Arc::downgrade(&lock);
         lock
