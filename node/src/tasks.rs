@@ -117,7 +117,9 @@ pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
                 portion.succeeded(cost, started.elapsed());
                 match std::mem::replace(&mut waiting, left) {
                     _ if left == 0 => INDEX_LINKS_EVERY,
-                    before if left > before => times_to_rest(left - before) * started.elapsed(),
+                    // Links arrive faster than they can be indexed, for example during an import. It needs the database
+                    // more.
+                    before if left > before => 4 * started.elapsed(),
                     _ => Duration::ZERO,
                 }
             }
@@ -135,15 +137,6 @@ pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
             return;
         }
     }
-}
-
-/// How many times as long as its last batch the indexer rests if the queue has grown by so many entries. Whatever
-/// creates these links, such as an import, needs the database more.
-///
-/// A batch takes at most 256 entries. So the rest grows only while links arrive faster than an indexer without any
-/// rest could take them, and shrinks again otherwise.
-fn times_to_rest(growth: u64) -> u32 {
-    u32::try_from(growth / 256).unwrap_or(u32::MAX).clamp(4, 32)
 }
 
 /// Follows the changes of blocked and allowed domains; never returns.
@@ -174,19 +167,5 @@ async fn pause(duration: Duration, stop: &CancellationToken) -> bool {
     tokio::select! {
         () = sleep(duration) => true,
         () = stop.cancelled() => false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_indexer_rests_longer_only_while_it_could_not_keep_up_anyway() {
-        // So many entries arrive in the time of one batch, which takes 256.
-        for (arriving, first, last) in [(512, 4, 32), (200, 32, 4)] {
-            let next = |rest: u32, _| times_to_rest(arriving * u64::from(rest + 1) - 256);
-            assert_eq!((0..20).fold(first, next), last);
-        }
     }
 }
