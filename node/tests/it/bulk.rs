@@ -159,6 +159,6 @@ async fn the_first_row_gets_its_further_names_too() {
         { "url": "https://example.com/quick", "alias": "the-drawn-one" },
         { "url": "https://example.com/quick", "alias": "the-former-one" },
     ]);
-    let results = send(&node.admin(), "application/json", rows.to_string()).await.json();
+    let results = send(&node.client(), "application/json", rows.to_string()).await.json();
     assert_eq!([0, 1, 2].map(|row| &results[row]["status"]), [201, 409, 409]);
 }
