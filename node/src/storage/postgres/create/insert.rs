@@ -26,22 +26,18 @@ static INSERT_BELOW: Statement = Statement::new(|| {
 /// Inserts everything or, if a unique key is taken, nothing. Each table gets its rows in the order of its unique key,
 /// and every batch writes to the tables in the same order. So two batches can't wait for each other (a deadlock).
 /// `more_aliases` adds rows for the table of aliases.
-///
-/// A `SELECT` in each `unnest` hides the number of rows. Otherwise, Postgres would plan each small batch again, which
-/// takes longer than inserting it.
 fn statement(more_aliases: &str) -> String {
     let [arrays, names, values] = arrays_and_values(FIRST_COLUMN);
     format!(
         "
     WITH input AS MATERIALIZED (
-        SELECT * FROM unnest((SELECT $9::bigint[]), $10::bigint[], $11::integer[], $12::integer[], $13::bigint[],
-                             $14::bigint[], {arrays})
+        SELECT * FROM unnest($9::bigint[], $10::bigint[], $11::integer[], $12::integer[], $13::bigint[], $14::bigint[],
+                             {arrays})
              AS input (key, created_at, owner_id, nonce, hash, clicks, {names})
     ), reusable AS (
         INSERT INTO targets (hash, key) SELECT hash, key FROM input WHERE hash IS NOT NULL ORDER BY hash
     ), named AS (
-        INSERT INTO aliases (alias, key)
-        SELECT * FROM unnest((SELECT $7::text[]), $8::bigint[]) {more_aliases} ORDER BY 1
+        INSERT INTO aliases (alias, key) SELECT * FROM unnest($7::text[], $8::bigint[]) {more_aliases} ORDER BY 1
     ), tagged AS (
         INSERT INTO link_tags (owner_id, tag, created_at, key)
         SELECT owner_id, tag, created_at, key FROM input, unnest(string_to_array(tags, ',')) AS tag
@@ -53,7 +49,7 @@ fn statement(more_aliases: &str) -> String {
             clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id
     ), requested AS (
         INSERT INTO idempotency (owner_id, idempotency_key, request_hash, link_key, created, created_at)
-        SELECT * FROM unnest((SELECT $1::integer[]), $2::text[], $3::bytea[], $4::bigint[], $5::boolean[], $6::bigint[])
+        SELECT * FROM unnest($1::integer[], $2::text[], $3::bytea[], $4::bigint[], $5::boolean[], $6::bigint[])
                       AS request (owner_id, idempotency_key)
         ORDER BY owner_id, idempotency_key
     )

@@ -9,14 +9,13 @@ use crate::storage::new_links::{Existing, names_to_find, starting_clicks};
 use crate::storage::postgres::row::{Statement, owner_id};
 
 /// Inserts nothing if one of the targets is known. That is no error, so Postgres doesn't log it. The order of tables
-/// and rows is that of the general statement, which prevents deadlocks between the two. As there, a `SELECT` hides
-/// the number of links.
+/// and rows is that of the general statement, which prevents deadlocks between the two.
 static INSERT: Statement = Statement::new(|| {
     let [arrays, names, values] = arrays_and_values(5);
     format!(
         "
     WITH input AS MATERIALIZED (
-        SELECT * FROM unnest((SELECT $1::bigint[]), $2::bigint[], $3::integer[], $4::bigint[], {arrays})
+        SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::integer[], $4::bigint[], {arrays})
              AS input (key, created_at, owner_id, hash, {names})
         WHERE NOT EXISTS (
             SELECT FROM unnest((SELECT $4::bigint[])) AS wanted (hash)

@@ -101,17 +101,6 @@ async fn after_many_new_links_a_large_batch_is_not_read_first_and_conflicts_are_
     assert_eq!(orphans(&store).await, 0);
 }
 
-#[tokio::test]
-async fn single_links_are_not_planned_one_by_one() {
-    let store = open_single(&database());
-    for number in 1..=20 {
-        store.create(vec![plain(number, &format!("https://example.com/{number}"))]).await.unwrap();
-        store.create(vec![named(100 + number, &format!("the-name-{number}"))]).await.unwrap();
-    }
-    // Postgres always plans the first five executions.
-    assert_eq!(number(&store, "SELECT max(custom_plans) FROM pg_prepared_statements").await, 5);
-}
-
 /// Postgres keeps the plans of statements. If it read a small table as a whole, it would continue to do so after the
 /// table has grown.
 #[tokio::test]
