@@ -10,7 +10,7 @@ use axum::extract::ConnectInfo;
 use axum::handler::Handler;
 use axum::http::{Method, Request, header};
 use axum::response::{IntoResponse as _, Response};
-use futures_util::future::{BoxFuture, FutureExt as _};
+use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use hyper::body::{Body as _, Incoming};
 use stint_idgen::allocator::NamespaceName;
 use tower::ServiceExt as _;
@@ -64,13 +64,16 @@ impl Routes {
     }
 
     /// Answers any request. Each handler's future is boxed separately, so small ones don't pay for the largest.
-    pub(super) fn answer(&self, request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
+    pub(super) fn answer(&self, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         // Only the router adds the headers for CORS.
         let needs_router = request.headers().contains_key(header::ORIGIN);
         if let Some(api) = self.ids.as_deref().filter(|_| !needs_router)
             && let Some(for_ids) = ForIds::recognize(api, &request)
         {
-            return for_ids.answer(api, request, peer);
+            return match for_ids.reserved_id(api, &mut request) {
+                Some(response) => Box::pin(ready(response)),
+                None => for_ids.answer(api, request, peer),
+            };
         }
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
@@ -99,6 +102,16 @@ impl ForIds {
             _ => return None,
         };
         Some(Self { sender: Authenticated::from_memory(api, request.headers())?.permit().ok()?, next_of })
+    }
+
+    /// Answers with one ID from the node's memory. Like a redirect, that can neither wait nor fail, so it needs no layers.
+    fn reserved_id(&self, api: &IdApi, request: &mut Request<Incoming>) -> Option<Response> {
+        let (namespace, started) = (self.next_of.as_ref()?, api.clock.monotonic());
+        let id = api.ids.next_from_memory(&self.sender, namespace)?;
+        let exchange = Exchange::begin(api, NEXT_ID, request, started);
+        let mut response = ids::next::with_id(id, std::mem::take(request.headers_mut()));
+        exchange.end(&mut response);
+        Some(response)
     }
 
     /// Calls what the handlers of both routes call, within the same layers.

@@ -280,6 +280,14 @@ impl NamespaceSource for RaftIds {
         Ok(Some(run))
     }
 
+    fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64> {
+        let others = self.others.read();
+        let pool = others.get(namespace)?;
+        let counter = *pool.supply()?.draw_reserved(1)?.first()?;
+        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(1);
+        Some(pool.run(counter).first())
+    }
+
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
         Ok(self.pool(namespace).await?.supply().is_none_or(|supply| !supply.lacks_ids()))
     }

@@ -195,6 +195,11 @@ impl Supply {
         self.draw(count, |pool| self.leftovers.take(pool, count)).await
     }
 
+    /// The same, unless it would have to wait.
+    pub(super) fn draw_reserved(&self, count: u64) -> Option<Vec<IdRange>> {
+        self.leftovers.take(&self.pool, count).inspect(|_| self.request_block_if_due())
+    }
+
     /// Whether no IDs are left here although the source may have more. It has none for an exhausted namespace.
     pub(super) fn lacks_ids(&self) -> bool {
         self.remaining() == 0 && !self.is_source_empty.load(Ordering::Relaxed)

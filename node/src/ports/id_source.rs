@@ -111,6 +111,9 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// [`IdError`].
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
 
+    /// Returns one ID if this node has reserved it. Otherwise, it has no effect.
+    fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64>;
+
     /// Starts to reserve IDs of a namespace. Returns whether this node has all that it can get for now.
     ///
     /// # Errors

@@ -105,6 +105,14 @@ impl IssueIds {
         }
     }
 
+    /// Issues one ID if that needs no waiting. Otherwise, it has no effect, and [`Self::increment`] waits or refuses.
+    pub fn next_from_memory(&self, sender: &Identity, namespace: &NamespaceName) -> Option<u64> {
+        check(sender, namespace, 1, 1).ok().filter(|()| !namespace.is_snowflake())?;
+        let id = self.issuer.issue_reserved(namespace)?;
+        self.metrics.count_issued(namespace, sender.name.as_str(), 1);
+        Some(id)
+    }
+
     /// Checks that `sender` can ask this node for IDs of `namespace`. It issues none, but the node starts to reserve
     /// some. So only the first check of a namespace needs the allocators.
     ///

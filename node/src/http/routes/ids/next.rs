@@ -69,8 +69,12 @@ pub(in crate::http) async fn answer(
     namespace: &NamespaceName,
     spare: HeaderMap,
 ) -> Result<Response, Problem> {
-    let id = api.ids.increment(sender, namespace, 1).await?;
+    Ok(with_id(api.ids.increment(sender, namespace, 1).await?, spare))
+}
+
+/// The response with this ID.
+pub(in crate::http) fn with_id(id: u64, spare: HeaderMap) -> Response {
     let mut response = respond(TEXT, id.to_string().into_bytes(), spare);
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    Ok(response)
+    response
 }
