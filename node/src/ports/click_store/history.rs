@@ -38,7 +38,8 @@ pub struct Part {
     pub quarters: Range<i32>,
     /// Whether their visitors are needed.
     pub has_visitors: bool,
-    /// Whether their values are needed. Without both, a store may add up the rows of all subjects.
+    /// Whether their values are needed. Without both, they are of one day, and a store may add up the rows of all
+    /// subjects.
     pub has_values: bool,
 }
 
@@ -99,7 +100,8 @@ fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
         let is_needed = |position: Option<usize>| position != noon || (has_visitors && position.is_some());
         for quarter in quarters.filter(|at| is_needed(calendar.position(Quarter(*at)))) {
             let needs = (quarter, has_visitors, has_values);
-            match parts.last_mut().filter(|last| (last.quarters.end, last.has_visitors, last.has_values) == needs) {
+            let last = parts.last_mut().filter(|_| has_visitors || has_values || quarter != day.start().0);
+            match last.filter(|last| (last.quarters.end, last.has_visitors, last.has_values) == needs) {
                 Some(last) => last.quarters.end += 1,
                 None => parts.push(Part { quarters: quarter..quarter + 1, has_visitors, has_values }),
             }
@@ -189,7 +191,8 @@ mod tests {
     #[test]
     fn the_quarter_hours_that_are_left_out_change_no_number() {
         let zones = ["UTC", "Europe/Berlin", "Asia/Kathmandu", "America/St_Johns", "Pacific/Kiritimati", "Etc/GMT+12"];
-        let shapes = [(1, Interval::Day), (2, Interval::Hour), (5, Interval::Day), (9, Interval::Week)];
+        let shapes =
+            [(1, Interval::Day), (2, Interval::Hour), (4, Interval::Hour), (5, Interval::Day), (9, Interval::Week)];
         for (zone, (days, interval)) in zones.iter().flat_map(|zone| shapes.map(|shape| (zone, shape))) {
             let calendar = calendar(zone, days, interval);
             for campaign in [None, Some("c1")] {
@@ -203,6 +206,8 @@ mod tests {
                         let bars: Vec<u64> = it.intervals.iter().map(|counts| counts.people).collect();
                         (it.total, bars, it.by_subject.clone(), it.values.ranking(kind, 9))
                     };
+                    let is_of_one_day = |part: &Part| part.quarters.start / 96 == (part.quarters.end - 1) / 96;
+                    assert!(query(depth).parts.iter().all(|it| it.has_visitors || it.has_values || is_of_one_day(it)));
                     let found = numbers(&report(&calendar, &query(depth)));
                     assert_eq!(found, numbers(&expected), "{zone} {interval:?} {campaign:?} {depth:?}");
                 }

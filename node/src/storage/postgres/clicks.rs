@@ -147,10 +147,15 @@ impl ClickStore for PgClickStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
+        // Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks
+        // on most days. So the many parts without details are only looked up for the links in `clicked`.
         let find = |pool: PgPool| async move {
             let find = "WITH part AS (
                             SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
                                 AS part (first, after, has_visitors, has_values)
+                        ), clicked AS MATERIALIZED (
+                            SELECT day, array_agg(key) AS keys FROM click_days
+                            WHERE key = ANY($1) AND day BETWEEN $2 AND $3 GROUP BY day
                         )
                         SELECT key, NULL::integer AS quarter, day, clicks, bots, visitors, details
                         FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3
@@ -161,10 +166,10 @@ impl ClickStore for PgClickStore {
                             FROM click_quarters WHERE key = ANY($1) AND quarter >= first AND quarter < after OFFSET 0
                         ) AS found WHERE has_visitors OR has_values
                         UNION ALL
-                        SELECT found.* FROM part CROSS JOIN LATERAL (
-                            SELECT min(key), quarter, quarter / 96, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea,
+                        SELECT found.* FROM part JOIN clicked ON day = first / 96 CROSS JOIN LATERAL (
+                            SELECT min(key), quarter, day, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea,
                                 NULL::bytea AS details
-                            FROM click_quarters WHERE key = ANY($1) AND quarter >= first AND quarter < after
+                            FROM click_quarters WHERE key = ANY(keys) AND quarter >= first AND quarter < after
                             GROUP BY quarter
                         ) AS found WHERE NOT (has_visitors OR has_values)";
             let parts =
