@@ -1,7 +1,7 @@
 # The targets that people and CI use. The line with `##` above a target is its description, which `make` prints.
 
-.PHONY: help quick test test-loadtest lint lint-files checks verify fix tools up down smoke docs chart package bench bench-cluster \
-	sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
+.PHONY: help quick test test-interop test-loadtest lint lint-files checks verify fix tools up down smoke docs chart package \
+	bench bench-cluster sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
 
 # All packages except the load tester, whose TLS features must not get into the server. With any other selection of
 # packages, cargo compiles many dependencies again.
@@ -9,6 +9,9 @@ SERVER = --workspace --exclude stint-loadtest
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 # The unit tests that start Postgres or Redis have one of these in their names.
 WITHOUT_SERVERS = --skip postgres --skip redis --skip ids::conformance::fallback --skip limits::shared
+# The tests that try Stint with other projects' programs, by a part of their names. They are few, but slow.
+INTEROP = browser::every_page compat::clients:: dashboards:: data_path::patroni:: data_path::timelines::an_upgraded id_clients:: \
+	id_faults:: resp::clients:: sso::a_real_provider
 # Tests often wait for servers, so more of them run at once than there are cores.
 export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
@@ -26,12 +29,16 @@ help:
 quick:
 	cargo test --quiet $(SERVER) --lib --test tidy -- $(WITHOUT_SERVERS) $(ONLY)
 
-## Installs what the tests need, and runs all tests. Some of them: make test ONLY=links::  With more data: LONG=1
+## Installs what the tests need, and runs them. Some of them: make test ONLY=links::  With more data: LONG=1
 test: tools
-	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(SERVER) $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
-	$(if $(ONLY),,$(MAKE) test-loadtest)
+	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(SERVER) \
+		$(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- $(addprefix --skip ,$(INTEROP)))
 
-## Runs the tests of the load tester, which `make test` includes.
+## Runs the tests that `make test` leaves out: with Prometheus, Patroni, axe-core, a sign-on provider and clients in other languages.
+test-interop: tools
+	$(IN_MEMORY) cargo test $(SERVER) --tests -- $(INTEROP)
+
+## Runs the tests of the load tester.
 test-loadtest:
 	cargo test -p stint-loadtest
 
@@ -46,11 +53,12 @@ lint-files: tools
 	.ci/lint
 	dashboards/check
 
-## Checks the program with other tools: Kubernetes, axe-core for the pages, Schemathesis for the API, the packages, and faults.
+## Runs `test-interop` and `test-loadtest`, and checks the program with Kubernetes, Schemathesis, its packages, and faults.
 checks:
+	$(MAKE) test-interop
+	$(MAKE) test-loadtest
 	.ci/kubernetes
 	idgen/clients/test/packages
-	$(if $(TEST_AXE),,.ci/pages)
 	.ci/api
 	.ci/package --quick
 	$(MAKE) chaos-short

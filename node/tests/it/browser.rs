@@ -347,25 +347,30 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
     inspect("shared statistics").await;
 }
 
-/// `.ci/pages` runs this test with axe-core, which then also looks for barriers.
+/// The script of axe-core, which looks for barriers.
+async fn axe_core() -> String {
+    let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/axe-core");
+    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/browser/axe-core");
+    assert!(tokio::process::Command::new(install).arg(venv).status().await.expect("bash is installed").success());
+    std::fs::read_to_string(format!("{venv}/axe.min.js")).expect("it was installed")
+}
+
 #[tokio::test]
 async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start_with_flags(dir.path(), &[], &SINGLE_SIGN_ON).await;
     let long = fill_pages(&program.client()).await;
-    let axe = std::env::var_os("TEST_AXE").map(|file| std::fs::read_to_string(file).unwrap());
+    let axe = axe_core().await;
     let browser = Chromium::start(&program.base).await;
     let inspect = async |page: &str| {
-        if let Some(axe) = &axe {
-            browser.run(axe, &[]).await;
-        }
+        browser.run(&axe, &[]).await;
         for (width, scheme) in [(1440, "dark"), (360, "light"), (1280, "light"), (390, "dark")] {
             let screen = json!({ "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false });
             browser.devtools("Emulation.setDeviceMetricsOverride", &screen).await;
             let features = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
             browser.devtools("Emulation.setEmulatedMedia", &features).await;
             assert_eq!(browser.run(OVERFLOW, &[]).await, 0, "{page} is wider than {width} pixels");
-            if axe.is_some() && matches!(width, 1280 | 390) {
+            if matches!(width, 1280 | 390) {
                 assert_eq!(browser.run(BARRIERS, &[]).await, json!([]), "{page}, {scheme}, {width} pixels wide");
             }
         }

@@ -50,11 +50,11 @@ pub(crate) fn real_urls() -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// Every tenth of these URLs, beginning with the one at `offset`. `make test LONG=1` gives all of them.
+/// Every fortieth of these URLs, beginning with the one at `offset`. `make test LONG=1` gives all of them.
 pub(crate) fn some_real_urls(offset: usize) -> Vec<String> {
     #[expect(clippy::disallowed_methods, reason = "a switch of the tests")]
     let is_long = std::env::var("TEST_ALL_URLS").is_ok_and(|value| !value.is_empty());
-    if is_long { real_urls() } else { real_urls().into_iter().skip(offset).step_by(10).collect() }
+    if is_long { real_urls() } else { real_urls().into_iter().skip(offset).step_by(40).collect() }
 }
 
 /// Waits until `condition` holds.

@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -109,7 +109,27 @@ impl Postgres {
         server
     }
 
+    /// Copies the files of an empty server, because `initdb` takes ten times as long.
     fn create() -> Self {
+        static EMPTY: OnceLock<Postgres> = OnceLock::new();
+        let (empty, server) = (EMPTY.get_or_init(Self::initialize), Self::prepare());
+        succeeded("cp", &Command::new("cp").arg("-a").arg(empty.data()).arg(server.data()).output().expect("cp runs"));
+        server.renew_identifier();
+        server
+    }
+
+    /// Stint tells servers apart by their system identifier, with which `pg_control` begins. `pg_resetwal` corrects the
+    /// file's checksum, and starts a log that has the new identifier.
+    fn renew_identifier(&self) {
+        static NEXT: AtomicU64 = AtomicU64::new(7 << 60);
+        let control = std::fs::OpenOptions::new().write(true).open(self.data().join("global/pg_control"));
+        let identifier = NEXT.fetch_add(1, Ordering::Relaxed).to_ne_bytes();
+        control.expect("initdb made it").write_all(&identifier).expect("the directory is writable");
+        let output = as_postgres(&bin().join("pg_resetwal")).arg("--force").arg(self.data()).output();
+        succeeded("pg_resetwal", &output.expect("PostgreSQL is installed: `make tools`"));
+    }
+
+    fn initialize() -> Self {
         let server = Self::prepare();
         let output = as_postgres(&bin().join("initdb"))
             .args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C", "-D"])
@@ -314,6 +334,12 @@ mod tests {
         stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
         // The request for TLS: its length and its code.
         stream.write_all(&[0, 0, 0, 8, 4, 210, 22, 47]).is_ok() && stream.read_exact(&mut [0]).is_ok()
+    }
+
+    #[test]
+    fn each_new_server_has_its_own_identifier() {
+        let identifier = || Postgres::start().execute("SELECT system_identifier FROM pg_control_system()");
+        assert_ne!(identifier(), identifier());
     }
 
     #[test]
