@@ -50,6 +50,7 @@ def views(code: str) -> dict[str, str]:
         "statistics, a year": "/ui/statistics?period=year",
         "statistics of a campaign, 30 days": "/ui/statistics?campaign=sale",
         f"statistics of a tag with {TAGGED:,} links, a tenth of them busy, 30 days": "/ui/statistics?tag=news",
+        f"statistics of a tag with {TAGGED:,} links, a tenth of them busy, a year": "/ui/statistics?tag=news&period=year",
         f"statistics of a tag with {TAGGED:,} busy links, 7 days": "/ui/statistics?tag=shop&period=7d",
         f"statistics of a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
         f"statistics of a tag with {TAGGED:,} busy links, a year": "/ui/statistics?tag=shop&period=year",

@@ -29,6 +29,35 @@ use crate::storage::click_sums::{Span, by_subject, numbers, spans, sums, totals,
 /// How often a transaction is tried if Postgres cancels it in favour of another one.
 const ATTEMPTS: usize = 5;
 
+/// The rows of a [`HistoryQuery`].
+///
+/// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on most
+/// days. So the many parts without details are only looked up for the links in `clicked`. They come first, because they
+/// keep only Postgres busy, and a page reads another period meanwhile. `(SELECT $1)` saves the planner an estimate for
+/// each subject. Only the days gain from one.
+const HISTORY: &str = "
+    WITH part AS (
+        SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
+            AS part (first, after, has_visitors, has_values)
+    ), plain AS (
+        SELECT first, after, first / 96 AS day FROM part WHERE NOT (has_visitors OR has_values)
+    ), clicked AS MATERIALIZED (
+        SELECT day, array_agg(key) AS keys FROM click_days
+        WHERE key = ANY((SELECT $1)::bigint[]) AND day BETWEEN (SELECT min(day) FROM plain) AND $3 GROUP BY day
+    )
+    SELECT found.* FROM plain JOIN clicked USING (day) CROSS JOIN LATERAL (
+        SELECT min(key), quarter, day, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea, NULL::bytea AS details
+        FROM click_quarters WHERE key = ANY(keys) AND quarter >= first AND quarter < after GROUP BY quarter
+    ) AS found
+    UNION ALL
+    SELECT found.* FROM part CROSS JOIN LATERAL (
+        SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN has_visitors THEN visitors END,
+            CASE WHEN has_values THEN details END
+        FROM click_quarters WHERE key = ANY((SELECT $1)::bigint[]) AND quarter >= first AND quarter < after OFFSET 0
+    ) AS found WHERE has_visitors OR has_values
+    UNION ALL
+    SELECT key, NULL, day, clicks, bots, visitors, details FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3";
+
 /// Counts clicks in Postgres.
 #[derive(Debug)]
 pub struct PgClickStore {
@@ -147,35 +176,11 @@ impl ClickStore for PgClickStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        // Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks
-        // on most days. So the many parts without details are only looked up for the links in `clicked`.
         let find = |pool: PgPool| async move {
-            let find = "WITH part AS (
-                            SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
-                                AS part (first, after, has_visitors, has_values)
-                        ), clicked AS MATERIALIZED (
-                            SELECT day, array_agg(key) AS keys FROM click_days
-                            WHERE key = ANY($1) AND day BETWEEN $2 AND $3 GROUP BY day
-                        )
-                        SELECT key, NULL::integer AS quarter, day, clicks, bots, visitors, details
-                        FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3
-                        UNION ALL
-                        SELECT found.* FROM part CROSS JOIN LATERAL (
-                            SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN has_visitors THEN visitors END,
-                                CASE WHEN has_values THEN details END
-                            FROM click_quarters WHERE key = ANY($1) AND quarter >= first AND quarter < after OFFSET 0
-                        ) AS found WHERE has_visitors OR has_values
-                        UNION ALL
-                        SELECT found.* FROM part JOIN clicked ON day = first / 96 CROSS JOIN LATERAL (
-                            SELECT min(key), quarter, day, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea,
-                                NULL::bytea AS details
-                            FROM click_quarters WHERE key = ANY(keys) AND quarter >= first AND quarter < after
-                            GROUP BY quarter
-                        ) AS found WHERE NOT (has_visitors OR has_values)";
             let parts =
                 query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
             let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
-            let find = sqlx::query(find).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
+            let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
             let find = find.bind(starts).bind(ends).bind(visitors).bind(values);
             let (mut rows, mut sums) = (find.fetch(&pool), query.sums());
             while let Some(row) = rows.try_next().await? {
