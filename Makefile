@@ -63,12 +63,13 @@ checks:
 	.ci/package --quick
 	$(MAKE) chaos-short
 
-## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim` and `checks`.
+## Checks what must hold before a change is merged: `lint`, `test LONG=1`, `sim`, `checks` and `instructions`.
 verify:
 	$(MAKE) lint
 	$(MAKE) test LONG=1
 	$(MAKE) sim
 	$(MAKE) checks
+	$(MAKE) instructions
 
 ## Formats the code, and applies the fixes that clippy suggests.
 fix:

@@ -20,7 +20,7 @@ defaults:
 jobs:
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
@@ -49,7 +49,7 @@ jobs:
       - uses: ./.github/actions/rust
         with:
           cache: loadtest
-      - run: make loadtest instructions package
+      - run: make loadtest package
 
   supply-chain:
     runs-on: ubuntu-24.04

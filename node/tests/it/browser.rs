@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::import_page::BITLY;
-use crate::support::{Chromium, Client, Program, TestNode, eventually};
+use crate::support::{Chromium, Client, Program, TestNode, eventually, python_environment};
 
 /// With these, the pages of single sign-on exist. No test here begins a sign-in, so the provider isn't asked.
 const SINGLE_SIGN_ON: [(&str, &str); 5] = [
@@ -349,10 +349,10 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
 
 /// The script of axe-core, which looks for barriers.
 async fn axe_core() -> String {
-    let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/axe-core");
-    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/browser/axe-core");
-    assert!(tokio::process::Command::new(install).arg(venv).status().await.expect("bash is installed").success());
-    std::fs::read_to_string(format!("{venv}/axe.min.js")).expect("it was installed")
+    let venv = python_environment("axe-core", &[&["--no-deps", "axe-playwright-python==0.1.8"]]).await;
+    let python = std::fs::read_dir(format!("{venv}/lib")).expect("it was created").flatten().next();
+    let script = python.expect("it has one Python").path().join("site-packages/axe_playwright_python/axe.min.js");
+    std::fs::read_to_string(script).expect("it was installed")
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use tokio::process::Command;
 
-use crate::support::{DEADLINE, Program, run_client};
+use crate::support::{DEADLINE, Program, python_environment, run_client};
 
 const CLIENTS: &str = r#"
 import hashlib, sys, time, xml.etree.ElementTree
@@ -65,9 +65,9 @@ https://shlink.io/api/error/short-url-not-found
 
 #[tokio::test]
 async fn the_packages_yourls_and_mcp_shlink_work_with_a_new_address_and_key() {
-    let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/compat-python");
-    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/compat/python-packages");
-    assert!(Command::new(install).arg(venv).status().await.unwrap().success());
+    // The client in mcp-shlink needs only httpx and pydantic. Its other dependencies are for its MCP server.
+    let packages = ["yourls==1.2.3", "httpx==0.28.1", "pydantic==2.12.5"];
+    let venv = python_environment("compat-python", &[&packages, &["--no-deps", "mcp-shlink==0.1.6"]]).await;
     let dir = tempfile::tempdir().unwrap();
     let program = Program::start(&dir.path().join("data")).await;
     let token = String::from_utf8(run_client(&program, &["keys", "token"]).await.stdout).unwrap();

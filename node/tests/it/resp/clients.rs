@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use serde_json::{Value, json};
-use tokio::process::Command;
 
 use super::{create, output_of, start};
+use crate::support::python_environment;
 
 const DJANGO: &str = r#"
 import sys, django.conf, redis
@@ -63,9 +63,8 @@ echo json_encode([...$alone, $ids->multi()->incr("orders")->incrBy("orders", 10)
 
 #[tokio::test]
 async fn both_caches_of_django_and_a_recent_redis_py_increment() {
-    let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/resp-python");
-    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/resp/python-packages");
-    assert!(Command::new(install).arg(venv).status().await.unwrap().success());
+    // Debian's Django is too old to have a cache for Redis.
+    let venv = python_environment("resp-python", &[&["django==5.2.20", "django-redis==7.0.0", "redis==8.2.1"]]).await;
     let (node, address) = start(&[]).await;
     let url = format!("redis://:{}@{address}/0", node.key);
     assert_eq!(

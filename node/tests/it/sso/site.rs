@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::process::{Child, Command};
 use url::form_urlencoded::byte_serialize;
 
-use crate::support::{Browser, Client, Response, command, eventually, free_address};
+use crate::support::{Browser, Client, Response, command, eventually, free_address, python_environment};
 
 /// It has characters that must be encoded.
 pub(super) const SECRET: &str = "the client's secret: 100% +~/= of it";
@@ -49,9 +49,8 @@ pub(super) struct Return {
 
 impl Site {
     pub(super) async fn start() -> Self {
-        let venv = concat!(env!("CARGO_TARGET_TMPDIR"), "/sso-python");
+        let venv = python_environment("sso-python", &[&["django==5.2.20", "django-oauth-toolkit==3.4.1"]]).await;
         let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/sso");
-        assert!(Command::new(format!("{files}/python-packages")).arg(venv).status().await.unwrap().success());
         let (dir, addresses) = (tempfile::tempdir().unwrap(), [free_address(), free_address()]);
         let (url, port) = (format!("http://{}", addresses[0]), free_address().replace("127.0.0.1:", ""));
         let mut python = Command::new(format!("{venv}/bin/python"));

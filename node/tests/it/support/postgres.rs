@@ -109,7 +109,7 @@ impl Postgres {
         server
     }
 
-    /// Copies the files of an empty server, because `initdb` takes ten times as long.
+    /// Copies the files of an empty server, which is faster than `initdb`.
     fn create() -> Self {
         static EMPTY: OnceLock<Postgres> = OnceLock::new();
         let (empty, server) = (EMPTY.get_or_init(Self::initialize), Self::prepare());
