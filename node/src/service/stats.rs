@@ -167,9 +167,14 @@ impl LinkStats {
             let of_all = first_of(Subject::ALL).await?.unwrap_or(today);
             return Ok(created.map(|created| Day::of(created).max(of_all)));
         }
+        // Links can have clicks from before they got a tag.
+        let subjects = match &of.among {
+            Some(among) if of.has_sums_of_tag() => among.owners.iter().copied().map(Subject::links_of).collect(),
+            _ => of.subjects.clone(),
+        };
         let mut days = Vec::new();
-        for subject in &of.subjects {
-            days.extend(first_of(*subject).await?);
+        for subject in subjects {
+            days.extend(first_of(subject).await?);
         }
         Ok(days.into_iter().min())
     }

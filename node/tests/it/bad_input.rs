@@ -4,7 +4,8 @@ use axum::body::Body;
 use axum::http::Method;
 use serde_json::json;
 
-use crate::support::{Client, Response, TestNode};
+use crate::support::fleet::on_both_databases;
+use crate::support::{Browser, Client, Response, TestNode};
 
 async fn post_raw(client: &Client, content_type: Option<&str>, body: impl Into<Body>) -> Response {
     let headers: Vec<_> = content_type.map(|value| ("content-type", value)).into_iter().collect();
@@ -178,6 +179,21 @@ async fn codes_with_bytes_outside_the_alphabet_are_not_found() {
     node.visitor().get("/docs/problems/%FF").await.problem(404, "not-found");
     node.client().delete("/api/v1/keys/%FF").await.problem(404, "key-not-found");
     node.visitor().get("/favicon.ico").await.problem(404, "link-not-found");
+}
+
+#[tokio::test]
+async fn a_filter_with_nul_finds_nothing_although_postgres_refuses_such_text() {
+    on_both_databases(async |admin| {
+        let (browser, shop) = Browser::of_shop(&admin).await;
+        shop.create(&json!({ "url": "https://example.com/", "alias": "sale", "tags": ["a"] })).await;
+        for query in ["tag=%00", "tag=a%00&q=sale", "q=a%00b"] {
+            assert_eq!(shop.get(&format!("/api/v1/links?{query}")).await.json()["links"], json!([]), "{query}");
+            assert_eq!(browser.open(&format!("/ui/links?{query}")).await.status, 200, "{query}");
+        }
+        assert_eq!(shop.get("/api/v1/stats?tag=%00&tagged=now&group=code").await.json()["people"], 0);
+        assert!(browser.open("/ui/statistics?tag=%00&campaign=%00").await.text().contains("Nobody has clicked"));
+    })
+    .await;
 }
 
 #[tokio::test]

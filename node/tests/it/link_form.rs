@@ -74,6 +74,18 @@ async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
 }
 
 #[tokio::test]
+async fn an_unfinished_row_is_shown_and_a_tag_is_saved_in_one_spelling() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let row = [("url", "https://example.com/"), ("rule_url", ""), ("rule_languages", "de")];
+    let page = browser.submit("/ui/new", &row).await;
+    assert!(page.text().contains("Enter where these visitors go"), "{}", page.text());
+    assert!(page.text().contains("<details id=\"rules\" open>"), "the advice is hidden");
+    browser.submit("/ui/new", &[("url", "https://example.com/"), ("alias", "sale"), ("tags", "Xmas, a, xmas")]).await;
+    assert_eq!(shop.get("/api/v1/links/sale").await.json()["tags"], json!(["Xmas", "a"]));
+}
+
+#[tokio::test]
 async fn a_revoked_key_is_told_so_and_the_api_documentation_has_a_way_back() {
     let node = TestNode::start().await;
     let key = node

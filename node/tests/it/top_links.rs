@@ -67,8 +67,28 @@ async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counte
         assert_eq!(shop.patch("/api/v1/links/late", &json!({ "tags": ["added"] })).await.status, 200);
         let tags = group(&shop.get("/api/v1/stats?group=tag").await.json(), "tag");
         assert_eq!(tags, "old=150 new=7", "all tags follow the same rule");
+        let unclicked = |n| json!({ "url": format!("https://example.com/{n}"), "tags": ["added"] });
+        assert_eq!(shop.post("/api/v1/links/bulk", &(0..1000).map(unclicked).collect()).await.status, 200);
+        let page = browser.open("/ui/statistics?tag=added&period=all").await;
+        for words in ["No link was clicked in this time while it had the tag.", "The top links have all", ">late</a>"] {
+            assert!(page.text().contains(words), "{words}: {}", page.text());
+        }
     })
     .await;
+}
+
+#[tokio::test]
+async fn days_that_can_not_be_shown_are_explained() {
+    let node = TestNode::start().await;
+    let browser = Browser::signed_in(&node.client(), &node.key).await;
+    for (days, advice) in [
+        ("until=2026-12-01", "Choose the first and the last day."),
+        ("from=1900-01-01&until=1900-02-01", "Choose days in the years 1971 to 9998."),
+        ("from=2026-01-01&until=9999-12-31", "Choose days in the years 1971 to 9998."),
+        ("from=2026-12-02&until=2026-12-01", "The first day must not be after the last one."),
+    ] {
+        assert!(browser.open(&format!("/ui/statistics?{days}")).await.text().contains(advice), "{days}");
+    }
 }
 
 #[tokio::test]

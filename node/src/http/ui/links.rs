@@ -4,7 +4,7 @@ mod actions;
 mod export;
 mod filter;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use askama::Template;
@@ -202,7 +202,12 @@ impl Row {
     }
 }
 
-/// The tags in a text in which commas separate them.
+/// The tags in a text in which commas separate them, each in the first of its spellings.
 pub(super) fn split_tags(text: &str) -> Vec<String> {
-    text.split(',').map(str::trim).filter(|tag| !tag.is_empty()).map(str::to_owned).collect()
+    let mut seen = HashSet::new();
+    text.split(',')
+        .map(str::trim)
+        .filter(|tag| !tag.is_empty() && seen.insert(caseless(tag)))
+        .map(str::to_owned)
+        .collect()
 }

@@ -50,6 +50,8 @@ pub(super) struct Statistics {
     pub(super) chart: Option<Chart>,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
+    /// Whether a tag has only the clicks that its links got while they had it.
+    pub(super) has_sums_of_tag: bool,
     pub(super) panels: Vec<Panel>,
 }
 
@@ -123,6 +125,7 @@ impl Statistics {
             tops: tops::lists(api, &query, audience, &top, &report, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &report.intervals, now)),
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
+            has_sums_of_tag: of.has_sums_of_tag(),
             panels: panels::all(&report, &missing, &query),
             query,
             period,
@@ -132,7 +135,10 @@ impl Statistics {
 
 fn notes(has_sums_of_tag: bool, is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
-    let of_tag = format!("Over {most} links have this tag, so it has only the clicks that they got while they had it.");
+    let of_tag = format!(
+        "Over {most} links have this tag, so it has only the clicks that they got while they had it. The top links \
+         have all their clicks."
+    );
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
          clicks on every day can be missing. The top tags have the clicks that links got while they had them, so a \

@@ -58,6 +58,8 @@ impl ListLinks {
         // New tags lose the spaces around them, but stored ones may have them.
         let mut tags: Vec<_> = among.tags.iter().flat_map(|tag| [Some(Tag::trim(tag)), Some(tag.as_str())]).collect();
         tags.extend(tags.is_empty().then_some(None));
+        // No tag has a NUL, and Postgres refuses to look for one.
+        tags.retain(|tag| tag.is_none_or(|tag| !tag.contains('\0')));
         tags.sort_unstable();
         tags.dedup();
         let mut merged = None;

@@ -61,7 +61,7 @@ impl Editor {
 
     /// Whether the fields for other targets are in use.
     pub(in crate::http::ui) fn shows_rules(&self) -> bool {
-        self.form.more == "rules" || self.rows.iter().any(|row| !row.url.is_empty())
+        self.form.more == "rules" || self.rows.iter().any(|row| !row.url.is_empty() || row.is_begun())
     }
 
     /// Whether anything but the target was entered or asked for.

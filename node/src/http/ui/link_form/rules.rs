@@ -55,7 +55,7 @@ impl Row {
     }
 
     /// Whether something was typed into it, but no target.
-    fn is_begun(&self) -> bool {
+    pub(super) fn is_begun(&self) -> bool {
         self.url.is_empty() && !(self.languages.is_empty() && self.countries.is_empty())
     }
 

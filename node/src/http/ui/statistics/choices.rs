@@ -118,11 +118,12 @@ impl StatisticsQuery {
     }
 
     fn dates(&self, today: Date) -> Result<(Date, Date), &'static str> {
-        let date = |text: &str| text.parse::<Date>().ok().filter(|date| (1971..9999).contains(&date.year()));
+        let date = |text: &str| text.parse::<Date>().ok();
         let last = if self.until.is_empty() { Some(today) } else { date(&self.until) };
         let (first, last) = date(&self.from).zip(last).ok_or("Choose the first and the last day.")?;
         match (last - first).get_days() {
             ..0 => Err("The first day must not be after the last one."),
+            _ if first.year() < 1971 || last.year() > 9998 => Err("Choose days in the years 1971 to 9998."),
             days if days >= MAX_DAYS.into() => Err("Choose at most ten years."),
             _ => Ok((first, last)),
         }
