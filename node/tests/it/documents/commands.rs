@@ -9,7 +9,7 @@ use stint::cli::Invocation;
 const HEAD: &str = "# Commands
 
 All commands of `stint`, with their arguments and flags. Without a command, `stint` runs `stint dev`. Add `--help` to a
-command to see examples. Each command accepts `--config FILE`, a TOML file with [settings](configuration.md).
+command for its details. Each command accepts `--config FILE`, a TOML file with [settings](configuration.md).
 
 The exit code is 0 for success, 1 for a failure, and 64 for wrong arguments or a wrong configuration.
 
