@@ -378,7 +378,10 @@ impl fmt::Display for Note {
             Self::Disabled => f.write_str("the link was disabled, banned or archived, so it is disabled"),
             Self::TitleCut => write!(f, "the title is cut to {MAX_TITLE_LENGTH} characters"),
             Self::TagsChanged => {
-                write!(f, "the tags are cut to {MAX_TAGS} tags of {MAX_TAG_LENGTH} characters without commas")
+                write!(
+                    f,
+                    "the tags are cut to {MAX_TAGS} tags of {MAX_TAG_LENGTH} characters without commas or control characters"
+                )
             }
             Self::BadDate => f.write_str("the creation date can't be read, so it is lost"),
             Self::BadClicks => f.write_str("the clicks are no whole number, so they are lost"),

@@ -77,10 +77,11 @@ async fn a_form_that_is_sent_twice_makes_one_link_and_errors_use_its_words() {
 async fn an_unfinished_row_is_shown_and_a_tag_is_saved_in_one_spelling() {
     let node = TestNode::start().await;
     let (mut browser, shop) = Browser::of_shop(&node.client()).await;
-    let row = [("url", "https://example.com/"), ("rule_url", ""), ("rule_languages", "de")];
-    let page = browser.submit("/ui/new", &row).await;
-    assert!(page.text().contains("Enter where these visitors go"), "{}", page.text());
-    assert!(page.text().contains("<details id=\"rules\" open>"), "the advice is hidden");
+    for condition in [("rule_languages", "de"), ("rule_devices", "windows")] {
+        let page = browser.submit("/ui/new", &[("url", "https://example.com/"), ("rule_url", ""), condition]).await;
+        assert!(page.text().contains("Enter where these visitors go"), "{}", page.text());
+        assert!(page.text().contains("<details id=\"rules\" open>"), "the advice is hidden");
+    }
     browser.submit("/ui/new", &[("url", "https://example.com/"), ("alias", "sale"), ("tags", "Xmas, a, xmas")]).await;
     assert_eq!(shop.get("/api/v1/links/sale").await.json()["tags"], json!(["Xmas", "a"]));
 }

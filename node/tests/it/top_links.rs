@@ -88,6 +88,8 @@ async fn days_that_can_not_be_shown_are_explained() {
         ("from=2026-12-02&until=2026-12-01", "The first day must not be after the last one."),
     ] {
         assert!(browser.open(&format!("/ui/statistics?{days}")).await.text().contains(advice), "{days}");
+        let table = browser.open(&format!("/ui/statistics?{days}&format=csv")).await;
+        assert!(table.status == 400 && table.text().contains(advice), "{days}: {}", table.text());
     }
 }
 

@@ -17,7 +17,7 @@ use self::tops::{Change, TopList};
 use crate::domain::statistics::report::Counts;
 use crate::domain::statistics::values::{Kind, Values};
 use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
+use crate::http::error::{Problem, ProblemKind};
 use crate::http::html::format::number;
 use crate::http::html::zone::Zone;
 use crate::http::routes::stats::answer;
@@ -50,8 +50,8 @@ pub(super) struct Statistics {
     pub(super) chart: Option<Chart>,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
-    /// Whether a tag has only the clicks that its links got while they had it.
-    pub(super) has_sums_of_tag: bool,
+    /// If a tag has only the clicks that its links got while they had it: the number of links that it exceeds.
+    pub(super) tag_exceeds: Option<String>,
     pub(super) panels: Vec<Panel>,
 }
 
@@ -75,6 +75,9 @@ impl Statistics {
         let first_day = if query.wants_all() { api.stats.first_day(&of).await? } else { None };
         let period = query.period(api, zone, first_day)?;
         if query.format == "csv" {
+            if let Some(advice) = period.error {
+                return Err(Problem::new(ProblemKind::InvalidQuery, advice));
+            }
             let table = StatsView::table(period.calendar, period.interval, audience == Audience::Team);
             return Ok(Err(answer(api, &table, &of).await?));
         }
@@ -121,11 +124,11 @@ impl Statistics {
             periods: query.periods(),
             bars: query.bars(&period),
             totals: [total(|it| it.people), total(|it| it.bots), total(|it| it.visitors)],
-            notes: notes(of.has_sums_of_tag(), top.is_partial, lacks_campaigns),
+            notes: notes(top.is_partial, lacks_campaigns),
             tops: tops::lists(api, &query, audience, &top, &report, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &report.intervals, now)),
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
-            has_sums_of_tag: of.has_sums_of_tag(),
+            tag_exceeds: of.has_sums_of_tag().then(|| number(MAX_EXACT as u64)),
             panels: panels::all(&report, &missing, &query),
             query,
             period,
@@ -133,18 +136,14 @@ impl Statistics {
     }
 }
 
-fn notes(has_sums_of_tag: bool, is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
+fn notes(is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
-    let of_tag = format!(
-        "Over {most} links have this tag, so it has only the clicks that they got while they had it. The top links \
-         have all their clicks."
-    );
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
          clicks on every day can be missing. The top tags have the clicks that links got while they had them, so a \
          tag’s own page can differ."
     );
     let of_campaigns = "There were too many campaigns to keep them all, so small ones can lack clicks.".to_owned();
-    let notes = [(has_sums_of_tag, of_tag), (is_partial, of_top), (lacks_campaigns, of_campaigns)];
+    let notes = [(is_partial, of_top), (lacks_campaigns, of_campaigns)];
     notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
 }

@@ -22,6 +22,8 @@ const DEVICES: [(&str, &str); 11] = [
     ("chromeos", "Chromebook"),
     ("tv", "TV"),
 ];
+/// The devices for which the form has a row from the start.
+const OFFERED: [&str; 2] = ["ios", "android"];
 
 /// One rule. Its lists are separated by commas.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,9 +56,10 @@ impl Row {
         [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
     }
 
-    /// Whether something was typed into it, but no target.
+    /// Whether something was chosen or typed in it, but no target.
     pub(super) fn is_begun(&self) -> bool {
-        self.url.is_empty() && !(self.languages.is_empty() && self.countries.is_empty())
+        let is_as_offered = self.devices.is_empty() || OFFERED.contains(&&*self.devices);
+        self.url.is_empty() && !(is_as_offered && self.languages.is_empty() && self.countries.is_empty())
     }
 
     fn has_conditions(&self) -> bool {
@@ -96,7 +99,7 @@ impl LinkForm {
     pub(super) fn offered_rows(&self) -> Vec<Row> {
         let mut rows = self.filled_rows();
         rows.extend(self.rows().into_iter().filter(Row::is_begun));
-        let phones = ["ios", "android"].into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
+        let phones = OFFERED.into_iter().filter(|device| rows.iter().all(|row| row.devices != *device));
         let empty: Vec<_> = phones.chain(["", ""]).map(|it| Row { devices: it.to_owned(), ..Row::default() }).collect();
         rows.extend(empty.into_iter().take(MAX_RULES.saturating_sub(rows.len())));
         rows
