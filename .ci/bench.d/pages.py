@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import time
 from collections import defaultdict
 
 from fleet import Fleet
@@ -13,7 +14,7 @@ TAGGED = 1_000
 LEADERS = 100
 # All links of the tag `shop`, every tenth of the tag `news`, and the 300 most followed links were clicked on every day of
 # the last year, as the link with the 50th most clicks was today. The other links of `news` were clicked on one day.
-# Of the quarter hours, those around midnight in Berlin matter.
+# One click of each busy day is of the campaign `sale`. Of the quarter hours, those around midnight in Berlin matter.
 BUSY = """
 CREATE TEMPORARY TABLE busy AS
     (SELECT key FROM click_totals WHERE key < 2 ^ 61 ORDER BY clicks DESC LIMIT 300)
@@ -21,11 +22,14 @@ CREATE TEMPORARY TABLE busy AS
 CREATE TEMPORARY TABLE model AS
     SELECT * FROM click_days WHERE key < 2 ^ 61 AND day = (SELECT max(day) FROM click_days) ORDER BY clicks DESC OFFSET 50 LIMIT 1;
 INSERT INTO click_days (key, day, clicks, bots, visitors, details)
-    SELECT busy.key, day - age, clicks + (busy.key + age) % 50, bots, visitors, details
+    SELECT busy.key, day - age, clicks + (busy.key + age) % 50, bots, visitors, details || '\\x090573616c6501'
     FROM busy, model, generate_series(1, 366) AS age ON CONFLICT DO NOTHING;
 INSERT INTO click_days (key, day, clicks, bots, visitors, details)
     SELECT links.key, day - 1 - (links.key % 60)::integer, clicks, bots, visitors, details
     FROM links, model WHERE url LIKE 'https://news.example/%' ON CONFLICT DO NOTHING;
+INSERT INTO click_totals (key, clicks, owner_id)
+    SELECT key, sum(clicks), owner_id FROM links JOIN click_days USING (key)
+    WHERE url LIKE 'https://shop.example/%' OR url LIKE 'https://news.example/%' GROUP BY key ON CONFLICT DO NOTHING;
 INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
     FROM busy, model, generate_series(1, 99) AS age ON CONFLICT DO NOTHING;
@@ -54,6 +58,8 @@ def views(code: str) -> dict[str, str]:
         f"statistics of a tag with {TAGGED:,} busy links, 7 days": "/ui/statistics?tag=shop&period=7d",
         f"statistics of a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
         f"statistics of a tag with {TAGGED:,} busy links, a year": "/ui/statistics?tag=shop&period=year",
+        f"statistics of a tag with {TAGGED:,} busy links, all days": "/ui/statistics?tag=shop&period=all",
+        f"statistics of a tag with {TAGGED:,} busy links, a campaign, a year": "/ui/statistics?tag=shop&period=year&campaign=sale",
     }
 
 
@@ -74,6 +80,22 @@ def prepare(fleet: Fleet, node: Node) -> None:
         f" AS keys, (VALUES {values}) AS days (day, links) ON CONFLICT DO NOTHING"
     )
     fleet.postgres.sql("stint", f"\\i {insert}", "VACUUM ANALYZE", "CHECKPOINT")
+
+
+def wait_for_sums(fleet: Fleet) -> float:
+    """Waits until a node that has just started has added up the busy tags by itself. Returns the seconds."""
+    # A state begins with the first day that is added up, which is 0 in the end.
+    find = "SELECT count(*), count(*) >= 2 AND max(get_byte(state, 0)) = 0 FROM summed_links"
+    began = changed = time.monotonic()
+    state = ""
+    while not (state.endswith("|t") and time.monotonic() > changed + 5):
+        if time.monotonic() > began + 600:
+            raise Failed("the clicks of the busy tags were not added up within ten minutes")
+        time.sleep(0.25)
+        before, state = state, fleet.postgres.sql("stint", find).strip()
+        if state != before:
+            changed = time.monotonic()
+    return changed - began
 
 
 def varints(numbers: list[int]) -> bytes:

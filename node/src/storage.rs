@@ -14,6 +14,7 @@ mod page;
 mod portable;
 pub mod postgres;
 pub mod sqlite;
+mod summed;
 #[cfg(test)]
 #[path = "../tests/it/support/postgres.rs"]
 #[expect(dead_code, reason = "only the tests of whole nodes upgrade and move servers")]

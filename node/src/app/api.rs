@@ -70,7 +70,7 @@ use crate::service::reports::ManageReports;
 use crate::service::resolve::ResolveLinks;
 use crate::service::shared_stats::ShareStats;
 use crate::service::short_domains::ShortDomains;
-use crate::service::stats::{LinkStats, RankLinks};
+use crate::service::stats::{LinkStats, RankLinks, SumUpClicks};
 use crate::service::tiers::Tiers;
 use crate::service::warm_up::WarmUp;
 use crate::service::workers::LeaseWorkers;
@@ -276,7 +276,7 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         entropy: entropy(),
     });
     let (audit, reads) = (common.audit.clone(), Arc::new(LongReads::new(links.connections)));
-    let ranks = RankLinks { store: links.click_store, lists: start_lists(&create, store(), background), reads };
+    let ranks = start_ranks(links.click_store, &create, store(), reads, background);
     Api {
         tokens: Tokens::new(code_key, common.callers.clone(), Arc::clone(&keys)),
         people: ManagePeople::new(store(), people, common.callers.clone(), audit.clone(), entropy()),
@@ -330,8 +330,14 @@ fn start_links(
     links
 }
 
-/// Starts to keep the search index up to date.
-fn start_lists(create: &CreateLinks, search: Arc<dyn LinkSearch>, background: &Tasks) -> Arc<ListLinks> {
+/// Starts to keep the search index and the sums of past clicks up to date.
+fn start_ranks(
+    clicks: Arc<dyn ClickStore>,
+    create: &CreateLinks,
+    search: Arc<dyn LinkSearch>,
+    reads: Arc<LongReads>,
+    background: &Tasks,
+) -> RankLinks {
     let lists = Arc::new(ListLinks {
         store: Arc::clone(&create.store),
         search,
@@ -340,7 +346,10 @@ fn start_lists(create: &CreateLinks, search: Arc<dyn LinkSearch>, background: &T
         targets: Arc::clone(&create.targets),
     });
     background.start("search index", tasks::index_links(Arc::clone(&lists), background.stopping()));
-    lists
+    let ranks = RankLinks { store: clicks, lists, reads, wanted: Arc::default() };
+    let summing = SumUpClicks::new(ranks.clone(), Arc::clone(&create.clock));
+    background.start_endless("sums of clicks", tasks::sum_up_clicks(summing));
+    ranks
 }
 
 /// Reads the blocked and the short domains before the first redirect, and then follows their changes.

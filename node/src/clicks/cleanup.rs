@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use crate::batch::portion::Portion;
-use crate::domain::statistics::period::Day;
+use crate::domain::statistics::period::{Day, QUARTERS_KEPT};
 use crate::domain::timestamp::UnixMs;
 use crate::ports::click_store::ClickStore;
 use crate::ports::clock::Clock;
@@ -16,8 +16,6 @@ use crate::ports::link_store::StoreError;
 /// How long the numbers of counted chunks are kept: a day longer than entries of the stream are counted. See
 /// `consumer::STALE_AFTER_MS`.
 const CHUNKS_KEPT_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-/// How many days the counts of quarter hours are kept. A day has up to 96 of them.
-const QUARTERS_KEPT: u16 = 100;
 /// Gives a node that starts the time to find its database.
 const FIRST_AFTER: Duration = Duration::from_secs(1);
 /// How often old data is deleted.

@@ -9,6 +9,7 @@ use stint_idgen::Key;
 
 pub use self::history::{Depth, HistoryQuery, HistoryRow, HistorySums, Part};
 use super::link_store::StoreError;
+use crate::domain::access::OwnerId;
 use crate::domain::statistics::leaders::Leaders;
 use crate::domain::statistics::period::{Day, Period, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
@@ -54,6 +55,34 @@ pub struct ClickTotals {
     pub total: u64,
     /// The clicks of each day since the requested one, latest first. Days without clicks are omitted.
     pub days: Vec<(Day, u64)>,
+}
+
+/// Whose clicks to count one by one, and in which days.
+#[derive(Clone, Copy, Debug)]
+pub struct Within<'a> {
+    /// What was clicked.
+    pub subjects: &'a [Subject],
+    /// As in a [`HistoryQuery`], but these sums need no tallies.
+    pub summed: &'a [Subject],
+    /// When.
+    pub window: Window,
+    /// Only the clicks with this `utm_campaign`.
+    pub campaign: Option<&'a str>,
+}
+
+/// Links whose past clicks are added up, so that they can be read faster.
+#[derive(Clone, Debug)]
+pub struct Summing {
+    /// The subject of the sums.
+    pub sums: Subject,
+    /// The links.
+    pub links: Vec<Subject>,
+    /// The last day to add up.
+    pub last: Day,
+    /// Whether the sums are for histories too, and not only for the clicks of each link.
+    pub needs_tallies: bool,
+    /// Whether to begin again if the stored sums are of other links, or if their clicks have changed.
+    pub may_begin: bool,
 }
 
 impl ClickChunk {
@@ -117,7 +146,13 @@ pub trait ClickStore: Send + Sync + std::fmt::Debug + 'static {
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError>;
 
     /// How often people clicked each of these subjects within some days. Subjects without clicks can be left out.
-    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError>;
+    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError>;
+
+    /// Adds up a few more days of these links' clicks. Returns false if there are none, or if another node was faster.
+    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError>;
+
+    /// The owners and tags of up to `limit` live links that were clicked on a day.
+    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError>;
 
     /// The links with the most clicks on each day from `first` to `last`: those of an owner, or of all.
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError>;

@@ -1,6 +1,7 @@
 //! The statistics of links: how often, when and by whom they were followed.
 
 mod selection;
+mod summing;
 mod top;
 
 use std::collections::HashMap;
@@ -14,6 +15,7 @@ use quick_cache::sync::Cache;
 use stint_idgen::Key;
 
 pub use self::selection::Selection;
+pub use self::summing::{SumUpClicks, WantedSums};
 pub use self::top::{Case, Comparison, MAX_EXACT, RankLinks, Ranked, Top};
 use super::long_reads::{LongReads, ReadError};
 use crate::domain::access::OwnerId;
@@ -140,6 +142,7 @@ impl LinkStats {
     /// [`ReadError`].
     pub async fn report(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<Report, ReadError> {
         let query = HistoryQuery::new(of.subjects.clone(), calendar, of.campaign.as_deref(), depth);
+        let query = HistoryQuery { summed: of.summed.clone(), ..query };
         let (store, first_domain) = (Arc::clone(&self.store), of.first_domain.clone());
         let read = async move {
             let all = store.history(&query).await?;

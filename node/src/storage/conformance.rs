@@ -16,6 +16,7 @@ pub(super) mod people;
 pub(super) mod recording;
 pub(super) mod repeating;
 pub(super) mod searching;
+pub(super) mod summing;
 
 use stint_idgen::Key;
 
@@ -191,6 +192,13 @@ macro_rules! clicks_conform {
             old_rows_are_deleted_in_batches_of_the_given_size
             a_chunk_counts_either_whole_or_in_pieces
             all_nodes_get_the_same_salts_and_old_ones_are_deleted
+        }
+        $crate::storage::conformance::conforms! { $fresh, summing:
+            sums_change_no_number_whatever_happens_to_their_links
+            sums_are_read_until_a_link_leaves_or_its_past_changes
+            sums_grow_by_new_days_and_links_without_beginning_again
+            a_small_campaign_keeps_its_clicks_however_many_others_there_are
+            nodes_that_add_up_at_the_same_time_count_each_click_once
         }
     };
 }

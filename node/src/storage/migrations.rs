@@ -60,6 +60,7 @@ mod tests {
             "11 0703bab1f4574303 9ff5834b47d65950",
             "12 7ca6187ea30426b0 746166a23139aec0",
             "13 3574fc90de1a02b4 3843e956de194287",
+            "14 7effc041537882b9 bbe445fee038be81",
         ];
         let in_sqlite = [
             "1 cf69946e1fca237b 3205e0ceb4697b4b",
@@ -74,6 +75,7 @@ mod tests {
             "11 dd8acf914b746399 0e9a5911eeddf7ca",
             "12 4abfd274a807e1c5 fa340d479bb1c745",
             "13 361a201e51128b60 6cce81bbdf7eb75f",
+            "14 0d3007c9e62d824b 2b74665c3237f870",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
             assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);

@@ -23,7 +23,7 @@ pub(in crate::storage) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(in crate::storage) const COPIED: [(&str, Rows); 25] = [
+pub(in crate::storage) const COPIED: [(&str, Rows); 27] = [
     ("owners", Rows::Data),
     ("api_keys", Rows::Data),
     ("people", Rows::Data),
@@ -40,6 +40,8 @@ pub(in crate::storage) const COPIED: [(&str, Rows); 25] = [
     ("click_days", Rows::Leftovers),
     ("click_quarters", Rows::Leftovers),
     ("click_leaders", Rows::Leftovers),
+    ("summed_links", Rows::Leftovers),
+    ("summed_days", Rows::Leftovers),
     ("click_chunks", Rows::Leftovers),
     ("visitor_salts", Rows::Leftovers),
     ("shared_statistics", Rows::Data),

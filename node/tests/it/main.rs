@@ -9,6 +9,7 @@ mod backup;
 mod bad_input;
 mod browser;
 mod bulk;
+mod busy_tags;
 mod clicks;
 mod cluster;
 mod command_line;

@@ -47,6 +47,12 @@ impl Subject {
         Self(TAGS | (hash & (TAGS - 1)))
     }
 
+    /// The sums of the past clicks of the links that have this tag now, or with an empty tag, of all links.
+    pub fn summed(owner: Option<OwnerId>, tag: &str) -> Self {
+        // No owner has a negative number.
+        Self::tag(OwnerId(owner.map_or(i64::MIN, |owner| !owner.0)), tag)
+    }
+
     /// The links on a domain, of one owner or of all. Those on the first domain (`None`) are counted only while there
     /// are further ones.
     pub fn domain(owner: Option<OwnerId>, domain: Option<DomainId>) -> Self {

@@ -17,6 +17,8 @@ use crate::ports::link_store::StoreError;
 pub struct HistoryQuery {
     /// The subjects whose clicks are added up.
     pub subjects: Vec<Subject>,
+    /// Sums of past clicks, which are read instead of their links' rows if they exist and fit. That changes no number.
+    pub summed: Vec<Subject>,
     /// The first day.
     pub first: Day,
     /// The last day.
@@ -69,7 +71,7 @@ pub struct HistorySums<'a> {
 impl HistoryQuery {
     /// The whole days from `first` to `last`.
     pub const fn of_days(subjects: Vec<Subject>, first: Day, last: Day) -> Self {
-        Self { subjects, first, last, parts: Vec::new(), kind: None, campaign: None, window: None }
+        Self { subjects, summed: Vec::new(), first, last, parts: Vec::new(), kind: None, campaign: None, window: None }
     }
 
     /// What is needed for a report with these intervals.
@@ -79,7 +81,7 @@ impl HistoryQuery {
         let mut days = calendar.days();
         let first = days.next().unwrap_or(Day(0));
         let (campaign, window) = (campaign.map(str::to_owned), Some(calendar.window()));
-        Self { subjects, first, last: days.next_back().unwrap_or(first), parts, kind, campaign, window }
+        Self { parts, kind, campaign, window, ..Self::of_days(subjects, first, days.next_back().unwrap_or(first)) }
     }
 
     /// Begins to add up its rows.
@@ -136,6 +138,11 @@ impl HistorySums<'_> {
             *self.by_subject.entry(subject).or_default() += sign * tally.people.cast_signed();
         }
         Ok(())
+    }
+
+    /// Adds clicks of which only the number and the day are known.
+    pub fn add_people(&mut self, day: Day, people: u64) {
+        self.periods.entry(Period::Day(day)).or_default().people += people;
     }
 
     /// The clicks of all rows.

@@ -23,12 +23,15 @@ pub struct Selection {
     pub(super) among: Option<Among>,
     /// The links that have the tag now, if the subjects are these instead of the tag.
     pub(super) tagged: Option<Arc<[Link]>>,
+    /// The sums of their past clicks that may exist.
+    pub(super) summed: Vec<Subject>,
     pub(super) campaign: Option<String>,
 }
 
 impl Selection {
     pub(in crate::service) fn of_subject(viewer: OwnerId, subject: Subject) -> Self {
-        Self { viewer, subjects: vec![subject], first_domain: None, among: None, tagged: None, campaign: None }
+        let (subjects, summed) = (vec![subject], Vec::new());
+        Self { viewer, subjects, first_domain: None, among: None, tagged: None, summed, campaign: None }
     }
 
     /// The stored sums of these links. A tag has the clicks that its links got while they had it, on any domain.
@@ -48,7 +51,7 @@ impl Selection {
             }
             OnDomain::Further(id) => (each(&|owner| Subject::domain(owner, Some(id))), None),
         };
-        Self { viewer, subjects, first_domain, among: Some(among), tagged: None, campaign: None }
+        Self { viewer, subjects, first_domain, among: Some(among), tagged: None, summed: Vec::new(), campaign: None }
     }
 
     /// The codes that don't exist.

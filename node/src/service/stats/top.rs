@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 
-use super::Selection;
+use super::{Selection, WantedSums};
 use crate::domain::access::OwnerId;
 use crate::domain::label::caseless;
 use crate::domain::link::Link;
@@ -18,7 +18,7 @@ use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::leaders::{Leaders, MAX_LEADERS};
 use crate::domain::statistics::report::Report;
 use crate::domain::statistics::subject::Subject;
-use crate::ports::click_store::{ClickStore, Depth, HistoryQuery};
+use crate::ports::click_store::{ClickStore, Within};
 use crate::ports::link_store::StoreError;
 use crate::service::lists::{Among, ListLinks};
 use crate::service::long_reads::{LongReads, ReadError};
@@ -44,6 +44,8 @@ pub struct RankLinks {
     pub lists: Arc<ListLinks>,
     /// Lets owners take turns.
     pub reads: Arc<LongReads>,
+    /// Where it asks for sums of past clicks.
+    pub wanted: Arc<WantedSums>,
 }
 
 /// What to count.
@@ -111,12 +113,12 @@ impl RankLinks {
     /// [`ReadError`].
     pub async fn with_current_links(&self, of: Selection) -> Result<Selection, ReadError> {
         let Some(among) = of.among.clone().filter(|_| of.has_sums_of_tag()) else { return Ok(of) };
-        let this = self.clone();
-        let Some(links) = self.reads.run(of.viewer, async move { this.all_of(&among).await }).await? else {
+        let (this, tagged) = (self.clone(), among.clone());
+        let Some(links) = self.reads.run(of.viewer, async move { this.all_of(&tagged).await }).await? else {
             return Ok(of);
         };
         let subjects = links.iter().map(|link| Subject::link(link.key)).collect();
-        Ok(Selection { subjects, tagged: Some(links.into()), ..of })
+        Ok(Selection { subjects, summed: self.wanted.of(&among, links.len()), tagged: Some(links.into()), ..of })
     }
 
     /// The top links and tags of a selection. A single link has none.
@@ -139,12 +141,13 @@ impl RankLinks {
         let uncounted = links.split_off(if is_partial { affordable.min(links.len()) } else { links.len() });
         let subjects = |links: &[Ranked<Link>]| links.iter().map(|it| Subject::link(it.item.key)).collect::<Vec<_>>();
         let campaign = of.campaign.as_deref();
-        let clicks = self.count(&subjects(&links), Some(&periods.period), campaign).await?;
+        let summed = if is_partial { Vec::new() } else { self.wanted.of(among, links.len()) };
+        let clicks = self.count(&subjects(&links), &summed, Some(&periods.period), campaign).await?;
         links.iter_mut().zip(clicks).for_each(|(link, clicks)| link.clicks = clicks);
         links.sort_by_key(|link| Reverse(link.clicks));
         // Tags are added up from all links, unless they have their stored sums.
         let compared = if is_partial { periods.shown.min(links.len()) } else { links.len() };
-        let before = self.count(&subjects(&links[..compared]), periods.before.as_ref(), campaign).await?;
+        let before = self.count(&subjects(&links[..compared]), &summed, periods.before.as_ref(), campaign).await?;
         links.iter_mut().zip(before).for_each(|(link, before)| link.before = before);
         let has_tags = !among.owners.contains(&None);
         if has_tags && !is_partial {
@@ -160,9 +163,18 @@ impl RankLinks {
     }
 
     /// All these links, unless there are too many.
-    async fn all_of(&self, among: &Among) -> Result<Option<Vec<Link>>, StoreError> {
+    pub(super) async fn all_of(&self, among: &Among) -> Result<Option<Vec<Link>>, StoreError> {
         let page = self.lists.newest(among, "", false, None, MAX_EXACT + 1).await?;
         Ok(page.next.is_none().then_some(page.links))
+    }
+
+    /// The links with the most clicks of all time, and whether there are too many others with clicks.
+    pub(super) async fn most_clicked(&self, among: &Among) -> Result<(Vec<Link>, bool), StoreError> {
+        let page = self.lists.most_clicked(among, None, MAX_EXACT + 1).await?;
+        Ok((
+            page.links.into_iter().map(|(link, _)| link).filter(|it| among.includes(it)).collect(),
+            page.next.is_some(),
+        ))
     }
 
     /// The links to count, the most promising first, and whether there are others with clicks.
@@ -172,10 +184,8 @@ impl RankLinks {
         {
             return Ok((links, false));
         }
-        let page = self.lists.most_clicked(among, None, MAX_EXACT + 1).await?;
-        let mut links: Vec<Link> =
-            page.links.into_iter().map(|(link, _)| link).filter(|it| among.includes(it)).collect();
-        if page.next.is_none() {
+        let (mut links, has_more) = self.most_clicked(among).await?;
+        if !has_more {
             return Ok((links, false));
         }
         links.truncate(EVERGREENS);
@@ -196,16 +206,13 @@ impl RankLinks {
     async fn count(
         &self,
         subjects: &[Subject],
+        summed: &[Subject],
         period: Option<&Calendar>,
         campaign: Option<&str>,
     ) -> Result<Vec<u64>, StoreError> {
-        let counts = match (period, campaign) {
-            (None, _) => HashMap::new(),
-            (Some(period), None) => self.store.clicks_within(subjects, period.window()).await?,
-            (Some(period), Some(_)) => {
-                let query = HistoryQuery::new(subjects.to_vec(), &period.whole(), campaign, Depth::Comparison);
-                self.store.history(&query).await?.by_subject.into_iter().collect()
-            }
+        let counts = match period.map(Calendar::window) {
+            Some(window) => self.store.clicks_within(Within { subjects, summed, window, campaign }).await?,
+            None => HashMap::new(),
         };
         Ok(subjects.iter().map(|subject| counts.get(subject).copied().unwrap_or(0)).collect())
     }
@@ -220,8 +227,8 @@ impl RankLinks {
         tags.truncate(CANDIDATE_TAGS);
         let spellings = tags.iter().flat_map(|tag| &tag.spellings);
         let subjects: Vec<Subject> = spellings.map(|(owner, tag)| Subject::tag(*owner, tag)).collect();
-        let clicks = self.count(&subjects, Some(&periods.period), None).await?;
-        let mut counts = clicks.into_iter().zip(self.count(&subjects, periods.before.as_ref(), None).await?);
+        let clicks = self.count(&subjects, &[], Some(&periods.period), None).await?;
+        let mut counts = clicks.into_iter().zip(self.count(&subjects, &[], periods.before.as_ref(), None).await?);
         let with_sums = |Tagged { ranked, spellings }| {
             let (clicks, before) =
                 counts.by_ref().take(spellings.len()).fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));

@@ -1,6 +1,7 @@
 //! Counts clicks in Postgres. Several nodes may do this at the same time. All lock rows in the same order, and if two
 //! nodes add the same chunk, the second waits until the first has committed.
 
+mod reads;
 mod rows;
 #[cfg(test)]
 mod tests;
@@ -9,54 +10,27 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use futures_util::TryStreamExt as _;
-use sqlx::{FromRow, PgPool, Postgres, Transaction};
+use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 
 use super::connection::was_rolled_back;
 use super::failed;
-use super::row::decode_error;
 use super::servers::Servers;
+use crate::domain::access::OwnerId;
 use crate::domain::statistics::leaders::Leaders;
-use crate::domain::statistics::period::{Day, Quarter, Window};
+use crate::domain::statistics::period::{Day, Quarter};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt};
+use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
 use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{Span, by_subject, numbers, spans, sums, totals, was_added_whole};
+use crate::storage::click_sums::{Span, spans, sums, totals, was_added_whole};
+use crate::storage::summed::{self, Step};
 
 /// How often a transaction is tried if Postgres cancels it in favour of another one.
 const ATTEMPTS: usize = 5;
-
-/// The rows of a [`HistoryQuery`].
-///
-/// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on most
-/// days. So the many parts without details are only looked up for the links in `clicked`. They come first, because they
-/// keep only Postgres busy, and a page reads another period meanwhile. `(SELECT $1)` saves the planner an estimate for
-/// each subject. Only the days gain from one.
-const HISTORY: &str = "
-    WITH part AS (
-        SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
-            AS part (first, after, has_visitors, has_values)
-    ), plain AS (
-        SELECT first, after, first / 96 AS day FROM part WHERE NOT (has_visitors OR has_values)
-    ), clicked AS MATERIALIZED (
-        SELECT day, array_agg(key) AS keys FROM click_days
-        WHERE key = ANY((SELECT $1)::bigint[]) AND day BETWEEN (SELECT min(day) FROM plain) AND $3 GROUP BY day
-    )
-    SELECT found.* FROM plain JOIN clicked USING (day) CROSS JOIN LATERAL (
-        SELECT min(key), quarter, day, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea, NULL::bytea AS details
-        FROM click_quarters WHERE key = ANY(keys) AND quarter >= first AND quarter < after GROUP BY quarter
-    ) AS found
-    UNION ALL
-    SELECT found.* FROM part CROSS JOIN LATERAL (
-        SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN has_visitors THEN visitors END,
-            CASE WHEN has_values THEN details END
-        FROM click_quarters WHERE key = ANY((SELECT $1)::bigint[]) AND quarter >= first AND quarter < after OFFSET 0
-    ) AS found WHERE has_visitors OR has_values
-    UNION ALL
-    SELECT key, NULL, day, clicks, bots, visitors, details FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3";
+/// Begins a transaction whose statements all see the same clicks.
+const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -177,38 +151,47 @@ impl ClickStore for PgClickStore {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let find = |pool: PgPool| async move {
-            let parts =
-                query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
-            let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
-            let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
-            let find = find.bind(starts).bind(ends).bind(visitors).bind(values);
-            let (mut rows, mut sums) = (find.fetch(&pool), query.sums());
-            while let Some(row) = rows.try_next().await? {
-                sums.add(FromRow::from_row(&row)?).map_err(decode_error)?;
+            if query.summed.is_empty() {
+                return summed::history(&mut *pool.acquire().await?, query).await;
             }
-            Ok(sums.finish())
+            summed::history(&mut *pool.begin_with(SNAPSHOT).await?, query).await
         };
         self.read("read the history of clicks", find).await
     }
 
-    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
+    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
         let find = |pool: PgPool| async move {
-            let find = "SELECT key, (
-                            SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.key AND day BETWEEN $2 AND $3
-                        )::bigint + (
-                            SELECT coalesce(sum(CASE WHEN quarter >= $4 AND quarter < $5 THEN clicks ELSE -clicks END), 0)
-                            FROM (SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $6 AND quarter < $7
-                                  UNION ALL
-                                  SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $8 AND quarter < $9
-                            ) AS edges
-                        )::bigint
-                        FROM unnest($1::bigint[]) AS wanted (key)";
-            let (Window { first, last, start, end }, [early, late]) = (window, window.edges());
-            let bounds = [first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
-            let find = sqlx::query_as(find).bind(numbers(subjects));
-            bounds.into_iter().fold(find, sqlx::query::QueryAs::bind).fetch_all(&pool).await
+            if wanted.summed.is_empty() {
+                return summed::clicks_within(&mut *pool.acquire().await?, wanted).await;
+            }
+            summed::clicks_within(&mut *pool.begin_with(SNAPSHOT).await?, wanted).await
         };
-        Ok(by_subject(self.read("count the clicks of a period", find).await?))
+        self.read("count the clicks of a period", find).await
+    }
+
+    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
+        // A replica may not have the step before this one yet.
+        let read = |pool: PgPool| async move { Step::next(&mut *pool.begin_with(SNAPSHOT).await?, work).await };
+        let Some(step) = &self.servers.read("add up past clicks", read).await? else { return Ok(false) };
+        let store = |pool: PgPool| async move {
+            let mut transaction = pool.begin().await?;
+            let is_next = step.store(&mut *transaction).await?;
+            if is_next {
+                rows::add_summed(&mut transaction, &step.tallies).await?;
+            }
+            transaction.commit().await.map(|()| is_next)
+        };
+        Ok(self.servers.write("store the sums of past clicks", was_rolled_back, store).await?.1)
+    }
+
+    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
+        let find = |pool: PgPool| async move {
+            let find = "SELECT owner_id::bigint, coalesce(tags, '{}') FROM links WHERE url IS NOT NULL
+                        AND key = ANY (ARRAY (SELECT key FROM click_days WHERE -day = -$1::integer LIMIT $2))";
+            sqlx::query_as(find).bind(day.0).bind(i64::from(limit)).fetch_all(&pool).await
+        };
+        let links: Vec<(i64, Vec<String>)> = self.read("find the links that were clicked", find).await?;
+        Ok(links.into_iter().map(|(owner, tags)| (OwnerId(owner), tags)).collect())
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
@@ -266,7 +249,12 @@ impl ClickStore for PgClickStore {
               FOR UPDATE SKIP LOCKED))";
         let leaders = "DELETE FROM click_leaders WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM click_leaders WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        let statements = [(days, day.0.into()), (quarters, quarter.0.into()), (leaders, day.0.into())];
+        let summed_days = "DELETE FROM summed_days WHERE ctid = ANY (ARRAY
+             (SELECT ctid FROM summed_days WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 FOR UPDATE SKIP LOCKED))";
+        let summed_links = "DELETE FROM summed_links WHERE ctid = ANY (ARRAY
+             (SELECT ctid FROM summed_links WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
+        let of_days = [days, leaders, summed_days, summed_links].map(|statement| (statement, day.0.into()));
+        let statements = [&of_days[..], &[(quarters, quarter.0.into())]].concat();
         self.forget("forget old clicks", &statements, limit).await
     }
 }

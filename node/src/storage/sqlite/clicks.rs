@@ -1,23 +1,25 @@
 //! Counts clicks, in the same file as the links.
 
+mod reads;
 mod rows;
 
 use std::collections::{BTreeMap, HashMap};
 
 use async_trait::async_trait;
-use futures_util::TryStreamExt as _;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
 
 use super::{SqliteStore, begin, failed};
+use crate::domain::access::OwnerId;
 use crate::domain::statistics::leaders::Leaders;
-use crate::domain::statistics::period::{Day, Quarter, Window};
+use crate::domain::statistics::period::{Day, Quarter};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::History;
 use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Part, Salt};
+use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
 use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{Span, by_subject, spans, sums, totals, was_added_whole};
+use crate::storage::click_sums::{Span, spans, sums, totals, was_added_whole};
+use crate::storage::summed::{self, Step};
 
 #[async_trait]
 impl ClickStore for SqliteStore {
@@ -71,45 +73,36 @@ impl ClickStore for SqliteStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        let part = |it: &Part| serde_json::json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
-        let parts: serde_json::Value = query.parts.iter().map(part).collect();
-        let mut rows = sqlx::query(
-            "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details
-             FROM click_days WHERE key IN (SELECT value FROM json_each(?1)) AND day BETWEEN ?2 AND ?3
-             UNION ALL
-             SELECT found.key, quarter, quarter / 96, clicks, bots, iif(part.value ->> 2, visitors, NULL),
-                 iif(part.value ->> 3, details, NULL)
-             FROM json_each(?4) AS part CROSS JOIN click_quarters AS found
-             WHERE found.key IN (SELECT value FROM json_each(?1))
-                 AND quarter >= part.value ->> 0 AND quarter < part.value ->> 1",
-        )
-        .bind(rows::json(&query.subjects))
-        .bind(query.first.0)
-        .bind(query.last.0)
-        .bind(parts.to_string())
-        .fetch(&self.readers);
-        let mut sums = query.sums();
-        while let Some(row) = rows.try_next().await.map_err(failed("read the history of clicks"))? {
-            sums.add(sqlx::FromRow::from_row(&row).map_err(failed("read the history of clicks"))?)?;
-        }
-        Ok(sums.finish())
+        let read = async { summed::history(&mut *self.readers.begin().await?, query).await };
+        read.await.map_err(failed("read the history of clicks"))
     }
 
-    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
-        let find = "SELECT wanted.value, (
-                        SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.value AND day BETWEEN ?2 AND ?3
-                    ) + (
-                        SELECT coalesce(sum(iif(quarter >= ?4, clicks, -clicks)), 0)
-                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?6 AND quarter < ?7
-                    ) + (
-                        SELECT coalesce(sum(iif(quarter < ?5, clicks, -clicks)), 0)
-                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?8 AND quarter < ?9
-                    )
-                    FROM json_each(?1) AS wanted";
-        let (Window { first, last, start, end }, [early, late]) = (window, window.edges());
-        let bounds = [first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
-        let find = bounds.into_iter().fold(sqlx::query_as(find).bind(rows::json(subjects)), sqlx::query::QueryAs::bind);
-        Ok(by_subject(find.fetch_all(&self.readers).await.map_err(failed("count the clicks of a period"))?))
+    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
+        let read = async { summed::clicks_within(&mut *self.readers.begin().await?, wanted).await };
+        read.await.map_err(failed("count the clicks of a period"))
+    }
+
+    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
+        let read = async { Step::next(&mut *self.readers.begin().await?, work).await };
+        let Some(step) = read.await.map_err(failed("add up past clicks"))? else { return Ok(false) };
+        let (mut writer, failed) = (self.writer().await?, failed("store the sums of past clicks"));
+        let mut transaction = begin!(writer, "begin storing the sums of past clicks");
+        let is_next = step.store(&mut *transaction).await.map_err(&failed)?;
+        if is_next {
+            rows::add_summed(&mut transaction, &step.tallies).await?;
+        }
+        transaction.commit().await.map_err(failed)?;
+        writer.done();
+        Ok(is_next)
+    }
+
+    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
+        let find = "SELECT owner_id, coalesce(tags, '[]') FROM links
+                    WHERE url IS NOT NULL AND key IN (SELECT key FROM click_days WHERE day = ? LIMIT ?)";
+        let links = sqlx::query_as(find).bind(day.0).bind(limit).fetch_all(&self.readers).await;
+        let links: Vec<(i64, String)> = links.map_err(failed("find the links that were clicked"))?;
+        let read = |(owner, tags): (i64, String)| (OwnerId(owner), serde_json::from_str(&tags).unwrap_or_default());
+        Ok(links.into_iter().map(read).collect())
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
@@ -181,6 +174,8 @@ impl ClickStore for SqliteStore {
                 quarter.0,
             ),
             ("DELETE FROM click_leaders WHERE rowid IN (SELECT rowid FROM click_leaders WHERE day < ? LIMIT ?)", day.0),
+            ("DELETE FROM summed_days WHERE rowid IN (SELECT rowid FROM summed_days WHERE day < ? LIMIT ?)", day.0),
+            ("DELETE FROM summed_links WHERE key IN (SELECT key FROM summed_links WHERE day < ? LIMIT ?)", day.0),
         ];
         let mut writer = self.writer().await?;
         let mut deleted = 0;

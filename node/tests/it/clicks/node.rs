@@ -13,13 +13,13 @@ use stint::domain::link::Link;
 use stint::domain::short_domain::Place;
 use stint::domain::sparse::Sparse;
 use stint::domain::statistics::leaders::Leaders;
-use stint::domain::statistics::period::{Day, Quarter, Window};
+use stint::domain::statistics::period::{Day, Quarter};
 use stint::domain::statistics::subject::Subject;
 use stint::domain::statistics::tally::History;
 use stint::domain::timestamp::UnixMs;
 use stint::lifecycle::Tasks;
 use stint::metrics::{ClickMetrics, Registry};
-use stint::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt};
+use stint::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
 use stint::ports::clock::{Clock, SystemClock};
 use stint::ports::entropy::OsEntropy;
 use stint::ports::link_store::StoreError;
@@ -141,8 +141,16 @@ impl ClickStore for Database {
         self.store.history(query).await
     }
 
-    async fn clicks_within(&self, subjects: &[Subject], window: Window) -> Result<HashMap<Subject, u64>, StoreError> {
-        self.store.clicks_within(subjects, window).await
+    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
+        self.store.clicks_within(wanted).await
+    }
+
+    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
+        self.store.sum_up(work).await
+    }
+
+    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
+        self.store.clicked_links(day, limit).await
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {

@@ -18,7 +18,7 @@ use stint::domain::statistics::report::{Counts, Report};
 use stint::domain::statistics::subject::Subject;
 use stint::domain::statistics::values::{Kind, Values};
 use stint::domain::timestamp::UnixMs;
-use stint::ports::click_store::{ClickStore as _, Depth, HistoryQuery};
+use stint::ports::click_store::{ClickStore as _, Depth, HistoryQuery, Within};
 use stint::ports::clock::{Clock, SystemClock};
 
 use super::node::{Database, Fault, Node, fresh_database, link, options};
@@ -217,7 +217,8 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
             }
             let query = HistoryQuery::new(vec![subject], &calendar, None, Depth::Full);
             let history = database.history(&query).await.unwrap();
-            let within = database.clicks_within(&[subject], calendar.window()).await.unwrap();
+            let wanted = Within { subjects: &[subject], summed: &[], window: calendar.window(), campaign: None };
+            let within = database.clicks_within(wanted).await.unwrap();
             assert_eq!(within[&subject], Report::new(&calendar, &history).total.people);
             let report = Report::new(&calendar, &history);
             for (start, found) in calendar.starts().iter().zip(&report.intervals) {

@@ -77,6 +77,12 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, sums: &Clic
     note_leaders(transaction, &Contenders::new(owners, &days)).await
 }
 
+/// Adds the days and quarter hours of sums of past clicks.
+pub(super) async fn add_summed(transaction: &mut Transaction<'_, Postgres>, sums: &Sums) -> Result<(), sqlx::Error> {
+    add_tallies(transaction, &DAYS, &sums.days).await?;
+    add_tallies(transaction, &QUARTERS, &sums.quarters).await.map(drop)
+}
+
 /// Removes a link's total and its clicks of one day, also from the sums of `groups`.
 pub(super) async fn remove(
     transaction: &mut Transaction<'_, Postgres>,

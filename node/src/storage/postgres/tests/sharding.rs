@@ -6,13 +6,15 @@ use super::database;
 use crate::storage::test_postgres::shared;
 
 /// The large tables and their shard keys.
-const SHARD_KEYS: [(&str, &str); 13] = [
+const SHARD_KEYS: [(&str, &str); 15] = [
     // A redirect computes the key from the code. What belongs to a link stays with it.
     ("links", "key"),
     ("click_totals", "key"),
     ("click_days", "key"),
     ("click_quarters", "key"),
     ("click_leaders", "key"),
+    ("summed_links", "key"),
+    ("summed_days", "key"),
     ("link_search", "key"),
     ("link_history", "key"),
     ("link_bin", "key"),

@@ -81,6 +81,12 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, sums: &ClickS
     note_leaders(transaction, &contenders.unwrap_or_default()).await.map_err(failed("note the links with most clicks"))
 }
 
+/// Adds the days and quarter hours of sums of past clicks.
+pub(super) async fn add_summed(transaction: &mut Transaction<'_, Sqlite>, sums: &Sums) -> Result<(), StoreError> {
+    add_tallies(transaction, &DAYS, &sums.days).await?;
+    add_tallies(transaction, &QUARTERS, &sums.quarters).await.map(drop)
+}
+
 /// Removes a link's total and its clicks of one day, also from the sums of `groups`.
 pub(super) async fn remove(
     transaction: &mut Transaction<'_, Sqlite>,

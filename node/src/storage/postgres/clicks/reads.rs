@@ -1,0 +1,94 @@
+//! The statements that read the clicks of many links.
+
+use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
+use sqlx::{FromRow, PgConnection};
+
+use crate::domain::statistics::period::{Day, Window};
+use crate::ports::click_store::HistoryQuery;
+use crate::storage::click_sums::numbers;
+use crate::storage::portable::{Value, bind};
+use crate::storage::postgres::row::decode_error;
+use crate::storage::summed::{ClickStatements, Rows};
+
+/// The rows of a [`HistoryQuery`].
+///
+/// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on most
+/// days. So the many parts without details are only looked up for the links in `clicked`. They come first, because they
+/// keep only Postgres busy, and a page reads another period meanwhile. `(SELECT $1)` saves the planner an estimate for
+/// each subject. Only the days gain from one.
+const HISTORY: &str = "
+    WITH part AS (
+        SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
+            AS part (first, after, has_visitors, has_values)
+    ), plain AS (
+        SELECT first, after, first / 96 AS day FROM part WHERE NOT (has_visitors OR has_values)
+    ), clicked AS MATERIALIZED (
+        SELECT day, array_agg(key) AS keys FROM click_days
+        WHERE key = ANY((SELECT $1)::bigint[]) AND day BETWEEN (SELECT min(day) FROM plain) AND $3 GROUP BY day
+    )
+    SELECT found.* FROM plain JOIN clicked USING (day) CROSS JOIN LATERAL (
+        SELECT min(key), quarter, day, sum(clicks)::bigint, sum(bots)::bigint, NULL::bytea, NULL::bytea AS details
+        FROM click_quarters WHERE key = ANY(keys) AND quarter >= first AND quarter < after GROUP BY quarter
+    ) AS found
+    UNION ALL
+    SELECT found.* FROM part CROSS JOIN LATERAL (
+        SELECT key, quarter, quarter / 96, clicks, bots, CASE WHEN has_visitors THEN visitors END,
+            CASE WHEN has_values THEN details END
+        FROM click_quarters WHERE key = ANY((SELECT $1)::bigint[]) AND quarter >= first AND quarter < after OFFSET 0
+    ) AS found WHERE has_visitors OR has_values
+    UNION ALL
+    SELECT key, NULL, day, clicks, bots, visitors, details FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3";
+
+#[async_trait]
+impl ClickStatements for PgConnection {
+    async fn portable(&mut self, sql: &'static str, values: &[Value<'_>]) -> sqlx::Result<Vec<(i32, Vec<u8>)>> {
+        bind(sql, values).fetch_all(self).await
+    }
+
+    async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()> {
+        let parts = query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
+        let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
+        let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
+        let mut rows = find.bind(starts).bind(ends).bind(visitors).bind(values).fetch(self);
+        while let Some(row) = rows.try_next().await? {
+            take(FromRow::from_row(&row)?).map_err(decode_error)?;
+        }
+        Ok(())
+    }
+
+    async fn within(&mut self, subjects: &[i64], window: Window, since: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+        let find = "SELECT key, (
+                        SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.key AND day BETWEEN $2 AND $3
+                    )::bigint + (
+                        SELECT coalesce(sum(CASE WHEN quarter >= $4 AND quarter < $5 THEN clicks ELSE -clicks END), 0)
+                        FROM (SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $6 AND quarter < $7
+                              UNION ALL
+                              SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $8 AND quarter < $9
+                        ) AS edges
+                    )::bigint
+                    FROM unnest($1::bigint[]) AS wanted (key)";
+        let (Window { last, start, end, .. }, [early, late]) = (window, window.edges());
+        let bounds = [since.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+        bounds.into_iter().fold(sqlx::query_as(find).bind(subjects), sqlx::query::QueryAs::bind).fetch_all(self).await
+    }
+
+    async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+        let find = "SELECT link, CASE WHEN mark > 0 THEN mark
+                        ELSE coalesce((SELECT -1 FROM click_days WHERE key = link AND day <= $2 ORDER BY day LIMIT 1), 0) END
+                    FROM (
+                        SELECT link, coalesce((SELECT clicks FROM click_totals WHERE key = link), 0) + (
+                            SELECT coalesce(sum(CASE WHEN day = $2 THEN bots ELSE -clicks END), 0)
+                            FROM click_days WHERE key = link AND day >= $2
+                        )::bigint AS mark
+                        FROM unnest($1::bigint[]) AS link OFFSET 0
+                    ) AS marks";
+        sqlx::query_as(find).bind(links).bind(day.0).fetch_all(self).await
+    }
+
+    async fn day_before(&mut self, links: &[i64], day: Day) -> sqlx::Result<Option<i32>> {
+        let find = "SELECT max((SELECT day FROM click_days WHERE key = link AND day < $2 ORDER BY day DESC LIMIT 1))
+                    FROM unnest($1::bigint[]) AS link";
+        sqlx::query_scalar(find).bind(links).bind(day.0).fetch_one(self).await
+    }
+}

@@ -1,0 +1,79 @@
+//! The statements that read the clicks of many links.
+
+use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
+use serde_json::json;
+use sqlx::{FromRow, SqliteConnection};
+
+use crate::domain::statistics::period::{Day, Window};
+use crate::ports::click_store::{HistoryQuery, Part};
+use crate::storage::portable::{Value, bind};
+use crate::storage::summed::{ClickStatements, Rows};
+
+#[async_trait]
+impl ClickStatements for SqliteConnection {
+    async fn portable(&mut self, sql: &'static str, values: &[Value<'_>]) -> sqlx::Result<Vec<(i32, Vec<u8>)>> {
+        bind(sql, values).fetch_all(self).await
+    }
+
+    async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()> {
+        let part = |it: &Part| json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
+        let parts: serde_json::Value = query.parts.iter().map(part).collect();
+        let mut rows = sqlx::query(
+            "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details
+             FROM click_days WHERE key IN (SELECT value FROM json_each(?1)) AND day BETWEEN ?2 AND ?3
+             UNION ALL
+             SELECT found.key, quarter, quarter / 96, clicks, bots, iif(part.value ->> 2, visitors, NULL),
+                 iif(part.value ->> 3, details, NULL)
+             FROM json_each(?4) AS part CROSS JOIN click_quarters AS found
+             WHERE found.key IN (SELECT value FROM json_each(?1))
+                 AND quarter >= part.value ->> 0 AND quarter < part.value ->> 1",
+        )
+        .bind(super::rows::json(&query.subjects))
+        .bind(query.first.0)
+        .bind(query.last.0)
+        .bind(parts.to_string())
+        .fetch(self);
+        while let Some(row) = rows.try_next().await? {
+            take(FromRow::from_row(&row)?).map_err(|error| sqlx::Error::Decode(error.into()))?;
+        }
+        Ok(())
+    }
+
+    async fn within(&mut self, subjects: &[i64], window: Window, since: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+        let find = "SELECT wanted.value, (
+                        SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.value AND day BETWEEN ?2 AND ?3
+                    ) + (
+                        SELECT coalesce(sum(iif(quarter >= ?4, clicks, -clicks)), 0)
+                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?6 AND quarter < ?7
+                    ) + (
+                        SELECT coalesce(sum(iif(quarter < ?5, clicks, -clicks)), 0)
+                        FROM click_quarters WHERE key = wanted.value AND quarter >= ?8 AND quarter < ?9
+                    )
+                    FROM json_each(?1) AS wanted";
+        let (Window { last, start, end, .. }, [early, late]) = (window, window.edges());
+        let bounds = [since.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+        let find = sqlx::query_as(find).bind(json!(subjects).to_string());
+        bounds.into_iter().fold(find, sqlx::query::QueryAs::bind).fetch_all(self).await
+    }
+
+    async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+        let find = "WITH marks AS MATERIALIZED (
+                        SELECT link.value AS link, coalesce((SELECT clicks FROM click_totals WHERE key = link.value), 0) + (
+                            SELECT coalesce(sum(iif(day = ?2, bots, -clicks)), 0)
+                            FROM click_days WHERE key = link.value AND day >= ?2
+                        ) AS mark
+                        FROM json_each(?1) AS link
+                    )
+                    SELECT link, iif(mark > 0, mark, -EXISTS (SELECT 1 FROM click_days WHERE key = link AND day <= ?2))
+                    FROM marks";
+        sqlx::query_as(find).bind(json!(links).to_string()).bind(day.0).fetch_all(self).await
+    }
+
+    async fn day_before(&mut self, links: &[i64], day: Day) -> sqlx::Result<Option<i32>> {
+        let find =
+            "SELECT max((SELECT day FROM click_days WHERE key = link.value AND day < ?2 ORDER BY day DESC LIMIT 1))
+                    FROM json_each(?1) AS link";
+        sqlx::query_scalar(find).bind(json!(links).to_string()).bind(day.0).fetch_one(self).await
+    }
+}
