@@ -20,6 +20,7 @@ mod schema;
 mod search;
 pub mod servers;
 mod statements;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod visits;

@@ -37,8 +37,9 @@ pub(super) trait ClickStatements: Send {
     /// The clicks of each subject in `window`, without the rows of days before `since`. So they can be negative.
     async fn within(&mut self, subjects: &[i64], window: Window, since: Day) -> sqlx::Result<Vec<(i64, i64)>>;
 
-    /// The mark of each link: its total without the clicks after `day`, plus the bots of `day`. Deleting old days
-    /// doesn't change that. If it isn't positive, the mark is -1 for a link with rows until `day`, and otherwise 0.
+    /// The mark of each link: its total without the clicks after `day`, which deleting old days doesn't change, plus
+    /// 2^32 for each click and bot of `day`, where late ones arrive. If that isn't positive, the mark is -1 for a link
+    /// with rows until `day`, and otherwise 0.
     async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>>;
 
     /// The last day before `day` for which one of these links has a row.

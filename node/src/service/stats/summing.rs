@@ -28,7 +28,7 @@ const SETTLED_AFTER_MS: u64 = 60 * 60 * 1000;
 const SAMPLE: u32 = 50_000;
 /// How many groups can wait, of those that were looked at and of those that were busy.
 const MAX_WAITING: usize = 1000;
-/// How many busy groups are added up before the wanted ones have their turn again.
+/// How many busy groups are added up without a pause, unless others are wanted meanwhile.
 const BUSY_AT_ONCE: usize = 10;
 
 /// The links with a tag in any letter case, or without one, all links that were ever clicked.
@@ -89,11 +89,16 @@ impl SumUpClicks {
             let groups = busiest(self.ranks.store.clicked_links(last, SAMPLE).await?);
             self.busy.lock().1 = groups;
         }
-        let mut groups: Vec<Group> = std::mem::take(&mut *self.ranks.wanted.0.lock()).into_iter().collect();
-        groups.extend(std::iter::from_fn(|| self.busy.lock().1.pop()).take(BUSY_AT_ONCE));
-        let mut outcome = Ok(());
-        for group in groups {
+        let (wanted, mut outcome) = (std::mem::take(&mut *self.ranks.wanted.0.lock()), Ok(()));
+        for group in wanted {
             outcome = outcome.and(self.sum_up(&group, last).await);
+        }
+        for _ in 0..BUSY_AT_ONCE {
+            let Some(group) = self.busy.lock().1.pop() else { break };
+            outcome = outcome.and(self.sum_up(&group, last).await);
+            if !self.ranks.wanted.0.lock().is_empty() {
+                break;
+            }
         }
         outcome
     }

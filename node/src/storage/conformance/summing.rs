@@ -156,6 +156,12 @@ pub(in crate::storage) async fn sums_are_read_until_a_link_leaves_or_its_past_ch
     assert_eq!(total(store, &both).await, (103, 1), "old days are deleted from them too");
     store.remove_clicks(key(1), &[], yesterday).await.unwrap();
     assert_eq!(total(store, &both).await, (2, 1), "a reset");
+    let third = work([3], yesterday);
+    add_people(store, link(3), TODAY.back(4), 1).await;
+    sum_up(store, &third).await;
+    store.remove_clicks(key(3), &[], TODAY.back(4)).await.unwrap();
+    add_people(store, link(3), yesterday, 2).await;
+    assert_eq!(total(store, &third).await, (2, 0), "late clicks that restore the total after a reset");
 }
 
 pub(in crate::storage) async fn sums_grow_by_new_days_and_links_without_beginning_again(store: &dyn ClickStore) {
@@ -168,8 +174,8 @@ pub(in crate::storage) async fn sums_grow_by_new_days_and_links_without_beginnin
     let work = of_links(&[2, 1], 1);
     assert_eq!([sum_up(store, &work).await, sum_up(store, &work).await], [1, 0]);
     // The link's own rows get other days but the same total, to show which are read.
-    store.remove_clicks(key(2), &[], TODAY.back(1)).await.unwrap();
-    add_people(store, link(2), TODAY.back(300), 5).await;
+    store.remove_clicks(key(1), &[], TODAY.back(200)).await.unwrap();
+    add_people(store, link(1), TODAY.back(300), 3).await;
     let window = Window::in_utc(TODAY.back(200), TODAY);
     let wanted = Within { subjects: &work.links, summed: &[work.sums], window, campaign: None };
     let found = store.clicks_within(wanted).await.unwrap();

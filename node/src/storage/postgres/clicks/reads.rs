@@ -1,7 +1,6 @@
 //! The statements that read the clicks of many links.
 
 use async_trait::async_trait;
-use futures_util::TryStreamExt as _;
 use sqlx::{FromRow, PgConnection};
 
 use crate::domain::statistics::period::{Day, Window};
@@ -9,6 +8,7 @@ use crate::ports::click_store::HistoryQuery;
 use crate::storage::click_sums::numbers;
 use crate::storage::portable::{Value, bind};
 use crate::storage::postgres::row::decode_error;
+use crate::storage::postgres::streams::next_row;
 use crate::storage::summed::{ClickStatements, Rows};
 
 /// The rows of a [`HistoryQuery`].
@@ -51,7 +51,7 @@ impl ClickStatements for PgConnection {
         let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
         let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
         let mut rows = find.bind(starts).bind(ends).bind(visitors).bind(values).fetch(self);
-        while let Some(row) = rows.try_next().await? {
+        while let Some(row) = next_row(&mut rows).await? {
             take(FromRow::from_row(&row)?).map_err(decode_error)?;
         }
         Ok(())
@@ -78,7 +78,7 @@ impl ClickStatements for PgConnection {
                         ELSE coalesce((SELECT -1 FROM click_days WHERE key = link AND day <= $2 ORDER BY day LIMIT 1), 0) END
                     FROM (
                         SELECT link, coalesce((SELECT clicks FROM click_totals WHERE key = link), 0) + (
-                            SELECT coalesce(sum(CASE WHEN day = $2 THEN bots ELSE -clicks END), 0)
+                            SELECT coalesce(sum(CASE WHEN day = $2 THEN (clicks + bots) << 32 ELSE -clicks END), 0)
                             FROM click_days WHERE key = link AND day >= $2
                         )::bigint AS mark
                         FROM unnest($1::bigint[]) AS link OFFSET 0

@@ -1,5 +1,8 @@
 //! Clicks in a real Postgres: the conformance tests, and several nodes at the same time.
 
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use sqlx::{Connection as _, PgConnection};
 use stint_idgen::Key;
 
 use super::*;
@@ -8,13 +11,14 @@ use crate::domain::on_domain::OnDomain;
 use crate::domain::statistics::period::Period;
 use crate::domain::statistics::tally::Tally;
 use crate::lifecycle::Tasks;
-use crate::ports::click_store::Count;
+use crate::ports::click_store::{Count, HistoryRow};
 use crate::ports::link_search::{ClickPosition, LinkSearch as _};
 use crate::ports::link_store::LinkStore as _;
 use crate::storage::conformance::DELETE;
 use crate::storage::conformance::clicks_conform;
 use crate::storage::postgres::PgStore;
 use crate::storage::postgres::tests::{KILL_OTHERS, key, plain};
+use crate::storage::summed::ClickStatements as _;
 use crate::storage::test_postgres::fresh_database;
 
 clicks_conform!(crate::storage::postgres::clicks::tests::fresh);
@@ -122,4 +126,25 @@ async fn links_are_listed_by_their_clicks_until_they_are_deleted() {
     links.edit(key(3), DELETE).await.unwrap().unwrap();
     clicks.add_chunks(&[chunk(4, 3, 1)], now).await.unwrap();
     assert_eq!(listed(None, None, 2).await, [(2, 2), (1, 1)]);
+}
+
+#[tokio::test]
+async fn reading_many_rows_lets_other_work_use_the_thread() {
+    let url = migrated().await;
+    let clicks = chunk(1, 1, 5000);
+    let query = HistoryQuery::of_days(clicks.counts.iter().map(|count| count.subject).collect(), Day(0), Day(20_000));
+    PgClickStore::new(connected(&url)).add_chunks(&[clicks], UnixMs::new(0).unwrap()).await.unwrap();
+    let (mut connection, rows) = (PgConnection::connect(&url).await.unwrap(), AtomicU32::new(0));
+    let mut take = |_: HistoryRow<'_>| {
+        rows.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    };
+    let (mut reading, mut turns) = (connection.rows(&query, &mut take), Vec::new());
+    let watched = std::future::poll_fn(|context| {
+        let outcome = reading.as_mut().poll(context);
+        turns.push(rows.swap(0, Ordering::Relaxed));
+        outcome
+    });
+    watched.await.unwrap();
+    assert!(turns.iter().sum::<u32>() == 5000 && turns.iter().all(|rows| *rows < 200), "{turns:?}");
 }

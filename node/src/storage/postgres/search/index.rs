@@ -3,13 +3,13 @@
 //! The queue has ranges of keys. If a batch ends in the middle of one, the rest of it stays in the queue. This happens
 //! in one transaction, so a link is always in the queue or in the index.
 
-use futures_util::TryStreamExt as _;
 use sqlx::PgConnection;
 
 use crate::domain::link::Link;
 use crate::ports::link_search::{IndexBatch, Indexed, TextOf};
 use crate::storage::letters::to_letters;
 use crate::storage::postgres::row::{self, LinkRow, Statement, owner_id, select_links};
+use crate::storage::postgres::streams::next_row;
 
 /// The first of these entries of the queue, up to 1,024 links.
 macro_rules! first_entries {
@@ -70,7 +70,7 @@ pub(super) async fn index(connection: &mut PgConnection, text_of: &TextOf, batch
     let links = sqlx::query_as(LINKS.as_str()).bind(&ids).bind(first).bind(last);
     let mut rows = links.bind(i64::try_from(batch.cost).unwrap_or(i64::from(i32::MAX))).fetch(&mut *connection);
     let (mut texts, mut cost, mut end) = (Vec::new(), 0, (i64::MAX, 0));
-    while let Some(QueuedRow { link, entry }) = rows.try_next().await? {
+    while let Some(QueuedRow { link, entry }) = next_row(&mut rows).await? {
         let link = row::link(link)?;
         let (key, text) = (link.key.get(), text_of(&link).as_deref().map(to_letters));
         cost += link.weight() + text.as_ref().map_or(0, String::len);

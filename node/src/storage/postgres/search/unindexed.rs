@@ -1,7 +1,6 @@
 //! Reads the links that wait for the search index. Only the node can decide whether one matches, but sending it there
 //! costs several times as much as a look in Postgres. So links that certainly don't match stay in the database.
 
-use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
 
@@ -9,6 +8,7 @@ use super::index::WAITING;
 use crate::ports::link_search::{Clues, EachLink};
 use crate::storage::link_row::{self, Cell};
 use crate::storage::postgres::row::{self, Statement, select_links};
+use crate::storage::postgres::streams::next_row;
 
 /// The links in some ranges of keys that have the keys `$4`, or whose columns contain `$5` or `$6`. Escapes, Punycode
 /// and letters outside ASCII are searched in another form than they are stored in, so links with them are sent too.
@@ -42,7 +42,7 @@ pub(super) async fn read(
     if !ids.is_empty() {
         let possible = sqlx::query_as(POSSIBLE.as_str()).bind(first).bind(last).bind(owner).bind(by_code);
         let mut rows = possible.bind(clues.parts[0]).bind(clues.parts[1]).fetch(&pool);
-        while let Some(row) = rows.try_next().await? {
+        while let Some(row) = next_row(&mut rows).await? {
             each(row::link(row)?);
         }
     }

@@ -60,7 +60,7 @@ impl ClickStatements for SqliteConnection {
     async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>> {
         let find = "WITH marks AS MATERIALIZED (
                         SELECT link.value AS link, coalesce((SELECT clicks FROM click_totals WHERE key = link.value), 0) + (
-                            SELECT coalesce(sum(iif(day = ?2, bots, -clicks)), 0)
+                            SELECT coalesce(sum(iif(day = ?2, (clicks + bots) << 32, -clicks)), 0)
                             FROM click_days WHERE key = link.value AND day >= ?2
                         ) AS mark
                         FROM json_each(?1) AS link
