@@ -169,9 +169,10 @@ class Recorder:
         issued: dict[str, list[int]] = {}
         with self.node(*dev) as api:
             keys = scenario.create_keys(api)
+            scenario.create_busy_links(api)
             scenario.issue_ids(api, issued)
         with closing(sqlite3.connect(data / "stint.db")) as database:
-            database.executescript(replace_keys(keys, "x'{}'"))
+            database.executescript(replace_keys(keys, "x'{}'") + ";" + scenario.CLICK_IN_PAST)
         with self.node(*dev) as api:
             scenario.create_links(api)
             scenario.click(api)
@@ -234,6 +235,8 @@ class Recorder:
             with self.allocators([1, 2, 3]):
                 with self.node(*serve, "--repair-ids") as api:
                     keys = scenario.create_keys(api)
+                    scenario.create_busy_links(api)
+                output_of(postgres_program("psql"), "-X", "-c", scenario.CLICK_IN_PAST, url)
                 output_of(postgres_program("psql"), "-X", "-c", replace_keys(keys, r"'\x{}'"), url)
                 for source in ["postgres", "redis", "snowflake"]:
                     with self.node(*serve, "--ids", source) as api:

@@ -20,6 +20,13 @@ PERSON = {"address": "editor@example.com", "password": PASSWORD}
 FORM = {"content-type": "application/x-www-form-urlencoded", "sec-fetch-site": "same-origin"}
 # The bin would otherwise be empty a month after the recording.
 KEEP_BIN = "UPDATE link_bin SET deleted_at = 32472144000000;"
+# The links of the busy tag were clicked on a day that is old enough to be added up.
+PAST = datetime.now(UTC) - timedelta(days=2)
+CLICK_IN_PAST = f"""
+INSERT INTO click_days (key, day, clicks) SELECT key, {int(PAST.timestamp()) // 86400}, 3 FROM link_tags WHERE tag = 'busy';
+INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 3, owner_id FROM link_tags WHERE tag = 'busy';
+"""
+BUSY_TAG = f"GET /api/v1/stats?tag=busy&tagged=now&group=code&limit=20&days=7&until={PAST.date()}"
 PHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) AppleWebKit/605.1.15 Version/17.0 Safari/604.1"
 COMPUTER = "Mozilla/5.0 (X11; Linux x86_64; rv:130.0) Gecko/20100101 Firefox/130.0"
 BOT = "Mozilla/5.0 (compatible; Googlebot/2.1; +http://www.google.com/bot.html)"
@@ -168,6 +175,12 @@ def create_keys(api: Api) -> dict[str, str]:
     return {name: key["key"] for name, key in keys.items()}
 
 
+def create_busy_links(api: Api) -> None:
+    if api.has_top_links():
+        for number in range(20):
+            api.ok("POST /api/v1/links", {"url": f"https://example.com/busy/{number}", "tags": ["busy"]})
+
+
 def create_links(api: Api) -> None:
     def complete(link: Json) -> Json:
         return {"url": f"https://example.com/{link.get('alias')}"} | link
@@ -231,6 +244,10 @@ def click(api: Api) -> None:
         api.ok(f"GET /{code}", key=None, user_agent=COMPUTER)
     api.ok("GET /summer1", key=None, user_agent=BOT)
     wait("the clicks", lambda: api.ok("GET /api/v1/links/expires/stats")["clicks"])
+    if api.has_top_links():
+        api.ok(BUSY_TAG)
+        # Nothing tells a client when its clicks have been added up.
+        time.sleep(5)
 
 
 def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
@@ -322,6 +339,8 @@ class Interview:
                 is_own = "all" not in path and "missing" not in path
                 self.ask(f"GET /api/v1/stats{path}", key=key_of("alice") if is_own else ADMIN_KEY)
             self.ask_for_codes("?owner=all&sort=clicks")
+        if self.api.has_top_links():
+            self.ask(BUSY_TAG)
 
     def about_visits(self, links: list[Json]) -> None:
         names = [name for x in links for name in [x["code"], x.get("drawn_code"), *x.get("former_codes", [])] if name]
