@@ -1,8 +1,8 @@
 //! Adds up the past clicks of a group of links, so that a report reads a row for each day, not for each link and day.
 //!
-//! **Invariant: sums change no number of clicks.** Nothing that counts or resets clicks knows of them. Instead, they
+//! **Invariant: sums are read only if they fit.** Nothing that counts or resets clicks knows of them. Instead, they
 //! keep a *mark* for each link, which changes with its clicks until their last day. A read compares the marks in the
-//! same snapshot, and takes the links' own rows wherever the sums don't fit.
+//! same snapshot, and takes the links' own rows wherever they differ. `docs/clicks.md` says what a mark can miss.
 
 mod adding;
 mod by_link;
