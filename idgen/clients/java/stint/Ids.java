@@ -150,17 +150,21 @@ public final class Ids implements AutoCloseable {
         subscription.cancel();
         return;
       }
-      for (ByteBuffer buffer : buffers) while (buffer.hasRemaining()) add(buffer.get() & 0xff);
+      for (ByteBuffer buffer : buffers) add(buffer);
       boolean isUnfinished = first == 0 || first == '{' && last != '}';
       if (hasIds || isUnfinished) return;
       hasIds = head.statusCode() == 200 && bytes.toString(StandardCharsets.UTF_8).contains("\"ranges\"");
       if (!hasIds) hangUp();
     }
 
-    private void add(int next) {
-      bytes.write(next);
-      if (next > ' ') last = next;
-      if (first == 0) first = last;
+    private void add(ByteBuffer buffer) {
+      byte[] piece = new byte[buffer.remaining()];
+      buffer.get(piece);
+      bytes.writeBytes(piece);
+      for (byte next : piece) {
+        if ((next & 0xff) > ' ') last = next & 0xff;
+        if (first == 0) first = last;
+      }
     }
 
     private void hangUp() {
