@@ -15,6 +15,7 @@ mode: shortener
 # The name of a Secret that you create. Default: the name of the release. The chart generates no secrets, because GitOps
 # tools would generate new ones at each sync. Its keys:
 #   STINT_CLUSTER_SECRET               always
+#   STINT_CLUSTER__PREVIOUS_SECRET     while you change that secret
 #   STINT_ADMIN_KEY                    unless `keys` has an admin key
 #   STINT_CODE_KEY                     for shorteners
 #   DATABASE_URL                       for shorteners, unless `database` names another source

@@ -188,6 +188,45 @@ tests:
           - {labels: '{alertname="StintStampsRefused",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 30m, exp_samples: []}
 
+  - name: StintClockWrong
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
+      - {series: 'stint_raft_clock_offset_seconds{job="stint-allocator",instance="a1:9464"}', values: '4x40 -60x40 0x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 11m, exp_samples: []}
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="StintClockWrong",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 23m, exp_samples: []}
+
+  - name: StintTimeAhead
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
+      - {series: 'stint_raft_time_ahead_seconds{job="stint-allocator",instance="a1:9464"}', values: '4x40 28800x40 0x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 11m, exp_samples: []}
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="StintTimeAhead",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 23m, exp_samples: []}
+
+  - name: StintNamespacePaused
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
+      - {series: 'stint_id_namespaces_paused{job="stint-allocator",instance="a1:9464"}', values: '0x40 2x40 0x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="StintNamespacePaused",severity="page"}', value: 1}
+      - {expr: *firing, eval_time: 23m, exp_samples: []}
+
   # The member is restarted at 20 min, which resets its counter. The alert must continue.
   - name: StintAuditViolation
     interval: 15s

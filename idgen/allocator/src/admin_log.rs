@@ -48,6 +48,11 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::UpdateNamespace { name, .. }
         | Command::RaiseFloor { namespace: name, .. } => !name.is_links(),
         Command::Repair
+        | Command::Pause { .. }
+        | Command::Resume { .. }
+        | Command::RaiseLimit { .. }
+        | Command::ResetTime
+        | Command::Import(_)
         | Command::MoveEpoch { .. }
         | Command::Pool { action: PoolAction::Create(_) | PoolAction::Resize(_), .. } => true,
         _ => false,

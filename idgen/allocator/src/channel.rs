@@ -58,6 +58,9 @@ pub(crate) enum CallError {
     /// The server refused the call.
     #[error("{address} refuses: {refusal}")]
     Refused { address: String, refusal: Refusal },
+    /// The server doesn't have the call.
+    #[error("{address} doesn't know this call: it runs an older version of stint, or is no allocator")]
+    NoSuchCall { address: String },
     /// The server received the call, but its answer is too long, incomplete or not from Stint.
     #[error("the answer of {address} can't be read: {problem}")]
     Answer { address: String, problem: String },
@@ -67,7 +70,7 @@ impl CallError {
     /// Whether it is certain that the call had no effect.
     pub(crate) const fn is_without_effect(&self) -> bool {
         match self {
-            Self::Dial { .. } => true,
+            Self::Dial { .. } | Self::NoSuchCall { .. } => true,
             Self::Refused { refusal, .. } => !matches!(refusal.kind, RefusalKind::Unknown),
             Self::Broken { .. } | Self::Silent { .. } | Self::Answer { .. } => false,
         }
@@ -186,6 +189,7 @@ impl Channel {
                 let refusal = Refusal::new(kind, String::from_utf8_lossy(&body).trim_end());
                 Err(CallError::Refused { address: self.address.to_string(), refusal })
             }
+            (StatusCode::NOT_FOUND, None) => Err(CallError::NoSuchCall { address: self.address.to_string() }),
             (status, None) => Err(unreadable(format!("it has the status {status}; is this an allocator?"))),
         }
     }

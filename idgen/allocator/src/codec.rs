@@ -1,6 +1,6 @@
 //! The binary format of votes, log entries and snapshots, on disk and on the network: a version byte, then postcard.
 //!
-//! The format has its own types instead of openraft's serde forms. openraft may change those between pre-releases, and
+//! The format has its own types instead of openraft's serde forms. openraft may change those between releases, and
 //! we must still be able to read the data, even after a return to openraft 0.9.
 
 use std::collections::{BTreeMap, BTreeSet};

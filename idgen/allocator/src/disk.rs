@@ -72,6 +72,14 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// If it can't be written.
     async fn mark_as_original(&self) -> io::Result<()>;
 
+    /// Marks the data as a copy from the next start on, because it lacks entries. Returns once this is on disk.
+    ///
+    /// # Errors
+    /// If it can't be written.
+    async fn mark_as_copy(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Finishes all queued writes and releases the disk.
     async fn close(&self);
 }

@@ -6,18 +6,16 @@
 
 use std::collections::BTreeMap;
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, VoteResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stint_idgen::allocator::{AuditRecord, Command, IdOrigin, Reply, Stamped, State};
 
 use super::codec::{EntryRecord, LogIdRecord, decode_record, encode_record};
-use super::message::{Message, SnapshotRequest};
+use super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::rpc::{Hello, Incarnation, JoinRequest, OriginRequest};
 use super::types::{Member, NodeId, TypeConfig};
-use crate::ports::coordination::{ClusterStatus, MemberChange};
+use crate::ports::coordination::{ClusterStatus, GroupExport, MemberChange, NamespaceReport};
 
 /// Passes `bytes` to every decoder.
 ///
@@ -25,8 +23,8 @@ use crate::ports::coordination::{ClusterStatus, MemberChange};
 /// If a decoder panics, or if an accepted message changes when it is encoded and decoded again.
 pub fn decode_rpc(bytes: &[u8]) {
     message::<AppendEntriesRequest<TypeConfig>>(bytes);
-    message::<AppendEntriesResponse<TypeConfig>>(bytes);
-    message::<VoteRequest<TypeConfig>>(bytes);
+    message::<Appended>(bytes);
+    message::<Candidacy>(bytes);
     message::<VoteResponse<TypeConfig>>(bytes);
     message::<SnapshotResponse<TypeConfig>>(bytes);
     message::<TransferLeaderRequest<TypeConfig>>(bytes);
@@ -45,6 +43,8 @@ pub fn decode_rpc(bytes: &[u8]) {
     sealed::<OriginRequest>(bytes);
     sealed::<Option<IdOrigin>>(bytes);
     sealed::<Vec<AuditRecord>>(bytes);
+    sealed::<GroupExport>(bytes);
+    json::<Option<NamespaceReport>>(bytes);
     json::<Hello>(bytes);
     json::<JoinRequest>(bytes);
     json::<MemberChange>(bytes);

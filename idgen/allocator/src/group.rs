@@ -7,9 +7,14 @@ mod leader;
 mod members;
 mod proposer;
 mod quorum;
+mod recovery;
 mod reporting;
+mod rollback;
+mod stamps;
 mod status;
+mod survey;
 mod versions;
+mod watch;
 
 #[cfg(test)]
 mod tests;
@@ -26,22 +31,29 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, Reply, WorkerPools};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use self::proposer::Proposer;
+pub(crate) use self::rollback::OtherHistory;
+use self::survey::Survey;
 use super::audit;
 pub use super::disk::Storage;
 use super::disk::{Cluster, Identity, MemberDisk};
 use super::log_store::StoreError;
 use super::network::Peers;
 pub use super::options::GroupOptions;
-use super::rpc::{CHANGE_TIMEOUT, path};
+use super::rpc::{CHANGE_TIMEOUT, Standing, path};
 use super::state_machine::{Raft, StateMachine};
-use super::types::{Member, NodeId, SeededRuntime, TypeConfig};
+use super::trail::Position;
+use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
 use crate::ports::clock::Clock;
-use crate::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
+use crate::ports::coordination::{
+    Allocator, AuditStream, ClusterStatus, Condition, CoordinationError, GroupExport, MemberChange, MemberError,
+    NamespaceReport,
+};
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
 
@@ -53,6 +65,9 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause before [`Group::wait_for_first_commit`] retries a failed command.
 const COMMIT_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A command that changes nothing, because timelines only increase.
+const NO_CHANGE: Command = Command::RaiseTimeline { timeline: 0 };
 
 /// Why a member can't be opened.
 #[derive(Debug, thiserror::Error)]
@@ -87,6 +102,16 @@ pub struct Group {
     leader_heard: Mutex<Option<Instant>>,
     /// The last status as JSON, and when its creation began.
     last_status: tokio::sync::Mutex<Option<(Instant, Bytes)>>,
+    survey: Arc<Survey>,
+    standing: Mutex<Standing>,
+    /// Says that the standing has become `Waiting`.
+    distrusted: Notify,
+    /// Held while the data is marked as the original or as a copy.
+    marking: tokio::sync::Mutex<()>,
+    /// The members that lack entries: the last one that each has, and since when.
+    behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
+    /// The time of the latest lost entry whose IDs this process has skipped. Held during such a skip.
+    skipped_to_ms: tokio::sync::Mutex<u64>,
 }
 
 impl Group {
@@ -142,17 +167,26 @@ impl Group {
     pub(crate) async fn run<L: RaftLogStorage<TypeConfig> + Debug>(
         storage: Storage<L>,
         peers: Peers,
-        options: GroupOptions,
+        mut options: GroupOptions,
     ) -> Result<Self, OpenError> {
         let Storage { mut log, snapshots, disk, identity } = storage;
         let cluster = identity.cluster.clone().expect("the caller has checked that the data belongs to a cluster");
         let state = StateMachine::restore(snapshots).map_err(OpenError::Snapshot)?;
         let had_log = log.get_log_state().await.map_err(consensus)?.last_log_id.is_some();
-        let config = Arc::new(options.raft_config().map_err(consensus)?);
+        let config = options.raft_config().map_err(consensus)?;
+        // Whether this member may lead is decided below.
+        let config = Arc::new(openraft::Config { enable_elect: false, ..config });
         let seed = u64::from_be_bytes(random_128(&*options.entropy)[..8].try_into().expect("eight bytes"));
         let raft = Raft::new(identity.node_id, config, peers.clone(), log, state.clone());
         let raft = SeededRuntime::scope(seed, raft).await.map_err(consensus)?;
-        let proposer = Arc::new(Proposer::new(raft.clone(), state.clone(), Arc::clone(&disk), had_log, &options));
+        let members = raft.with_raft_state(|state| state.membership_state.effective().nodes().count()).await;
+        let has_others = members.map_err(consensus)? > 1;
+        options.restored |= disk.is_copy() && !has_others;
+        let survey = Survey::new(identity.node_id, raft.clone(), state.clone(), peers.clone(), options.clock.clone());
+        let survey = Arc::new(survey);
+        let proposer =
+            Proposer::new(raft.clone(), state.clone(), Arc::clone(&disk), Arc::clone(&survey), had_log, &options);
+        let proposer = Arc::new(proposer);
         let group = Self {
             identity,
             cluster,
@@ -165,12 +199,29 @@ impl Group {
             admin_log: AdminLog { file: options.admin_log, clock: options.clock },
             leader_heard: Mutex::new(None),
             last_status: tokio::sync::Mutex::default(),
+            survey,
+            standing: Mutex::default(),
+            distrusted: Notify::new(),
+            marking: tokio::sync::Mutex::default(),
+            behind: Mutex::default(),
+            skipped_to_ms: tokio::sync::Mutex::default(),
         };
-        if let Err(error) = group.found().await {
+        if let Err(error) = group.begin(has_others).await {
             group.stop().await;
             return Err(error);
         }
         Ok(group)
+    }
+
+    /// Decides whether the data counts, before any other member can call this one.
+    async fn begin(&self, has_others: bool) -> Result<(), OpenError> {
+        self.check_history(&self.survey.ask().await).map_err(consensus)?;
+        if self.disk.is_copy() && has_others {
+            self.distrust_data("the data of this member is a copy, and may lack entries").await;
+        } else {
+            self.raft.runtime_config().elect(true);
+        }
+        self.found().await
     }
 
     /// Writes the first entry into a founder's empty log: the members with which the cluster begins.
@@ -186,12 +237,14 @@ impl Group {
     /// Waits until the group has committed a command since this member was started. By then the group has skipped the
     /// IDs that may be missing from the data, so from then on the data counts as the original.
     pub async fn wait_for_first_commit(&self) {
-        // Timelines only increase, so this changes nothing.
-        while let Err(error) = self.submit(Command::RaiseTimeline { timeline: 0 }).await {
+        while let Err(error) = self.submit(NO_CHANGE).await {
             tracing::debug!(error = %Chain(&error), "no command has been committed since the start");
             tokio::time::sleep(COMMIT_RETRY_INTERVAL).await;
         }
-        if let Err(error) = self.disk.mark_as_original().await {
+        let _marking = self.marking.lock().await;
+        if self.standing() == Standing::Whole
+            && let Err(error) = self.disk.mark_as_original().await
+        {
             tracing::warn!(
                 error = %Chain(&error),
                 "can't mark this data as the original: after you restore a backup to this directory, use --repair-ids"
@@ -253,7 +306,49 @@ impl Group {
         if let Some(refusal) = self.unreadable_for_a_member(&command).await {
             return Ok(Reply::Refused(refusal));
         }
+        self.check_takes_part().map_err(|refusal| CoordinationError::unavailable(refusal.message))?;
+        let command = match command {
+            Command::Restore => self.proposer.skip_for(Loss::Copy).await,
+            Command::Repair => self.proposer.skip_for(Loss::Unknown).await,
+            Command::ResetTime => {
+                self.survey.ask().await;
+                let agreed = self.survey.time().filter(|time| time.is_agreed);
+                agreed
+                    .ok_or_else(|| CoordinationError::unavailable("the members' clocks differ: correct them first"))?;
+                command
+            }
+            command => command,
+        };
         Ok(self.proposer.propose(command).await?)
+    }
+
+    /// The same for a node that has `seen` an entry. Also returns how far the log is.
+    pub(crate) async fn propose_after(
+        &self,
+        seen: Option<Position>,
+        command: Command,
+    ) -> Result<(Reply, Option<Position>), CoordinationError> {
+        // Whatever became of the skip, the node's command wasn't proposed.
+        self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
+        Ok((self.propose(command).await?, self.state.trail().last()))
+    }
+
+    /// The same on any member.
+    pub(crate) async fn submit_after(
+        &self,
+        seen: Option<Position>,
+        command: Command,
+    ) -> Result<(Reply, Option<Position>), CoordinationError> {
+        let asked = self.ask_leader(path::SUBMIT, seen, command.encode(), self.proposer.submit_timeout).await;
+        let Some(answer) = asked.transpose()? else { return self.propose_after(seen, command).await };
+        let reply = Reply::decode(answer.body());
+        let reply = reply.map_err(|error| CoordinationError::OutcomeUnknown { source: Box::new(error) })?;
+        Ok((reply, Position::of_headers(answer.headers())))
+    }
+
+    /// The majority's time in Unix milliseconds, or this member's if that is unknown.
+    fn now_ms(&self) -> u64 {
+        self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
     }
 
     /// The identity of the data.
@@ -269,12 +364,7 @@ impl Allocator for Group {
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
-        match self.ask_leader(path::SUBMIT, command.encode(), self.proposer.submit_timeout).await {
-            Some(answer) => {
-                Reply::decode(&answer?).map_err(|error| CoordinationError::OutcomeUnknown { source: Box::new(error) })
-            }
-            None => self.propose(command).await,
-        }
+        Ok(self.submit_after(None, command).await?.0)
     }
 
     fn known_timeline(&self) -> u64 {
@@ -283,6 +373,26 @@ impl Allocator for Group {
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
         Ok(self.full_status())
+    }
+
+    async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        Ok((self.full_status(), self.condition()))
+    }
+
+    async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        Ok(self.namespace_report(name))
+    }
+
+    async fn export(&self) -> Result<GroupExport, CoordinationError> {
+        let now_ms = self.now_ms();
+        self.state.read(|replica| {
+            let state = replica.state.export(now_ms).map_err(CoordinationError::unavailable)?;
+            if state.time_ms() == 0 {
+                return Err(CoordinationError::unavailable("this member has no data yet"));
+            }
+            let members = replica.membership.nodes().map(|(_, member)| member.address.clone()).collect();
+            Ok(GroupExport { cluster_id: self.cluster.id.to_string(), members, state })
+        })
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {

@@ -11,6 +11,8 @@
 //! The functions that start a group return boxed futures. An `async fn` is compiled by the crate that calls it, which
 //! would add all of openraft to each build of `stint`.
 
+#![warn(missing_docs)]
+
 mod admin_log;
 pub mod audit;
 mod bootstrap;
@@ -32,6 +34,7 @@ pub mod rpc;
 pub mod server;
 pub mod state_machine;
 mod timeline;
+mod trail;
 pub mod transport;
 pub mod types;
 

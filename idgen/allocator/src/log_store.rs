@@ -1,13 +1,14 @@
 //! The Raft log in a redb file: votes, entries, and the snapshot.
 //!
-//! Guarantees: all writes go through one ordered queue to one thread, which commits all waiting writes with one fsync
-//! (group commit). A write is acknowledged only after that fsync. Readers see an entry as soon as it is in the queue.
+//! Guarantees: all writes go through one ordered queue to one thread, which commits all waiting writes together
+//! (group commit). A write is acknowledged only once it is on disk. Readers see an entry as soon as it is in the queue.
 
 mod damage_check;
 mod disk;
 mod health;
 mod job;
 mod original;
+mod receipt;
 mod shared;
 mod view;
 mod writer;
@@ -57,7 +58,7 @@ impl Storage<LogStore> {
     /// # Errors
     /// [`StoreError`]: the log is in use, damaged, of a newer version, of another node, or unreadable.
     pub fn open(dir: &Path, node_id: NodeId, options: &GroupOptions) -> Result<Self, StoreError> {
-        LogStore::start(Disk::open(dir, node_id, &*options.entropy)?, Some(dir), options)
+        LogStore::start(Disk::open(dir, node_id, options)?, Some(dir), options)
     }
 }
 
@@ -131,6 +132,11 @@ impl MemberDisk for LogStore {
     async fn mark_as_original(&self) -> io::Result<()> {
         let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
         tokio::task::spawn_blocking(move || original::mark_as_original(&dir)).await?
+    }
+
+    async fn mark_as_copy(&self) -> io::Result<()> {
+        let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
+        tokio::task::spawn_blocking(move || original::mark_as_copy(&dir)).await?
     }
 
     async fn close(&self) {

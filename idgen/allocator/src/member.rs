@@ -10,14 +10,16 @@ use futures_util::future::{BoxFuture, join_all};
 use http::HeaderMap;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
+use stint_idgen::allocator::ENTRY_VERSION;
 use tokio::sync::{SetOnce, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
 use super::bootstrap::{Decision, decide};
 use super::disk::{Cluster, Identity};
-use super::group::{Group, GroupOptions, OpenError, Storage};
+use super::group::{Group, GroupOptions, OpenError, OtherHistory, Storage};
 use super::network::Peers;
-use super::rpc::{CLUSTER, Caller, ClusterSecret, Hello, Incarnation, Refusal, RefusalKind, SECRET, SENDER, TARGET};
+use super::rpc::{CLUSTER, Caller, ClusterSecret, Hello, Incarnation, Refusal, RefusalKind, SENDER, TARGET};
+use super::trail::Position;
 use super::transport::{Connections, Dial};
 use super::types::{NodeId, TypeConfig};
 use crate::log_store::LogStore;
@@ -124,7 +126,7 @@ impl AllocatorMember {
     }
 
     /// How this node describes itself.
-    pub(super) fn hello(&self) -> Hello {
+    pub(super) fn hello(&self, theirs: Option<Position>) -> Hello {
         let cluster = self.group().map(|group| group.cluster()).or(self.identity.cluster.as_ref());
         let bootstrapping = (cluster.is_none() && self.options.bootstrap).then(|| self.options.peers.clone());
         Hello {
@@ -134,6 +136,14 @@ impl AllocatorMember {
             founders: cluster.and_then(|cluster| cluster.founders.clone()),
             bootstrapping,
             has_pools: true,
+            entry_version: Some(ENTRY_VERSION),
+            clock_ms: Some(self.options.group.clock.unix_ms()),
+            standing: self.group().map(|group| group.standing()).unwrap_or_default(),
+            position: self.group().and_then(|group| group.state().trail().last()),
+            has_other_history: self
+                .group()
+                .zip(theirs)
+                .is_some_and(|(group, theirs)| group.state().trail().contradicts(theirs)),
         }
     }
 
@@ -142,7 +152,7 @@ impl AllocatorMember {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let refuse = |kind, message: String| Err(Refusal::new(kind, message));
         let node_id = self.identity.node_id;
-        if self.options.secret.as_ref().is_some_and(|secret| !secret.is(text(SECRET))) {
+        if self.options.secret.as_ref().is_some_and(|secret| !secret.is_in(headers)) {
             return refuse(RefusalKind::Secret, format!("the cluster secret doesn't match on node {node_id}"));
         }
         if headers.contains_key(TARGET) {
@@ -255,7 +265,12 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
             )));
         }
         let peers = Peers::new(Arc::clone(&self.dialer), self.connections.clone(), self.caller(Some(&cluster)));
-        let group = Arc::new(Group::run(self.storage, peers, options.group.clone()).await?);
+        let group = match Group::run(self.storage, peers, options.group.clone()).await {
+            Err(OpenError::Consensus(why)) if why.is::<OtherHistory>() => {
+                return Err(MemberFailure::Refused(why.to_string()));
+            }
+            group => Arc::new(group?),
+        };
         tracing::info!(node_id = self.member.identity.node_id, cluster = %cluster.id, "started as a cluster member");
         let _ = self.member.group.set(Arc::clone(&group));
         if let Some(done) = joined {
@@ -269,6 +284,7 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
         let why = tokio::select! {
             biased;
             why = group.failed() => why,
+            why = group.watch_members() => why,
             never = first_commit => never,
         };
         Err(MemberFailure::Stopped(why))

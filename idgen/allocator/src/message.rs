@@ -4,7 +4,7 @@
 //! never allocate more than a small multiple of the input's size.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -33,12 +33,60 @@ pub(super) struct SnapshotRequest {
 /// The last entry of a log, if it has any.
 type LastRecord = Option<LogIdRecord>;
 
+/// The answer to a request to append entries. Unlike openraft's, it doesn't repeat what the request says.
 #[derive(Serialize, Deserialize)]
-enum AppendedRecord {
+pub(super) enum Appended {
     Success,
     PartialSuccess(LastRecord),
     Conflict,
     HigherVote(VoteRecord),
+}
+
+/// A request for a vote or a pre-vote.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Candidacy {
+    vote: Vote,
+    last_log_id: Option<LogId>,
+    /// Whether the leader of the term before has asked the candidate to take over.
+    is_transfer: bool,
+}
+
+impl From<AppendResult<TypeConfig>> for Appended {
+    fn from(result: AppendResult<TypeConfig>) -> Self {
+        match result {
+            Ok(_) => Self::Success,
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote((&vote).into()),
+        }
+    }
+}
+
+impl Appended {
+    /// The result of `request`. `None` if this can't be the answer to it: the start of the log conflicts with nothing.
+    pub(super) fn result_of(self, request: &AppendEntriesRequest<TypeConfig>) -> Option<AppendResult<TypeConfig>> {
+        Some(match self {
+            Self::Success => Ok(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)),
+            Self::PartialSuccess(matching) => Ok(matching.map(Into::into)),
+            Self::Conflict => Err(AppendError::Conflict { log_id: request.prev_log_id?, hint: None }),
+            Self::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
+        })
+    }
+}
+
+impl From<VoteRequest<TypeConfig>> for Candidacy {
+    fn from(VoteRequest { vote, last_log_id, leadership_transfer_from }: VoteRequest<TypeConfig>) -> Self {
+        Self { vote, last_log_id, is_transfer: leadership_transfer_from.is_some() }
+    }
+}
+
+impl Candidacy {
+    /// The request to a member whose vote is `own`. openraft wants to know which leader hands over. A term has only
+    /// one, so it is the member's own leader if that leads in the term before the candidate's.
+    pub(super) fn request_to(self, own: Vote) -> VoteRequest<TypeConfig> {
+        let Self { vote, last_log_id, is_transfer } = self;
+        let is_next_term = own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
+        VoteRequest { vote, last_log_id, leadership_transfer_from: (is_transfer && is_next_term).then_some(own) }
+    }
 }
 
 impl Message for AppendEntriesRequest<TypeConfig> {
@@ -60,35 +108,25 @@ impl Message for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-impl Message for AppendEntriesResponse<TypeConfig> {
+impl Message for Appended {
     fn encode(&self) -> Vec<u8> {
-        encode_record(&match self {
-            Self::Success => AppendedRecord::Success,
-            Self::PartialSuccess(matching) => AppendedRecord::PartialSuccess(record(matching.as_ref())),
-            Self::Conflict => AppendedRecord::Conflict,
-            Self::HigherVote(vote) => AppendedRecord::HigherVote(vote.into()),
-        })
+        encode_record(self)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        Ok(match decode_record(bytes)? {
-            AppendedRecord::Success => Self::Success,
-            AppendedRecord::PartialSuccess(matching) => Self::PartialSuccess(matching.map(Into::into)),
-            AppendedRecord::Conflict => Self::Conflict,
-            AppendedRecord::HigherVote(vote) => Self::HigherVote(vote.into()),
-        })
+        decode_record(bytes)
     }
 }
 
-impl Message for VoteRequest<TypeConfig> {
+impl Message for Candidacy {
     fn encode(&self) -> Vec<u8> {
-        let Self { vote, last_log_id, leadership_transfer } = self;
-        encode_record(&(VoteRecord::from(vote), record(last_log_id.as_ref()), leadership_transfer))
+        let Self { vote, last_log_id, is_transfer } = self;
+        encode_record(&(VoteRecord::from(vote), record(last_log_id.as_ref()), is_transfer))
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let (vote, last, leadership_transfer): (VoteRecord, LastRecord, bool) = decode_record(bytes)?;
-        Ok(Self { vote: vote.into(), last_log_id: last.map(Into::into), leadership_transfer })
+        let (vote, last, is_transfer): (VoteRecord, LastRecord, bool) = decode_record(bytes)?;
+        Ok(Self { vote: vote.into(), last_log_id: last.map(Into::into), is_transfer })
     }
 }
 

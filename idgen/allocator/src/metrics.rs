@@ -58,6 +58,17 @@ pub struct PoolMetrics {
     pub blocked: GaugePer<NamespaceName>,
 }
 
+/// Metrics of the clocks and the paused namespaces, as one member knows them.
+#[derive(Clone, Debug)]
+pub struct ConditionMetrics {
+    /// How far this member's clock is ahead of the majority's, in seconds.
+    pub clock_offset: Gauge,
+    /// How far the group's time is ahead of the majority's clocks, in seconds.
+    pub time_ahead: Gauge,
+    /// The number of paused namespaces.
+    pub paused: Gauge,
+}
+
 /// A gauge for each member, namespace or pool, which is registered when it is first used.
 #[derive(Clone)]
 pub struct GaugePer<K> {

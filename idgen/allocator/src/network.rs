@@ -9,27 +9,30 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http::HeaderMap;
+use http::{HeaderMap, Response};
 use openraft::alias::VoteOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 
 use super::channel::{CallError, Channel};
-use super::message::{Message, SnapshotRequest};
-use super::rpc::{Caller, Hello, Incarnation, JoinRequest, path};
+use super::message::{Appended, Candidacy, Message, SnapshotRequest};
+use super::rpc::{CONFIRMED, Caller, Hello, Incarnation, JoinRequest, path, put};
+use super::trail::Position;
 use super::transport::{Connection, Connections, Dial};
-use super::types::{Member, NodeId, Snapshot, TypeConfig};
+use super::types::{LogId, Member, NodeId, Snapshot, TypeConfig};
+use crate::ports::coordination::ClusterStatus;
 
 /// How long a follower may take to write entries to its disk. This is less than the shortest election timeout.
 const APPEND_TIMEOUT: Duration = Duration::from_millis(140);
-/// How long a node may take to say who it is.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a node may take to say who it is, or to send the status.
+const QUESTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node may take to join.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -47,6 +50,8 @@ struct Shared {
     channels: Mutex<BTreeMap<String, Channel>>,
     /// The last refusal of each member, so that it is logged only once.
     refusals: Mutex<BTreeMap<NodeId, String>>,
+    /// For each member, the last term in which it confirmed entries to this one, and the last of these entries.
+    confirmed: Mutex<BTreeMap<NodeId, (u64, Option<LogId>)>>,
 }
 
 /// The connection to one member.
@@ -79,7 +84,7 @@ impl Peers {
     /// Connects to members with `dialer`, and calls them as `caller`.
     pub(crate) fn new(dialer: Arc<dyn Dial>, connections: Connections, caller: Caller) -> Self {
         let (channels, refusals) = (Mutex::default(), Mutex::default());
-        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals }))
+        Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed: Mutex::default() }))
     }
 
     /// The connection to a member.
@@ -92,8 +97,29 @@ impl Peers {
     /// Asks the node at `address` for its identity. The request names no sender, so that members also answer nodes that
     /// they would refuse otherwise.
     pub(crate) async fn hello(&self, address: &str) -> Result<Hello, CallError> {
-        let headers = Caller { secret: self.0.caller.secret.clone(), ..Caller::default() }.headers(None);
-        let answer = self.channel(address).call(path::HELLO, headers, Bytes::new(), HELLO_TIMEOUT).await?;
+        self.hello_at(address, None).await
+    }
+
+    /// The same, and whether it has applied another entry than `own`.
+    pub(crate) async fn hello_at(&self, address: &str, own: Option<Position>) -> Result<Hello, CallError> {
+        let caller = Caller { secret: self.0.caller.secret.clone(), ..Caller::default() };
+        let own = serde_json::to_vec(&own).expect("a value in memory always has a JSON form");
+        self.ask(address, path::HELLO, &caller, own.into()).await
+    }
+
+    /// Asks the member at `address` for the status. The request names no sender, so it is passed on to the leader.
+    pub(crate) async fn status(&self, address: &str) -> Result<ClusterStatus, CallError> {
+        self.ask(address, path::STATUS, &Caller { member: None, ..self.0.caller.clone() }, Bytes::new()).await
+    }
+
+    async fn ask<A: DeserializeOwned>(
+        &self,
+        address: &str,
+        path: &'static str,
+        caller: &Caller,
+        body: Bytes,
+    ) -> Result<A, CallError> {
+        let answer = self.channel(address).call(path, caller.headers(None), body, QUESTION_TIMEOUT).await?;
         serde_json::from_slice(answer.body())
             .map_err(|error| CallError::Answer { address: address.to_owned(), problem: error.to_string() })
     }
@@ -130,9 +156,34 @@ impl Peers {
 impl Peer {
     /// Calls the member.
     pub(crate) async fn call(&self, path: &'static str, body: Vec<u8>, within: Duration) -> Result<Bytes, CallError> {
-        let answer = self.channel.call(path, self.headers.clone(), body.into(), within).await;
+        Ok(self.call_with(path, HeaderMap::new(), body, within).await?.into_body())
+    }
+
+    /// The same with more headers.
+    pub(crate) async fn call_with(
+        &self,
+        path: &'static str,
+        more: HeaderMap,
+        body: Vec<u8>,
+        within: Duration,
+    ) -> Result<Response<Bytes>, CallError> {
+        let mut headers = self.headers.clone();
+        headers.extend(more);
+        let answer = self.channel.call(path, headers, body.into(), within).await;
         self.peers.log_refusal(self.node_id, &answer);
-        Ok(answer?.into_body())
+        answer
+    }
+
+    /// Whether the member has confirmed the entry before those of `request`, in the same term.
+    fn has_confirmed(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
+        let confirmed = self.peers.0.confirmed.lock().get(&self.node_id).copied();
+        confirmed.is_some_and(|(term, last)| term == request.vote.leader_id.term && request.prev_log_id <= last)
+    }
+
+    fn note_result(&self, term: u64, result: &AppendResult<TypeConfig>) {
+        let mut all = self.peers.0.confirmed.lock();
+        let confirmed = all.entry(self.node_id).or_default();
+        *confirmed = result.as_ref().map_or((term, None), |last| (term, *last).max(*confirmed));
     }
 
     async fn raft<Q: Message, A: Message>(
@@ -141,8 +192,7 @@ impl Peer {
         request: &Q,
         within: Duration,
     ) -> Result<A, RPCError<TypeConfig>> {
-        let answer = self.call(path, request.encode(), within).await.map_err(|error| rpc_error(&error))?;
-        A::decode(&answer).map_err(|error| NetworkError::new(&error).into())
+        decoded(self.call_with(path, HeaderMap::new(), request.encode(), within).await)
     }
 }
 
@@ -161,10 +211,18 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         // A heartbeat doesn't wait for the disk.
         let deadline = if request.entries.is_empty() { option.hard_ttl() } else { APPEND_TIMEOUT };
-        self.raft(path::APPEND, &request, deadline).await
+        let mut headers = HeaderMap::new();
+        if self.has_confirmed(&request) {
+            put(&mut headers, CONFIRMED, "1");
+        }
+        let appended: Appended = decoded(self.call_with(path::APPEND, headers, request.encode(), deadline).await)?;
+        let result = appended.result_of(&request);
+        let result = result.ok_or_else(|| NetworkError::from_string("the answer doesn't fit the request"))?;
+        self.note_result(request.vote.leader_id.term, &result);
+        Ok(result)
     }
 
     async fn vote(
@@ -172,7 +230,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.raft(path::VOTE, &request, option.soft_ttl()).await
+        self.raft(path::VOTE, &Candidacy::from(request), option.soft_ttl()).await
     }
 
     // openraft's default grants every pre-vote, so a node that is cut off could raise the term.
@@ -181,7 +239,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.raft(path::PRE_VOTE, &request, option.soft_ttl()).await
+        self.raft(path::PRE_VOTE, &Candidacy::from(request), option.soft_ttl()).await
     }
 
     async fn full_snapshot(
@@ -209,10 +267,16 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     }
 }
 
+fn decoded<A: Message>(answer: Result<Response<Bytes>, CallError>) -> Result<A, RPCError<TypeConfig>> {
+    A::decode(answer.map_err(|error| rpc_error(&error))?.body()).map_err(|error| NetworkError::new(&error).into())
+}
+
 /// openraft pauses calls to a member that is unreachable or refuses them. It repeats a lost call immediately.
 fn rpc_error(error: &CallError) -> RPCError<TypeConfig> {
     match error {
-        CallError::Dial { .. } | CallError::Refused { .. } => Unreachable::new(error).into(),
+        CallError::Dial { .. } | CallError::Refused { .. } | CallError::NoSuchCall { .. } => {
+            Unreachable::new(error).into()
+        }
         CallError::Broken { .. } | CallError::Silent { .. } | CallError::Answer { .. } => {
             NetworkError::new(error).into()
         }

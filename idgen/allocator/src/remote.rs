@@ -2,29 +2,37 @@
 //! most. Members don't repeat calls.
 //!
 //! Guarantees: the result is "unknown" whenever one of the attempts may have had an effect. After its first contact
-//! with a cluster, the client accepts no other cluster.
+//! with a cluster, the client accepts no other cluster. It tells the group the last entry that it has seen, so that the
+//! group notices a rollback.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+mod roster;
+
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
+use self::roster::Roster;
 use super::audit;
 use super::channel::{CallError, Channel};
 use super::codec::{decode_record, encode_record};
 use super::rpc::{
-    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, LEADER, OriginRequest, RefusalKind, StatusOfPools, TIMELINE, path,
+    CHANGE_TIMEOUT, CLUSTER, Caller, ClusterSecret, Hello, LEADER, OriginRequest, RefusalKind, StatusExtras, TIMELINE,
+    VOTERS, path,
 };
+use super::trail::Position;
 use super::transport::{Connections, Dial};
 use crate::ports::coordination::{
-    Allocator, AuditStream, Availability, ClusterStatus, CoordinationError, MemberChange, MemberError,
+    Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, MemberChange,
+    MemberError, NamespaceReport, namespace_in_status,
 };
 use crate::ports::error_chain::Chain;
 
@@ -55,9 +63,9 @@ pub struct RemoteOptions {
 /// A client of the allocators.
 #[derive(Debug)]
 pub struct RemoteAllocator {
-    channels: Vec<Channel>,
-    /// The index of the member that is asked first.
-    preferred: AtomicUsize,
+    roster: Mutex<Roster>,
+    /// The last entry of the group's log that a leader has named.
+    seen: Mutex<Option<Position>>,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
     /// The highest timeline in any answer.
@@ -97,14 +105,13 @@ impl From<NoAnswer> for CoordinationError {
 impl RemoteAllocator {
     /// A client for the allocators at these addresses. It doesn't connect yet.
     pub fn new(options: RemoteOptions, dialer: &Arc<dyn Dial>, connections: &Connections) -> Self {
-        let channel = |address: &String| Channel::new(address, Arc::clone(dialer), connections.clone());
         let cluster_id = OnceLock::new();
         if let Some(expected) = options.cluster_id {
             let _ = cluster_id.set(expected.into());
         }
         Self {
-            channels: options.addresses.iter().map(channel).collect(),
-            preferred: AtomicUsize::new(0),
+            roster: Mutex::new(Roster::new(&options.addresses, Arc::clone(dialer), connections.clone())),
+            seen: Mutex::new(None),
             secret: options.secret,
             cluster_id,
             timeline: AtomicU64::new(0),
@@ -114,6 +121,7 @@ impl RemoteAllocator {
     }
 
     /// Checks the allocators once a second; never returns. Logs when they become unavailable and when they recover.
+    /// This is also how the client learns of new members.
     pub async fn watch(&self) {
         let mut answered = None;
         loop {
@@ -142,7 +150,10 @@ impl RemoteAllocator {
         };
         match asked.await {
             Ok(Some(_)) => Ok(()),
-            Ok(None) => Err("the allocator has no leader: no new IDs".to_owned()),
+            Ok(None) => {
+                self.roster.lock().prefer_next();
+                Err("the allocator has no leader: no new IDs".to_owned())
+            }
             Err(error) => Err(Chain(&error).to_string()),
         }
     }
@@ -153,11 +164,18 @@ impl RemoteAllocator {
         let (mut best_error, mut may_have_worked) = (None, false);
         loop {
             let mut all_misconfigured = true;
-            for (at, channel) in self.by_preference() {
-                let error = match channel.call(path, self.headers(), body.clone(), ATTEMPT_TIMEOUT).await {
+            let channels = self.roster.lock().by_preference();
+            for channel in channels {
+                let (mut headers, seen) = (self.headers(), *self.seen.lock());
+                Position::put_into(seen, &mut headers);
+                let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
+                    Err(error @ CallError::NoSuchCall { .. }) if path == path::NAMESPACE => {
+                        return Err(NoAnswer { error: error.into(), may_have_worked });
+                    }
                     Ok(answer) => {
-                        self.preferred.store(at, Ordering::Relaxed);
-                        return self.accept(answer).map_err(|error| NoAnswer { error, may_have_worked });
+                        return self
+                            .accept(&channel, seen, answer)
+                            .map_err(|error| NoAnswer { error, may_have_worked });
                     }
                     Err(error) => error,
                 };
@@ -178,19 +196,12 @@ impl RemoteAllocator {
         }
     }
 
-    /// Every member once, starting with the preferred one.
-    fn by_preference(&self) -> impl Iterator<Item = (usize, &Channel)> {
-        let first = self.preferred.load(Ordering::Relaxed);
-        let all = self.channels.iter().enumerate();
-        all.clone().skip(first).chain(all.take(first))
-    }
-
     fn headers(&self) -> HeaderMap {
         Caller { secret: self.secret.clone(), cluster_id: self.cluster_id.get().cloned(), member: None }.headers(None)
     }
 
-    /// Checks that an answer is from the known cluster. The next call goes to the leader, if its address is configured.
-    fn accept(&self, answer: Response<Bytes>) -> Result<Bytes, RemoteError> {
+    /// Checks that an answer is from the known cluster, and learns from its headers. The call had the position `sent`.
+    fn accept(&self, from: &Channel, sent: Option<Position>, answer: Response<Bytes>) -> Result<Bytes, RemoteError> {
         let header = |name: &'static str| answer.headers().get(name).and_then(|value| value.to_str().ok());
         if let Some(found) = header(CLUSTER) {
             let expected = self.cluster_id.get_or_init(|| found.into());
@@ -201,10 +212,16 @@ impl RemoteAllocator {
         if let Some(timeline) = header(TIMELINE).and_then(|timeline| timeline.parse().ok()) {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
-        let leads = |channel: &Channel| header(LEADER) == Some(channel.address());
-        if let Some(at) = self.channels.iter().position(leads) {
-            self.preferred.store(at, Ordering::Relaxed);
+        if let position @ Some(_) = Position::of_headers(answer.headers()) {
+            // The leader has dealt with the position that was sent. So after a rollback, a lower one replaces it.
+            let mut seen = self.seen.lock();
+            *seen = if *seen == sent { position } else { position.max(*seen) };
         }
+        let mut roster = self.roster.lock();
+        if let Some(voters) = header(VOTERS) {
+            roster.learn(voters.split(','));
+        }
+        roster.prefer(from.address(), header(LEADER));
         Ok(answer.into_body())
     }
 }
@@ -230,9 +247,43 @@ impl Allocator for RemoteAllocator {
         serde_json::from_slice(&answer).map_err(unreadable)
     }
 
+    async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        let StatusExtras { condition, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
+        Ok((serde_json::from_slice(&answer).map_err(unreadable)?, condition))
+    }
+
+    async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        match self.ask(path::NAMESPACE, encoded(name), self.patience.min(STATUS_PATIENCE)).await {
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
+                namespace_in_status(self, name).await
+            }
+            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        }
+    }
+
+    async fn export(&self) -> Result<GroupExport, CoordinationError> {
+        decode_record(&self.ask(path::EXPORT, Bytes::new(), self.patience).await?).map_err(unreadable)
+    }
+
+    async fn still_running(&self, export: &GroupExport) -> Vec<String> {
+        let asked = export.members.iter().map(|address| async move {
+            let channel = self.roster.lock().channel(address);
+            let headers = Caller { secret: self.secret.clone(), ..Caller::default() }.headers(None);
+            let runs = match channel.call(path::HELLO, headers, Bytes::new(), STATUS_PATIENCE).await {
+                Ok(answer) => serde_json::from_slice::<Hello>(answer.body())
+                    .is_ok_and(|hello| hello.cluster_id.as_ref() == Some(&export.cluster_id)),
+                // An allocator with another secret doesn't say which group it belongs to.
+                Err(error) => error.refusal().is_some(),
+            };
+            runs.then(|| address.clone())
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
         let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
-        let StatusOfPools { worker_pools } = serde_json::from_slice(&answer).map_err(unreadable)?;
+        let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
         Ok(worker_pools.unwrap_or_default())
     }
 
@@ -246,7 +297,7 @@ impl Allocator for RemoteAllocator {
         // Finds a member that has the first records. All later ones must come from the same member, because members
         // keep different records.
         self.ask(path::AUDIT, encoded(&after), ATTEMPT_TIMEOUT).await?;
-        let channel = self.channels[self.preferred.load(Ordering::Relaxed)].clone();
+        let channel = self.roster.lock().preferred();
         let (headers, patience) = (self.headers(), self.patience);
         Ok(audit::records(after, follow, move |after| {
             let (channel, headers) = (channel.clone(), headers.clone());
@@ -267,8 +318,8 @@ impl Allocator for RemoteAllocator {
             if let Err(NoAnswer { error, .. }) = self.ask(path::LEADER, Bytes::new(), CHANGE_PATIENCE).await {
                 return Err(CoordinationError::from(NoAnswer { error, may_have_worked }).into());
             }
-            let at = self.preferred.load(Ordering::Relaxed);
-            let answer = self.channels[at].call(path::MEMBERS, self.headers(), request.clone(), CHANGE_TIMEOUT).await;
+            let channel = self.roster.lock().preferred();
+            let answer = channel.call(path::MEMBERS, self.headers(), request.clone(), CHANGE_TIMEOUT).await;
             let Err(error) = answer else { return Ok(()) };
             may_have_worked |= !error.is_without_effect();
             let is_last = began.elapsed() >= CHANGE_PATIENCE || (may_have_worked && !is_repeatable);
@@ -285,8 +336,7 @@ impl Allocator for RemoteAllocator {
                 }
                 _ => {}
             }
-            // Another member may be able to reach the leader.
-            self.preferred.store((at + 1) % self.channels.len(), Ordering::Relaxed);
+            self.roster.lock().prefer_next();
             sleep(PAUSE).await;
         }
     }
@@ -310,7 +360,7 @@ fn detail(error: &CallError) -> u8 {
         CallError::Dial { .. } | CallError::Broken { .. } => 1,
         CallError::Refused { refusal, .. } if refusal.kind == RefusalKind::Empty => 1,
         CallError::Refused { refusal, .. } if refusal.kind.is_about_identity() => 3,
-        CallError::Refused { .. } | CallError::Answer { .. } => 2,
+        CallError::Refused { .. } | CallError::NoSuchCall { .. } | CallError::Answer { .. } => 2,
     }
 }
 

@@ -10,10 +10,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{NamespaceName, WorkerPools};
 
+use super::trail::Position;
 use super::types::{Member, NodeId};
+use crate::ports::coordination::Condition;
 
 pub use caller::ClusterSecret;
-pub(crate) use caller::{CLUSTER, Caller, Incarnation, LEADER, SECRET, SENDER, TARGET, TIMELINE, put};
+pub(crate) use caller::{CLUSTER, CONFIRMED, Caller, Incarnation, LEADER, SENDER, TARGET, TIMELINE, VOTERS, put};
 pub(crate) use refusal::{REFUSED, Refusal, RefusalKind};
 
 /// The paths of all calls.
@@ -31,6 +33,8 @@ pub(crate) mod path {
     pub(crate) const MEMBERS: &str = "/allocator/members";
     pub(crate) const ORIGIN: &str = "/allocator/origin";
     pub(crate) const AUDIT: &str = "/allocator/audit";
+    pub(crate) const NAMESPACE: &str = "/allocator/namespace";
+    pub(crate) const EXPORT: &str = "/allocator/export";
 }
 
 /// The largest command or question, in bytes.
@@ -54,13 +58,56 @@ pub(crate) struct Hello {
     /// Whether its version can read the commands for pools of worker IDs.
     #[serde(default)]
     pub(crate) has_pools: bool,
+    /// The newest log entries that it can read. Versions before 7 don't say.
+    pub(crate) entry_version: Option<u8>,
+    /// Its wall clock, in Unix milliseconds. Older versions don't say.
+    pub(crate) clock_ms: Option<u64>,
+    #[serde(default)]
+    pub(crate) standing: Standing,
+    /// Its last applied entry.
+    pub(crate) position: Option<Position>,
+    /// Whether it has applied another entry than the one that the request names.
+    #[serde(default)]
+    pub(crate) has_other_history: bool,
+}
+
+/// Whether a member's data counts. `group::recovery` has the rules.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Standing {
+    /// Nothing is known to be missing from it.
+    #[default]
+    Whole,
+    /// It may lack what the member has confirmed, so the member takes no part in Raft.
+    Waiting { own: LogEnd },
+    /// The other members have all that it lacks, and the member receives it.
+    CatchingUp { goal: LogEnd },
+    /// All members continue from the best log that they have, and skip the IDs that it may lack.
+    Restoring { own: LogEnd, goal: LogEnd },
+}
+
+/// How far a member has got.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogEnd {
+    /// The term of its vote.
+    pub(crate) term: u64,
+    /// The term and the index of its last entry.
+    pub(crate) last: Option<(u64, u64)>,
+}
+
+impl Hello {
+    /// Whether the node can read log entries of this version, from 6 on.
+    pub(crate) fn reads(&self, entry_version: u8) -> bool {
+        self.entry_version.or(self.has_pools.then_some(6)) >= Some(entry_version)
+    }
 }
 
 /// What the answer to [`path::STATUS`] has besides the fields of `ClusterStatus`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct StatusOfPools {
+pub(crate) struct StatusExtras {
     /// Members of older versions have none.
     pub(crate) worker_pools: Option<WorkerPools>,
+    #[serde(default)]
+    pub(crate) condition: Condition,
 }
 
 /// Asks an empty node to join a cluster.

@@ -14,10 +14,11 @@ use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::allocator::State;
 
 use super::audit::AuditLog;
+use super::trail::{Position, Trail};
 use super::types::{Applied, Entry, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The handle of a running member.
@@ -40,6 +41,7 @@ pub trait SnapshotStore: Debug + Send + Sync + 'static {
 pub struct StateMachine {
     replica: Arc<Mutex<Replica>>,
     audit: Arc<AuditLog>,
+    trail: Arc<Mutex<Trail>>,
     snapshots: Arc<dyn SnapshotStore>,
 }
 
@@ -75,7 +77,20 @@ impl StateMachine {
             None => Replica::default(),
         };
         let audit = Arc::new(AuditLog::resume(&replica.state));
-        Ok(Self { replica: Arc::new(Mutex::new(replica)), audit, snapshots })
+        let machine = Self { replica: Arc::new(Mutex::new(replica)), audit, trail: Arc::default(), snapshots };
+        machine.extend_trail();
+        Ok(machine)
+    }
+
+    /// The last entries that this member has applied.
+    pub(crate) fn trail(&self) -> MutexGuard<'_, Trail> {
+        self.trail.lock()
+    }
+
+    fn extend_trail(&self) {
+        if let Some(position) = self.read(|replica| Some(Position::after(replica.last_applied?, &replica.state))) {
+            self.trail().push(position);
+        }
     }
 
     /// The audit of the entries that this member has applied.
@@ -138,6 +153,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let applied = self.replica.lock().apply(entry, &self.audit);
+            self.extend_trail();
             if let Some(responder) = responder {
                 responder.send(applied);
             }
@@ -159,6 +175,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.snapshots.save(meta, state).await?;
         self.audit.skip_to(&replica.state);
         *self.replica.lock() = replica;
+        self.extend_trail();
         Ok(())
     }
 

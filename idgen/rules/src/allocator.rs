@@ -4,6 +4,7 @@
 
 mod audit;
 mod command;
+mod export;
 mod name;
 mod namespace;
 mod origin;
@@ -13,7 +14,8 @@ mod state;
 mod wire;
 
 pub use audit::{AuditEvent, AuditRecord, Auditor};
-pub use command::{Command, HolderId, PoolAction, Stamped};
+pub use command::{Command, ENTRY_VERSION, HolderId, Loss, PoolAction, Stamped};
+pub use export::{Export, ImportStep};
 pub use name::{NamespaceName, NamespaceNameError};
 pub use namespace::NamespaceSpec;
 pub use origin::{GrantFate, GrantRecord, IdOrigin};

@@ -16,6 +16,8 @@
 //! - [`snowflake`]: the layout of Snowflake IDs, their epoch, and ranges of worker IDs
 //! - `permutation`: FF1 encryption, which hides the order of link keys in their codes
 
+#![warn(missing_docs)]
+
 pub mod allocator;
 pub mod base62;
 pub mod code_key;

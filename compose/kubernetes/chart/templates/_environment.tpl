@@ -37,6 +37,7 @@
       {{- end }}
   {{- end }}
 {{ include "stint.fromSecret" (list $root "STINT_CLUSTER_SECRET" false) }}
+{{ include "stint.fromSecret" (list $root "STINT_CLUSTER__PREVIOUS_SECRET" true) }}
 {{- end }}
 
 {{/* DATABASE_URL. Takes the chart's context, and the key of the address in its Secret. */}}

@@ -29,6 +29,11 @@ fn empty(node_id: NodeId) -> Hello {
         founders: None,
         bootstrapping,
         has_pools: true,
+        entry_version: None,
+        clock_ms: None,
+        standing: crate::rpc::Standing::Whole,
+        position: None,
+        has_other_history: false,
     }
 }
 

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::{HeaderMap, Response};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, RaftMetrics};
 use tokio::time::{Instant, sleep};
@@ -14,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::super::channel::CallError;
 use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
+use crate::trail::Position;
 
 /// After this time without contact to a leader, there is none. It is the time of twenty heartbeats, and longer than any
 /// election.
@@ -43,6 +45,12 @@ impl Group {
         Some((leader, member))
     }
 
+    /// The addresses of the voters, if this member has contact with a leader. Otherwise they may be out of date.
+    pub(crate) fn current_addresses(&self) -> Option<Vec<String>> {
+        self.leader()?;
+        self.voters().into_iter().map(|voter| Some(self.member(voter)?.address)).collect()
+    }
+
     /// Waits until this member can act as the leader, or knows another leader. Gives up after `within`.
     pub(crate) async fn await_leader(&self, within: Duration) {
         let began = Instant::now();
@@ -57,14 +65,17 @@ impl Group {
     pub(super) async fn ask_leader(
         &self,
         path: &'static str,
+        seen: Option<Position>,
         body: Vec<u8>,
         within: Duration,
-    ) -> Option<Result<Bytes, CallError>> {
+    ) -> Option<Result<Response<Bytes>, CallError>> {
         let (leader, member) = self.other_leader()?;
+        let mut headers = HeaderMap::new();
+        Position::put_into(seen, &mut headers);
         let (peer, began) = (self.peers.peer(leader, &member), Instant::now());
         Some(tokio::select! {
             biased;
-            answer = peer.call(path, body, within) => answer,
+            answer = peer.call_with(path, headers, body, within) => answer,
             () = self.leader_replaced(leader) => {
                 Err(CallError::Silent { address: member.address.clone(), waited: began.elapsed() })
             }

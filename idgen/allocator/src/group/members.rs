@@ -178,7 +178,7 @@ impl Group {
         }
     }
 
-    fn member(&self, node_id: NodeId) -> Option<Member> {
+    pub(super) fn member(&self, node_id: NodeId) -> Option<Member> {
         self.raft.metrics().borrow_watched().membership_config.membership().get_node(&node_id).cloned()
     }
 }

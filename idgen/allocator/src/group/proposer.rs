@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 use std::mem;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, Pace, Reply, Stamped, Stamper};
+use stint_idgen::allocator::{Command, Loss, Pace, Reply, Stamped};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
@@ -33,9 +33,11 @@ use super::super::options::GroupOptions;
 use super::super::rpc::MAX_REQUEST;
 use super::super::state_machine::{Raft, StateMachine};
 use super::super::types::{CommittedLeaderId, MAX_COMMANDS, NodeId, Proposal, TypeConfig};
+use super::stamps::Stamps;
+use super::survey::Survey;
 use crate::metrics::MemberMetrics;
 use crate::ports::clock::Clock;
-use crate::ports::coordination::CoordinationError;
+use crate::ports::coordination::{Condition, CoordinationError};
 
 /// The most bytes of commands in an entry. This is the size of the largest single command, so the size limits of
 /// messages also hold for entries with many commands.
@@ -43,13 +45,6 @@ const MAX_BYTES: usize = MAX_REQUEST;
 
 /// How long a single write may take before new commands are refused without being proposed.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
-
-/// The term in which this member leads, and the stamps of that term.
-#[derive(Debug)]
-struct Leadership {
-    term: u64,
-    stamper: Stamper,
-}
 
 /// What went wrong with a command.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -62,6 +57,8 @@ pub(super) enum ProposalError {
     Disk(String),
     #[error("the disk has not answered for {} ms", .0.as_millis())]
     Stalled(Duration),
+    #[error("too few members have said what their clocks show")]
+    NoTime,
     #[error("this member has stopped")]
     Stopped,
     #[error("the entry was discarded when the leader changed")]
@@ -102,6 +99,9 @@ pub(super) struct Proposer {
     first_leader: OnceLock<u64>,
     /// Whether the data is known to be an older copy.
     restored: bool,
+    /// While all members continue from older copies: a term that is later than all entries in these copies.
+    restoring_since: Mutex<Option<u64>>,
+    survey: Arc<Survey>,
     clock: Arc<dyn Clock>,
     metrics: Option<MemberMetrics>,
     /// How long a command may take. After the same time, an entry no longer holds up the next ones.
@@ -111,11 +111,9 @@ pub(super) struct Proposer {
     is_late: AtomicBool,
     /// Whether the disk did not answer when the last command arrived.
     is_stalled: AtomicBool,
-    leadership: Mutex<Option<Leadership>>,
+    pub(super) stamps: Stamps,
     /// The last term in which this member led, and how many IDs the namespaces may still grant in it.
     pace: Mutex<Option<(u64, Pace)>>,
-    /// How many stamps were held back because the wall clock had jumped ahead.
-    stamps_refused: AtomicU64,
     queue: Mutex<Queue>,
     tasks: TaskTracker,
 }
@@ -164,13 +162,16 @@ impl Proposer {
         raft: Raft,
         state: StateMachine,
         disk: Arc<dyn MemberDisk>,
+        survey: Arc<Survey>,
         had_log: bool,
         options: &GroupOptions,
     ) -> Self {
         Self {
             raft,
             state,
-            restored: options.restored || disk.is_copy(),
+            restored: options.restored,
+            restoring_since: Mutex::new(None),
+            survey,
             disk,
             had_log,
             first_leader: OnceLock::new(),
@@ -179,9 +180,8 @@ impl Proposer {
             submit_timeout: options.submit_timeout,
             is_late: AtomicBool::new(false),
             is_stalled: AtomicBool::new(false),
-            leadership: Mutex::new(None),
+            stamps: Stamps::new(Arc::clone(&options.clock)),
             pace: Mutex::new(None),
-            stamps_refused: AtomicU64::new(0),
             queue: Mutex::default(),
             tasks: TaskTracker::new(),
         }
@@ -278,14 +278,17 @@ impl Proposer {
     /// Commits commands. Returns the replies in the same order.
     async fn commit(&self, mut commands: Vec<Command>) -> Result<Vec<Reply>, Failure> {
         self.note_leader(self.check_leading()?);
-        if self.may_lack_grants() {
-            let skip = if self.restored { Command::Restore } else { Command::SkipAhead { restored: false } };
-            self.append(self.stamp()?, vec![skip]).await?;
-            if self.restored {
-                tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
-            }
+        if self.survey.time().is_none() {
+            self.survey.ask().await;
         }
-        let (term, at_ms) = self.stamp()?;
+        if self.must_restore() {
+            let skip = self.skip_for(Loss::Copy).await;
+            self.append(self.stamp(false)?, vec![skip]).await?;
+            tracing::warn!("the allocator's data is a restored copy: IDs and codes skip far ahead");
+        } else if self.may_lack_grants() {
+            self.append(self.stamp(false)?, vec![Command::SkipAhead { restored: false }]).await?;
+        }
+        let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
         let held_back = self.hold_back(term, &mut commands);
         let replies = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
         let mut replies = replies.into_iter();
@@ -314,6 +317,36 @@ impl Proposer {
     /// Records the term of a leader: this member, or the one that contacted it. Only the first one counts.
     pub(super) fn note_leader(&self, term: u64) {
         self.first_leader.get_or_init(|| term);
+    }
+
+    /// Makes the first command after `term` a restore, or with `None`, ends that.
+    pub(super) fn restore_after(&self, term: Option<u64>) {
+        *self.restoring_since.lock() = term;
+    }
+
+    fn must_restore(&self) -> bool {
+        let last_commands = self.state.read(|replica| replica.last_commands);
+        let is_restoring = self.restoring_since.lock().is_some_and(|term| last_commands <= Some(term));
+        is_restoring || (self.restored && self.may_lack_grants())
+    }
+
+    /// The command that skips the IDs of a loss.
+    pub(super) async fn skip_for(&self, loss: Loss) -> Command {
+        self.survey.ask().await;
+        let last_ms = self.state.read(|replica| replica.state.clock_ms());
+        let time = self.survey.time().filter(|time| time.is_agreed);
+        let knows_age = time.is_some_and(|time| last_ms <= time.unix_ms + Condition::CLOCK_TOLERANCE_MS);
+        let loss = match loss {
+            _ if knows_age => loss,
+            Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
+            Loss::Copy | Loss::Unknown => Loss::Unknown,
+        };
+        // A skip can't wait for a member that is down. If that one is older, it needs an upgrade to catch up.
+        match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
+            (false, _) => Command::Recover(loss),
+            (true, Loss::Copy) => Command::Restore,
+            (true, _) => Command::Repair,
+        }
     }
 
     /// Whether grants may be missing from the log, because all members were down and may have been restored with older
@@ -382,29 +415,15 @@ impl Proposer {
     }
 
     /// Returns a new stamp, and the term in which it is valid: the one in which this member leads.
-    fn stamp(&self) -> Result<(u64, u64), Failure> {
+    /// For a reset of the time, it doesn't depend on earlier stamps.
+    fn stamp(&self, is_reset: bool) -> Result<(u64, u64), Failure> {
         let term = self.check_leading()?;
-        let mut leadership = self.leadership.lock();
-        let current = match leadership.take() {
-            Some(current) if current.term >= term => current,
-            _ => Leadership { term, stamper: Stamper::new(self.state.read(|replica| replica.state.clock_ms())) },
-        };
-        let Leadership { term, stamper } = leadership.insert(current);
-        let before = stamper.refused();
-        let at_ms = stamper.stamp(self.clock.unix_ms(), self.clock.monotonic());
-        self.stamps_refused.fetch_add(stamper.refused() - before, Ordering::Relaxed);
-        if before == 0 && stamper.refused() > 0 {
-            tracing::error!(
-                at_ms,
-                "the wall clock jumped ahead: timestamps follow the monotonic clock until it is correct again"
-            );
+        let time = self.survey.time().ok_or(Failure::NotAppended(ProposalError::NoTime))?;
+        if is_reset {
+            self.stamps.reset();
+            return Ok((term, time.unix_ms));
         }
-        Ok((*term, at_ms))
-    }
-
-    /// How many stamps were held back because the wall clock had jumped ahead.
-    pub(super) fn stamps_refused(&self) -> u64 {
-        self.stamps_refused.load(Ordering::Relaxed)
+        Ok((term, self.stamps.next(term, time, self.state.read(|replica| replica.state.clock_ms()))))
     }
 
     /// Answers all waiting commands, and waits for the entry in progress. Called after openraft has stopped.

@@ -41,7 +41,7 @@ impl Group {
 
     /// The sets of voters. While a change is in progress there are two: each needs a majority, and the second one will
     /// remain.
-    fn voter_sets(&self) -> Vec<BTreeSet<NodeId>> {
+    pub(super) fn voter_sets(&self) -> Vec<BTreeSet<NodeId>> {
         self.raft.metrics().borrow_watched().membership_config.membership().get_joint_config().clone()
     }
 
@@ -107,11 +107,10 @@ impl Group {
         }
     }
 
-    /// This member, and the members that have answered it since `asked`.
+    /// This member, and the members that have answered it since `asked` and take entries.
     fn answering(&self, asked: Instant) -> BTreeSet<NodeId> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let others = metrics.heartbeat.iter().flat_map(|heard| heard.keys().copied());
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        let others = metrics.heartbeat.iter().flat_map(|heard| heard.keys().copied()).filter(|it| self.counts(*it));
         let heard = others.filter(|member| silence(&metrics, *member).is_some_and(|silence| silence < asked.elapsed()));
         heard.chain([self.identity.node_id]).collect()
     }

@@ -1,5 +1,6 @@
 //! Updates a member's metrics once a second.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::ServerState;
@@ -8,7 +9,7 @@ use tokio::time::interval;
 
 use super::Group;
 use super::leader::silence;
-use crate::metrics::{MemberMetrics, PoolMetrics};
+use crate::metrics::{ConditionMetrics, MemberMetrics, PoolMetrics};
 
 /// How often the gauges are set.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,6 +37,25 @@ impl Group {
         }
     }
 
+    /// Updates the metrics of the clocks and the paused namespaces, and logs new pauses; never returns.
+    #[expect(clippy::cast_precision_loss, reason = "rounding above 2^53 does no harm")]
+    pub async fn report_condition(&self, metrics: &ConditionMetrics) {
+        let (mut ticks, mut logged) = (interval(REPORT_INTERVAL), BTreeSet::new());
+        loop {
+            ticks.tick().await;
+            let condition = self.condition();
+            let offset_ms = condition.clock_offsets_ms.get(&self.identity.node_id);
+            metrics.clock_offset.set(offset_ms.map_or(f64::NAN, |ms| *ms as f64 / 1e3));
+            metrics.time_ahead.set(condition.time_ahead_ms as f64 / 1e3);
+            metrics.paused.set(condition.paused.len() as f64);
+            if let Some(namespace) = condition.paused.difference(&logged).next() {
+                let paused = condition.paused.len();
+                tracing::warn!(%namespace, paused, "a namespace is paused: see \"Resume a namespace\" in docs/backup.md");
+            }
+            logged = condition.paused;
+        }
+    }
+
     #[expect(clippy::cast_precision_loss, reason = "rounding above 2^53 does no harm")]
     fn report_once(&self, metrics: &MemberMetrics, last_term: &mut Option<u64>) {
         let raft = self.raft.metrics().borrow_watched().clone();
@@ -56,7 +76,7 @@ impl Group {
         metrics.worker_leases.set(leases as f64);
         metrics.entries_written.absolute(self.disk.entries_written());
         metrics.audit_violations.absolute(self.state.audit().violations());
-        metrics.stamps_refused.absolute(self.proposer.stamps_refused());
+        metrics.stamps_refused.absolute(self.proposer.stamps.refused());
         let used: Vec<_> = self.state.read(|replica| {
             let namespaces = replica.state.namespaces();
             namespaces.map(|it| (it.name.clone(), it.spec.used_ratio(it.floor, it.totals.granted))).collect()
@@ -68,7 +88,8 @@ impl Group {
         metrics.silence.clear();
         for &member in raft.heartbeat.iter().flat_map(|heard| heard.keys()).filter(|_| leads) {
             let silence = silence(&raft, member).map_or(f64::INFINITY, |silence| silence.as_secs_f64());
-            metrics.silence.set(member, silence);
+            // A member whose disk hangs still answers heartbeats.
+            metrics.silence.set(member, silence.max(self.stuck_for(member).unwrap_or_default().as_secs_f64()));
         }
         for &member in raft.replication.iter().flat_map(|matched| matched.keys()).filter(|_| leads) {
             metrics.lag.set(member, self.lag(member) as f64);

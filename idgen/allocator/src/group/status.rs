@@ -8,15 +8,18 @@ use bytes::Bytes;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
 use serde::Serialize;
-use stint_idgen::allocator::WorkerPools;
+use stint_idgen::allocator::{self, NamespaceName, State, WorkerPools};
 use tokio::time::{Instant, sleep_until};
 
 use super::super::codec::decode_record;
-use super::super::rpc::{StatusOfPools, path};
+use super::super::rpc::{StatusExtras, path};
 use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use super::leader::{CONTACT_TIMEOUT, silence};
-use crate::ports::coordination::{Activity, Availability, ClusterStatus, MemberStatus, NamespaceStatus};
+use crate::ports::coordination::{
+    Activity, Availability, ClusterStatus, MemberStatus, NamespaceReport, NamespaceStatus,
+};
+use crate::trail::Position;
 
 /// How long the leader may take to answer. Nodes wait for 500 ms before they ask another member.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(300);
@@ -31,25 +34,39 @@ struct Answer {
     #[serde(flatten)]
     cluster: ClusterStatus,
     #[serde(flatten)]
-    pools: StatusOfPools,
+    extras: StatusExtras,
 }
 
 impl Group {
     /// The current leader. Another member that leads confirms this, because only the leader knows whether a majority
-    /// follows it.
-    pub(crate) async fn confirmed_leader(&self) -> Option<NodeId> {
-        let answer = self.ask_leader(path::LEADER, Vec::new(), LEADER_TIMEOUT).await;
-        let confirmed = answer.and_then(|answer| decode_record(&answer.ok()?).ok());
-        confirmed.unwrap_or_else(|| self.leader())
+    /// follows it. The leader also checks what the node has `seen`, and says how far its log is.
+    pub(crate) async fn confirmed_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
+        if let Some(Ok(answer)) = self.ask_leader(path::LEADER, seen, Vec::new(), LEADER_TIMEOUT).await
+            && let Ok(leader) = decode_record(answer.body())
+        {
+            return (leader, Position::of_headers(answer.headers()));
+        }
+        self.own_leader(seen).await
     }
 
-    /// The full status as the leader knows it, if it answers: only the leader knows how far the others are, and a
-    /// member that was removed doesn't learn of later changes.
-    pub(crate) async fn leaders_status_json(&self) -> Bytes {
-        match self.ask_leader(path::STATUS, Vec::new(), LEADER_TIMEOUT).await {
-            Some(Ok(status)) => status,
-            _ => self.status_json().await,
-        }
+    /// The same without asking another member.
+    pub(crate) async fn own_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
+        let has_caught_up = self.catch_up_with(seen).await.is_ok();
+        (self.leader(), self.position().filter(|_| has_caught_up))
+    }
+
+    /// The answer to a question, if another member leads and gives one. Only the leader knows how far the others are,
+    /// and a member that was removed doesn't learn of later changes.
+    pub(crate) async fn leaders_answer(&self, path: &'static str, question: &[u8]) -> Option<Bytes> {
+        Some(self.ask_leader(path, None, question.to_vec(), LEADER_TIMEOUT).await?.ok()?.into_body())
+    }
+
+    /// One namespace, as this member knows it.
+    pub(crate) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
+        self.state.read(|replica| {
+            let status = namespace_status(&replica.state, &replica.state.namespace(name)?);
+            Some(NamespaceReport { status, paused: replica.state.is_paused(name) })
+        })
     }
 
     /// The full status as JSON. All waiting requests share the next status whose creation began after they arrived.
@@ -63,7 +80,8 @@ impl Group {
             sleep_until(*began + STATUS_INTERVAL).await;
         }
         let began = Instant::now();
-        let answer = Answer { cluster: self.full_status(), pools: StatusOfPools { worker_pools: Some(self.pools()) } };
+        let extras = StatusExtras { worker_pools: Some(self.pools()), condition: self.condition() };
+        let answer = Answer { cluster: self.full_status(), extras };
         let status = serde_json::to_vec(&answer).expect("a value in memory always has a JSON form");
         let status = Bytes::from(status);
         *last = Some((began, status.clone()));
@@ -74,13 +92,7 @@ impl Group {
     pub(super) fn full_status(&self) -> ClusterStatus {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (last_applied_index, worker_leases, namespaces) = self.state.read(|replica| {
-            let namespaces = replica.state.namespaces().map(|namespace| NamespaceStatus {
-                ordered: replica.state.is_ordered(namespace.name),
-                name: namespace.name.clone(),
-                spec: namespace.spec,
-                floor: namespace.floor,
-                totals: namespace.totals,
-            });
+            let namespaces = replica.state.namespaces().map(|namespace| namespace_status(&replica.state, &namespace));
             let last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
             (last_applied_index, replica.state.worker_totals().live, namespaces.collect())
         });
@@ -92,7 +104,7 @@ impl Group {
             last_log_index: metrics.last_log_index,
             last_applied_index,
             voters: metrics.membership_config.voter_ids().collect(),
-            members: members(&metrics),
+            members: members(&metrics, |member| self.counts(member)),
             worker_leases,
             audit_violations: self.state.audit().violations(),
             namespaces,
@@ -102,7 +114,7 @@ impl Group {
 
     /// The pools of worker IDs, as this member knows them.
     pub(super) fn pools(&self) -> WorkerPools {
-        let now_ms = self.clock.unix_ms();
+        let now_ms = self.now_ms();
         self.state.read(|replica| replica.state.worker_pools(now_ms))
     }
 
@@ -124,6 +136,7 @@ impl Group {
 
 impl Availability for Group {
     fn availability(&self) -> Result<(), String> {
+        self.check_may_elect(self.identity.node_id, None).map_err(|refusal| refusal.message)?;
         match self.disk.failure() {
             Some(failure) => Err(format!("the allocator has stopped: {failure}; fix this, then restart Stint")),
             None => self.leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
@@ -131,8 +144,13 @@ impl Availability for Group {
     }
 }
 
+fn namespace_status(state: &State, namespace: &allocator::NamespaceStatus<'_>) -> NamespaceStatus {
+    let allocator::NamespaceStatus { name, spec, floor, totals } = *namespace;
+    NamespaceStatus { name: name.clone(), spec, floor, totals, ordered: state.is_ordered(name) }
+}
+
 /// The members, and how far the leader believes each to be.
-fn members(metrics: &RaftMetrics<TypeConfig>) -> Vec<MemberStatus> {
+fn members(metrics: &RaftMetrics<TypeConfig>, counts: impl Fn(NodeId) -> bool) -> Vec<MemberStatus> {
     let membership = &metrics.membership_config;
     let voters: BTreeSet<_> = membership.voter_ids().collect();
     let matched = |node_id| {
@@ -140,8 +158,8 @@ fn members(metrics: &RaftMetrics<TypeConfig>) -> Vec<MemberStatus> {
             return metrics.last_log_index;
         }
         // Without new writes, a failed member would look up to date. So the index is unknown if the member doesn't
-        // answer.
-        silence(metrics, node_id).filter(|silence| *silence < CONTACT_TIMEOUT)?;
+        // answer, or doesn't count.
+        silence(metrics, node_id).filter(|silence| *silence < CONTACT_TIMEOUT && counts(node_id))?;
         metrics.replication.as_ref()?.get(&node_id)?.as_ref().map(|id| id.index)
     };
     let status = |(&node_id, member): (&NodeId, &Member)| MemberStatus {

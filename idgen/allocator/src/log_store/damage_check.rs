@@ -5,10 +5,10 @@
 use std::io;
 
 use redb::backends::InMemoryBackend;
-use redb::{Builder, StorageBackend};
+use redb::{Builder, Database, StorageBackend};
 
 /// Opens a copy of a file in memory. The longest log needs some tens of megabytes.
-pub(super) fn open_copy(bytes: &[u8], builder: &Builder) -> Result<(), redb::Error> {
+pub(super) fn open_copy(bytes: &[u8], builder: &Builder) -> Result<Database, redb::Error> {
     if bytes.is_empty() {
         // redb would create a new database in an empty file.
         return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
@@ -19,6 +19,6 @@ pub(super) fn open_copy(bytes: &[u8], builder: &Builder) -> Result<(), redb::Err
     match builder.create_with_backend(copy).map_err(redb::Error::from) {
         // Reading from memory can't fail, so redb tried to read beyond the end of the file.
         Err(redb::Error::Io(error)) => Err(io::Error::new(io::ErrorKind::InvalidData, error).into()),
-        opened => opened.map(drop),
+        opened => opened,
     }
 }

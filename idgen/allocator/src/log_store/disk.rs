@@ -2,6 +2,7 @@
 //!
 //! Guarantees: only one process can open the file. The file is either absent or complete, because it is created under
 //! another name and then renamed. So an empty or truncated file is damaged, and is never mistaken for a first start.
+//! A file that has lost commits is damaged too.
 
 use std::fs::{self, File};
 use std::io;
@@ -15,7 +16,9 @@ use super::super::codec::{self, CodecError, EntryRecord, LogIdRecord, VoteRecord
 use super::super::disk::{Cluster, Identity};
 use super::super::types::{Entry, LogId, NodeId, SnapshotMeta, Vote};
 use super::job::{Job, Op};
+use super::receipt::Receipt;
 use super::{damage_check, original};
+use crate::options::GroupOptions;
 use crate::ports::entropy::{Entropy, random_128};
 use crate::ports::file_lock::FileLock;
 
@@ -36,6 +39,8 @@ const FOUNDERS_KEY: &str = "founders";
 const NODE_ID_KEY: &str = "node_id";
 const VOTE_KEY: &str = "vote";
 const COMMITTED_KEY: &str = "committed";
+/// How many batches were written. Older versions leave it as it is, and the [`Receipt`] too.
+const COMMITS_KEY: &str = "commits";
 const PURGED_KEY: &str = "purged";
 const SNAPSHOT_KEY: &str = "snapshot";
 
@@ -122,31 +127,40 @@ pub(super) struct Recovered {
 #[derive(Debug)]
 pub(super) struct Disk {
     database: Database,
+    receipt: Option<Receipt>,
     _lock: Option<FileLock>,
 }
 
 impl Disk {
     /// Opens the log in `dir`. Creates the directory and the log if necessary.
-    pub(super) fn open(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(Self, Recovered), StoreError> {
+    pub(super) fn open(dir: &Path, node_id: NodeId, options: &GroupOptions) -> Result<(Self, Recovered), StoreError> {
         let directory = |source| StoreError::Directory { path: dir.to_owned(), source };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(directory)?;
         let lock = FileLock::try_acquire(&dir.join(LOCK_FILE)).map_err(directory)?;
         let lock = lock.ok_or_else(|| StoreError::InUse { path: dir.to_owned() })?;
         let path = dir.join(DATABASE_FILE);
-        let is_new = !path.try_exists().map_err(directory)?;
-        if is_new {
-            create(dir, node_id, entropy)?;
+        if !path.try_exists().map_err(directory)? {
+            create(dir, node_id, &*options.entropy)?;
         }
-        damage_check::open_copy(&fs::read(&path).map_err(directory)?, &builder())
-            .map_err(|error| refuse(dir, error))?;
+        let copy = damage_check::open_copy(&fs::read(&path).map_err(directory)?, &builder());
+        let found = commits_in(&copy.map_err(|error| refuse(dir, error))?).map_err(|fault| fault.at(dir))?;
+        let confirmed = Receipt::read(dir).map_err(directory)?;
+        // A copy may lack commits anyway, and the group deals with that.
+        if found < confirmed && !original::is_copy(dir).map_err(directory)? {
+            if !options.restored {
+                return Err(Fault::Older { found, confirmed }.at(dir));
+            }
+            original::mark_as_copy(dir).map_err(directory)?;
+        }
         let database = builder().open(&path).map_err(|error| refuse(dir, error.into()))?;
-        let disk = Self { database, _lock: Some(lock) };
+        let mut disk = Self { database, receipt: None, _lock: Some(lock) };
         let mut recovered = disk.recover().map_err(|fault| fault.at(dir))?;
-        recovered.is_copy = !is_new && original::is_copy(dir).map_err(directory)?;
+        recovered.is_copy = original::is_copy(dir).map_err(directory)?;
         if recovered.identity.node_id != node_id {
             let found = recovered.identity.node_id;
             return Err(StoreError::OtherNode { path: dir.to_owned(), found, asked: node_id });
         }
+        disk.receipt = Some(Receipt::open(dir, found).map_err(directory)?);
         Ok((disk, recovered))
     }
 
@@ -180,11 +194,14 @@ impl Disk {
 
     /// Writes a batch and erases the entries in `erased`, in one transaction. When it returns, everything is on disk.
     pub(super) fn commit(&self, batch: &[Job], committed: Option<&LogId>, erased: Range<u64>) -> io::Result<()> {
-        let write = || -> Result<(), redb::Error> {
+        let write = || -> Result<u64, redb::Error> {
             let transaction = self.database.begin_write()?;
+            let number;
             {
                 let mut meta = transaction.open_table(META)?;
                 let mut log = transaction.open_table(LOG)?;
+                number = commits(&meta)? + 1;
+                meta.insert(COMMITS_KEY, number.to_be_bytes().as_slice())?;
                 for job in batch {
                     write_op(&job.op, &mut meta, &mut log)?;
                 }
@@ -196,9 +213,11 @@ impl Disk {
                     meta.insert(COMMITTED_KEY, encode_record(&LogIdRecord::from(id)).as_slice())?;
                 }
             }
-            Ok(transaction.commit()?)
+            transaction.commit()?;
+            Ok(number)
         };
-        write().map_err(io_error)
+        let number = write().map_err(io_error)?;
+        self.receipt.as_ref().map_or(Ok(()), |receipt| receipt.write(number))
     }
 
     fn recover(&self) -> Result<Recovered, Fault> {
@@ -254,6 +273,10 @@ enum Fault {
     Missing(&'static str),
     #[error("the tables have layout {0}")]
     Layout(u8),
+    #[error(
+        "it has only {found} of the {confirmed} writes that were confirmed (`stint dev` can continue with --repair-ids)"
+    )]
+    Older { found: u64, confirmed: u64 },
 }
 
 impl<E: Into<redb::Error>> From<E> for Fault
@@ -292,6 +315,14 @@ impl From<Fault> for io::Error {
     }
 }
 
+fn commits_in(database: &Database) -> Result<u64, Fault> {
+    Ok(commits(&database.begin_read()?.open_table(META)?)?)
+}
+
+fn commits(meta: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<u64, redb::StorageError> {
+    Ok(meta.get(COMMITS_KEY)?.and_then(|row| row.value().try_into().ok()).map_or(0, u64::from_be_bytes))
+}
+
 fn builder() -> Builder {
     let mut builder = Database::builder();
     // Without this check, redb might panic much later, when it reads a page that was damaged on disk.
@@ -309,6 +340,8 @@ fn create(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(), Stor
     let database = builder().create(&unfinished).map_err(|error| refuse(dir, error.into()))?;
     initialise(&database, node_id, entropy).map_err(|error| refuse(dir, error))?;
     drop(database);
+    // Both files may be left from a log that was deleted.
+    Receipt::open(dir, 0).and_then(|_| original::mark_as_original(dir)).map_err(directory)?;
     fs::rename(&unfinished, dir.join(DATABASE_FILE)).map_err(directory)?;
     // The rename and the new directory are on disk only after an fsync of their parent directories.
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(directory)?;
@@ -365,7 +398,7 @@ fn refuse(path: &Path, error: redb::Error) -> StoreError {
         redb::Error::Io(error) if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) => {
             StoreError::Damaged { path, source: error.into() }
         }
-        error @ (redb::Error::Corrupted(_) | redb::Error::TableDoesNotExist(_)) => {
+        error @ (redb::Error::Corrupted(_) | redb::Error::UpgradeRequired(_) | redb::Error::TableDoesNotExist(_)) => {
             StoreError::Damaged { path, source: error.into() }
         }
         source => StoreError::Open { path, source },

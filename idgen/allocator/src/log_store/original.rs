@@ -16,10 +16,18 @@ const UNFINISHED: &str = "original.new";
 /// Whether `dir` is a copy. It counts as one if the file is missing: older versions of Stint didn't create it.
 pub(super) fn is_copy(dir: &Path) -> io::Result<bool> {
     let path = dir.join(FILE);
-    match fs::read_to_string(&path) {
-        Ok(text) => Ok(text != creation_time(&fs::metadata(&path)?)),
+    match fs::read(&path) {
+        Ok(text) => Ok(text != creation_time(&fs::metadata(&path)?).as_bytes()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
         Err(error) => Err(error),
+    }
+}
+
+/// Marks `dir` as a copy.
+pub(super) fn mark_as_copy(dir: &Path) -> io::Result<()> {
+    match fs::remove_file(dir.join(FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| File::open(dir)?.sync_all()),
     }
 }
 

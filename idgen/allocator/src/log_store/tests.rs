@@ -274,3 +274,49 @@ async fn a_damaged_file_is_refused_and_left_unchanged() {
     std::fs::write(&path, &whole).unwrap();
     open_in(dir.path()).unwrap().disk.close().await;
 }
+
+#[tokio::test]
+async fn whichever_page_is_damaged_after_a_crash_the_log_is_whole_or_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = open_in(dir.path()).unwrap();
+    for first in [0, 50, 100] {
+        open.log.clone().blocking_append((first..first + 50).map(|index| entry(1, index))).await.unwrap();
+    }
+    // The files as `kill -9` leaves them.
+    let paths = ["raft.redb", "raft.receipt"].map(|name| dir.path().join(name));
+    let crashed = paths.each_ref().map(|path| std::fs::read(path).unwrap());
+    open.disk.close().await;
+
+    let pages = crashed[0].chunks(4_096).enumerate().filter(|(_, page)| page.iter().any(|byte| *byte != 0));
+    let in_pages = pages.flat_map(|(page, _)| [0, 2, 40, 1_000].map(|offset| (0, page * 4_096 + offset, 0)));
+    // The header describes the last two commits, and the bits of its tenth byte say which one counts.
+    let in_header = (0..320).step_by(4).map(|at| (0, at, 0)).chain((0..8).map(|bit| (0, 9, bit)));
+    let in_receipt = [(1, 0, 0), (1, 7, 2), (1, 15, 0)];
+    let mut went_back = None;
+    for (file, at, bit) in in_pages.chain(in_header).chain(in_receipt) {
+        let mut damaged = crashed.clone();
+        damaged[file][at] ^= 1 << bit;
+        paths.iter().zip(&damaged).for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+        match open_in(dir.path()) {
+            Ok(open) => {
+                let found = open.log.clone().try_get_log_entries(..).await.unwrap();
+                assert!(found.into_iter().eq((0..150).map(|index| entry(1, index))), "bit {bit} of byte {at}");
+                open.disk.close().await;
+            }
+            Err(refused) => {
+                assert!(file == 0 && matches!(refused, StoreError::Damaged { .. }), "byte {at}: {refused:?}");
+                assert!(std::fs::read(&paths[0]).unwrap() == damaged[0], "byte {at}: the file was changed");
+                if with_sources(&refused).contains("only 2 of the 3 writes") {
+                    went_back = Some(damaged);
+                }
+            }
+        }
+    }
+
+    let damaged = went_back.expect("redb opens the commit before a damaged one");
+    paths.iter().zip(&damaged).for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+    let repaired =
+        Storage::open(dir.path(), 1, &GroupOptions { restored: true, ..options(&TestClock::new()) }).unwrap();
+    assert!(repaired.disk.is_copy());
+    repaired.disk.close().await;
+}

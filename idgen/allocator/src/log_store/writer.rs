@@ -1,4 +1,4 @@
-//! The thread that writes the log: it takes all writes that wait in the queue and commits them with one fsync.
+//! The thread that writes the log: it takes all writes that wait in the queue and commits them together.
 //!
 //! Guarantees: votes and entries reach the disk in the order of the queue. A write is acknowledged only once it is on
 //! disk. After the first failed write, all further writes fail without being tried.

@@ -186,6 +186,9 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
         cluster.stop_node(dead).await;
         let leader = cluster.leader().await;
         let removed = 6 - leader - dead;
+        // As each removal does first.
+        let incarnation = u128::from_str_radix(&cluster.node(removed).group().identity().incarnation, 16).unwrap();
+        cluster.holder().submit(Command::AdmitMember { node_id: removed, incarnation }).await.unwrap();
         let change = ChangeMembers::RemoveVoters(BTreeSet::from([removed]));
         let changing = cluster.node(leader).group().raft().change_membership(change, false);
         tokio::time::timeout(Duration::from_millis(500), changing).await.unwrap_err();
@@ -200,7 +203,8 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
         } else {
             MemberChange::Remove { node_id: removed }
         };
-        holder.change_members(change).await.unwrap();
+        // A leader that has kept its term completes the removal by itself, and refuses other changes meanwhile.
+        eventually("the change", async || holder.change_members(change.clone()).await.ok()).await;
         let status = holder.status().await.unwrap();
         assert_eq!(status.voters, (1..=3).filter(|id| is_undone || *id != removed).collect::<Vec<_>>());
         cluster.stop().await;

@@ -43,16 +43,21 @@ fn every_message_comes_back_as_it_was_sent() {
     let AppendEntriesRequest { vote: by, prev_log_id, entries, leader_commit } =
         Message::decode(&sent.encode()).unwrap();
     assert_eq!((by, prev_log_id, entries, leader_commit), (sent.vote, sent.prev_log_id, sent.entries, None));
-    for answer in [
-        AppendEntriesResponse::Success,
-        AppendEntriesResponse::PartialSuccess(Some(log_id(1, 2))),
-        AppendEntriesResponse::Conflict,
-        AppendEntriesResponse::HigherVote(vote),
+    // The bytes are those that members of all versions send.
+    for (result, bytes) in [
+        (Ok(Some(log_id(2, 4))), &[2, 0][..]),
+        (Err(AppendError::Conflict { log_id: log_id(1, 0), hint: None }), &[2, 2]),
+        (Err(AppendError::HigherVote(vote)), &[2, 3, 3, 2, 0]),
     ] {
-        assert_eq!(AppendEntriesResponse::decode(&answer.encode()).unwrap(), answer);
+        assert_eq!(Appended::from(result.clone()).encode(), bytes);
+        assert_eq!(Appended::decode(bytes).unwrap().result_of(&append()), Some(result));
     }
-    let request = VoteRequest { vote, last_log_id: Some(log_id(2, 9)), leadership_transfer: true };
-    assert_eq!(VoteRequest::decode(&request.encode()).unwrap(), request);
+    let (leader, bytes) = (Vote::new_committed(2, 1), [2, 3, 2, 0, 1, 2, 9, 1]);
+    let request = VoteRequest { vote, last_log_id: Some(log_id(2, 9)), leadership_transfer_from: Some(leader) };
+    assert_eq!(Candidacy::from(request.clone()).encode(), bytes);
+    assert_eq!(Candidacy::decode(&bytes).unwrap().request_to(leader), request);
+    let late = Candidacy::decode(&bytes).unwrap().request_to(Vote::new_committed(3, 1));
+    assert_eq!(late.leadership_transfer_from, None);
     let response = VoteResponse { vote, vote_granted: true, last_log_id: None };
     assert_eq!(VoteResponse::decode(&response.encode()).unwrap(), response);
     let request = TransferLeaderRequest::new(vote, 2, Some(log_id(2, 9)));

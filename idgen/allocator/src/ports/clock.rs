@@ -2,6 +2,14 @@
 
 use std::time::Duration;
 
+use rustix::time::ClockId;
+
+#[cfg(not(target_vendor = "apple"))]
+const SINCE_BOOT: ClockId = ClockId::Boottime;
+/// On macOS, `CLOCK_MONOTONIC` keeps running while the machine sleeps.
+#[cfg(target_vendor = "apple")]
+const SINCE_BOOT: ClockId = ClockId::Monotonic;
+
 /// A source of time. One implementation reads the machine's clocks. The others are for tests.
 pub trait Clock: Send + Sync + std::fmt::Debug + 'static {
     /// Milliseconds since the Unix epoch. The value can jump in both directions.
@@ -25,7 +33,7 @@ impl Clock for SystemClock {
     /// The time since the machine started. Unlike `Instant`, it includes the time while the machine is suspended.
     /// Otherwise, the wall clock would seem to jump when the machine wakes up.
     fn monotonic(&self) -> Duration {
-        let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+        let now = rustix::time::clock_gettime(SINCE_BOOT);
         Duration::new(now.tv_sec.unsigned_abs(), now.tv_nsec.unsigned_abs().try_into().unwrap_or(0))
     }
 }

@@ -1,14 +1,14 @@
 //! The allocators' group, as the rest of the node uses it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, RecentGrants, Reply,
-    WorkerPools,
+    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, RecentGrants,
+    Reply, WorkerPools,
 };
 
 /// Audit records in the order in which they are committed. An error ends the stream.
@@ -38,6 +38,35 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn status(&self) -> Result<ClusterStatus, CoordinationError>;
 
+    /// The same, and what an operator may have to look at.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        Ok((self.status().await?, Condition::default()))
+    }
+
+    /// One namespace, as known to the member that responds. `None` if there is no such namespace.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
+        namespace_in_status(self, name).await
+    }
+
+    /// What a new group needs to replace this one. Any single member can answer.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn export(&self) -> Result<GroupExport, CoordinationError> {
+        Err(CoordinationError::unavailable("this allocator can't be exported"))
+    }
+
+    /// The addresses at which members of an exported group may still be running.
+    async fn still_running(&self, export: &GroupExport) -> Vec<String> {
+        export.members.clone()
+    }
+
     /// The pools of worker IDs and the epoch, as known to the member that responds. A version without pools lists
     /// none, not even `snowflake`.
     ///
@@ -65,6 +94,15 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`MemberError`]
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError>;
+}
+
+/// Finds a namespace in the whole status.
+pub(crate) async fn namespace_in_status(
+    allocator: &(impl Allocator + ?Sized),
+    name: &NamespaceName,
+) -> Result<Option<NamespaceReport>, CoordinationError> {
+    let (status, condition) = allocator.status_and_condition().await?;
+    Ok(status.namespaces.into_iter().find(|known| known.name == *name).map(|known| condition.report(known)))
 }
 
 /// Whether new IDs are available.
@@ -130,6 +168,60 @@ pub enum CoordinationError {
     },
 }
 
+impl CoordinationError {
+    pub(crate) fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self::Unavailable { source: why.into() }
+    }
+}
+
+/// What an operator may have to look at, as one member knows it. It is empty if a member with an older version responds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Condition {
+    /// For each running member, how far its clock is ahead of the majority's, in milliseconds.
+    pub clock_offsets_ms: BTreeMap<u64, i64>,
+    /// How far the group's time is ahead of the majority's clocks, in milliseconds.
+    pub time_ahead_ms: u64,
+    /// The members whose data may lack entries, and doesn't count until they have caught up.
+    pub recovering: BTreeSet<u64>,
+    /// The members that run, but take no entries. Only the leader knows this.
+    pub stuck: BTreeSet<u64>,
+    /// The namespaces that grant no IDs until an operator names their floor.
+    pub paused: BTreeSet<NamespaceName>,
+}
+
+impl Condition {
+    /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
+    pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
+
+    /// Adds to a namespace's status whether it is paused.
+    pub fn report(&self, status: NamespaceStatus) -> NamespaceReport {
+        NamespaceReport { paused: self.paused.contains(&status.name), status }
+    }
+}
+
+/// A namespace, and whether it grants IDs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NamespaceReport {
+    /// Its settings and use.
+    pub status: NamespaceStatus,
+    /// Whether it grants no IDs until an operator names its floor.
+    pub paused: bool,
+}
+
+/// What a new group needs to replace another one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupExport {
+    /// The identity of the exported group.
+    pub cluster_id: String,
+    /// The addresses of its members.
+    pub members: Vec<String>,
+    /// Its settings and floors.
+    pub state: Export,
+}
+
 /// The state of the cluster, as one member knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
@@ -184,7 +276,7 @@ pub struct MemberStatus {
     /// Whether it is a voter. A learner only receives the data.
     pub is_voter: bool,
     /// The last log index known to be on its disk. Only the leader knows this for other members, and only while it has
-    /// contact with them.
+    /// contact with them and they take entries.
     pub matched_index: Option<u64>,
 }
 

@@ -17,11 +17,15 @@ pub(crate) const TARGET: &str = "stint-target";
 pub(crate) const LEADER: &str = "stint-leader";
 /// In the answer to a client: the highest timeline of the database that the member knows.
 pub(crate) const TIMELINE: &str = "stint-timeline";
+/// In the answer to a question for the leader: the addresses of the voters, separated by commas.
+pub(crate) const VOTERS: &str = "stint-voters";
+/// In a request to append entries: the member has told this leader before that it has the previous entry.
+pub(crate) const CONFIRMED: &str = "stint-confirmed";
 
 /// The secret that all nodes of a cluster share. Calls contain a digest of it, which fits into a header whatever the
 /// secret contains. Anyone who can read the network traffic can use that digest, so use TLS on untrusted networks.
 #[derive(Clone)]
-pub struct ClusterSecret(Arc<str>);
+pub struct ClusterSecret(Vec<HeaderValue>);
 
 /// The identity of a data directory: a member's number, and the random identity of the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,12 +53,25 @@ impl ClusterSecret {
         let digest = Sha256::new().chain_update(b"stint cluster secret\0").chain_update(text).finalize();
         let (high, low) = digest.split_at(16);
         let [high, low] = [high, low].map(|half| half.try_into().map_or(0, u128::from_be_bytes));
-        Self(format!("{high:032x}{low:032x}").into())
+        let mut digests = Vec::from_iter(HeaderValue::try_from(format!("{high:032x}{low:032x}")));
+        // Prevents the secret from being printed with the headers.
+        for digest in &mut digests {
+            digest.set_sensitive(true);
+        }
+        Self(digests)
     }
 
-    /// Whether a call contained this secret. The comparison takes the same time for all inputs.
-    pub(crate) fn is(&self, given: &str) -> bool {
-        self.0.as_bytes().ct_eq(given.as_bytes()).into()
+    /// The secret while it replaces `previous`: calls contain both, and either one is accepted.
+    #[must_use]
+    pub fn replacing(self, previous: Self) -> Self {
+        // Older versions read only the first one.
+        Self([previous.0, self.0].concat())
+    }
+
+    /// Whether a call contains this secret. Each comparison takes the same time for all inputs.
+    pub(crate) fn is_in(&self, headers: &HeaderMap) -> bool {
+        let mut given = headers.get_all(SECRET).iter().take(2);
+        given.any(|given| self.0.iter().any(|own| own.as_bytes().ct_eq(given.as_bytes()).into()))
     }
 }
 
@@ -82,10 +99,8 @@ impl Caller {
     /// The headers of a call to `target`, or to any node if there is no target.
     pub(crate) fn headers(&self, target: Option<&Incarnation>) -> HeaderMap {
         let mut headers = HeaderMap::with_capacity(5);
-        if let Some(secret) = &self.secret {
-            put(&mut headers, SECRET, &secret.0);
-            // Prevents the secret from being printed with the headers.
-            headers.get_mut(SECRET).expect("it was put there").set_sensitive(true);
+        for digest in self.secret.iter().flat_map(|secret| &secret.0) {
+            headers.append(SECRET, digest.clone());
         }
         if let Some(cluster) = self.cluster_id.as_deref().filter(|id| is_identity(id)) {
             put(&mut headers, CLUSTER, cluster);
@@ -107,6 +122,6 @@ fn is_identity(text: &str) -> bool {
 
 /// Adds a header whose value is known to be valid.
 pub(crate) fn put(headers: &mut HeaderMap, name: &'static str, value: &str) {
-    let value = HeaderValue::from_str(value).expect("numbers, hex digits and checked secrets fit a header");
+    let value = HeaderValue::from_str(value).expect("numbers and hex digits fit a header");
     headers.insert(HeaderName::from_static(name), value);
 }

@@ -11,25 +11,27 @@ use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::AppendEntriesRequest;
 use stint_idgen::allocator::Command;
 use stint_idgen::allocator::Reply;
 
 use super::super::codec::{decode_record, encode_record};
 use super::super::group::Group;
 use super::super::member::AllocatorMember;
-use super::super::message::{Message, SnapshotRequest};
+use super::super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::super::rpc::{
-    CLUSTER, JoinRequest, LEADER, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind, SENDER, TARGET, TIMELINE,
-    path, put,
+    CLUSTER, CONFIRMED, JoinRequest, LEADER, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind, SENDER,
+    Standing, TARGET, TIMELINE, VOTERS, path, put,
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
 use crate::admin_log::is_administrative;
-use crate::ports::coordination::Allocator;
 use crate::ports::coordination::MemberChange;
+use crate::ports::coordination::{Allocator, CoordinationError};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
+use crate::trail::Position;
 
 /// The largest message between members except snapshots, in bytes: 300 entries, each with a command of the largest
 /// size.
@@ -83,8 +85,9 @@ async fn answer_if_allowed(
     let body = body.to_bytes();
     match path {
         path::HELLO => {
-            let hello = serde_json::to_vec(&member.hello()).expect("a value in memory always has a JSON form");
-            return Ok(Response::new(Full::from(hello)));
+            return Ok(Response::new(Full::new(json(
+                &member.hello(serde_json::from_slice(&body).unwrap_or_default()),
+            ))));
         }
         path::JOIN => {
             let JoinRequest { cluster_id } = serde_json::from_slice(&body).map_err(Refusal::unreadable)?;
@@ -97,9 +100,21 @@ async fn answer_if_allowed(
         Refusal::new(RefusalKind::Empty, format!("node {} belongs to no cluster yet", member.identity().node_id))
     })?;
     if is_raft {
-        return Ok(Response::new(Full::new(answer_member(group, path, body).await?)));
+        return Ok(Response::new(Full::new(answer_member(group, path, headers, body).await?)));
     }
-    let mut response = Response::new(Full::new(answer_client(group, path, headers, &body).await?));
+    // A call that another member has passed on is not passed on again.
+    let (was_passed_on, seen) = (headers.contains_key(SENDER), Position::of_headers(headers));
+    let (answer, position) = match path {
+        path::SUBMIT => submit(group, was_passed_on, seen, &body).await?,
+        path::LEADER => {
+            let (leader, position) =
+                if was_passed_on { group.own_leader(seen).await } else { group.confirmed_leader(seen).await };
+            (encode_record(&leader).into(), position)
+        }
+        _ => (answer_client(group, path, was_passed_on, &body).await?, None),
+    };
+    let mut response = Response::new(Full::new(answer));
+    Position::put_into(position, response.headers_mut());
     put(response.headers_mut(), CLUSTER, &group.cluster().id);
     put(response.headers_mut(), TIMELINE, &group.known_timeline().to_string());
     // The next command can go to the leader directly.
@@ -108,6 +123,12 @@ async fn answer_if_allowed(
         && let Ok(address) = HeaderValue::try_from(leader.address)
     {
         response.headers_mut().insert(LEADER, address);
+    }
+    if path == path::LEADER
+        && let Some(addresses) = group.current_addresses()
+        && let Ok(addresses) = HeaderValue::try_from(addresses.join(","))
+    {
+        response.headers_mut().insert(VOTERS, addresses);
     }
     Ok(response)
 }
@@ -124,17 +145,24 @@ fn max_body(path: &str) -> Option<usize> {
         | path::STATUS
         | path::MEMBERS
         | path::ORIGIN
+        | path::NAMESPACE
+        | path::EXPORT
         | path::AUDIT => Some(MAX_REQUEST),
         _ => None,
     }
 }
 
 /// Answers one of Raft's own calls.
-async fn answer_member(group: &Group, path: &str, body: Bytes) -> Answer {
+async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Bytes) -> Answer {
+    group.check_takes_part()?;
     let raft = group.raft();
     match path {
-        path::VOTE => encoded(raft.vote(decoded(&body)?).await),
-        path::PRE_VOTE => encoded(raft.pre_vote(decoded(&body)?).await),
+        path::VOTE | path::PRE_VOTE => {
+            let request = decoded::<Candidacy>(&body)?.request_to(raft.metrics().borrow_watched().vote);
+            group.check_may_elect(request.vote.leader_id.voted_for, request.last_log_id)?;
+            encoded(if path == path::VOTE { raft.vote(request).await } else { raft.pre_vote(request).await })
+        }
+        path::TRANSFER if group.standing() != Standing::Whole => Err(group.lacks_entries()),
         path::TRANSFER => match raft.handle_transfer_leader(decoded(&body)?).await.map_err(stopped)? {
             Ok(()) => Ok(Bytes::new()),
             Err(error) => Err(Refusal::new(RefusalKind::Unavailable, error.to_string())),
@@ -151,8 +179,13 @@ async fn answer_member(group: &Group, path: &str, body: Bytes) -> Answer {
             // Freed early: the message may have megabytes, and writing it to disk takes time.
             drop(body);
             let term = request.vote.leader_id.term;
-            let appended = raft.append_entries(request).await;
-            if appended.as_ref().is_ok_and(|appended| !matches!(appended, AppendEntriesResponse::HigherVote(_))) {
+            let must_fit = headers.contains_key(CONFIRMED) && group.standing() == Standing::Whole;
+            let appended = raft.append_entries(request).await.map(Appended::from);
+            if must_fit && matches!(appended, Ok(Appended::Conflict)) {
+                group.distrust_data("the log of this member went back: it lacks entries that it has confirmed").await;
+                return Err(group.lacks_entries());
+            }
+            if appended.as_ref().is_ok_and(|appended| !matches!(appended, Appended::HigherVote(_))) {
                 group.record_leader_contact(term);
             }
             encoded(appended)
@@ -160,26 +193,38 @@ async fn answer_member(group: &Group, path: &str, body: Bytes) -> Answer {
     }
 }
 
-/// Answers a node, an operator, or a member that has passed their call on. Such a call is not passed on again.
-async fn answer_client(group: &Group, path: &str, headers: &HeaderMap, body: &[u8]) -> Answer {
-    let was_passed_on = headers.contains_key(SENDER);
+/// Commits a command. Returns the reply, and how far the log is.
+async fn submit(
+    group: &Group,
+    was_passed_on: bool,
+    seen: Option<Position>,
+    body: &[u8],
+) -> Result<(Bytes, Option<Position>), Refusal> {
+    let command = Command::decode(body).map_err(Refusal::unreadable)?;
+    group.await_leader(COMMAND_PATIENCE).await;
+    let (reply, position) = if was_passed_on {
+        group.propose_after(seen, command).await?
+    } else if is_administrative(&command) {
+        group.admin_log.record(&command, "requested").await;
+        let answer = group.submit_after(seen, command.clone()).await;
+        let has_failed = matches!(answer, Err(_) | Ok((Reply::Refused(_), _)));
+        group.admin_log.record(&command, if has_failed { "failed" } else { "done" }).await;
+        answer?
+    } else {
+        group.submit_after(seen, command).await?
+    };
+    Ok((reply.encode().into(), position))
+}
+
+/// Answers the other calls of a node or an operator.
+async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
+    if !was_passed_on
+        && let Some(path) = [path::STATUS, path::NAMESPACE, path::EXPORT].into_iter().find(|known| *known == path)
+        && let Some(answer) = group.leaders_answer(path, body).await
+    {
+        return Ok(answer);
+    }
     match path {
-        path::SUBMIT => {
-            let command = Command::decode(body).map_err(Refusal::unreadable)?;
-            group.await_leader(COMMAND_PATIENCE).await;
-            let reply = if was_passed_on {
-                group.propose(command).await?
-            } else if is_administrative(&command) {
-                group.admin_log.record(&command, "requested").await;
-                let reply = group.submit(command.clone()).await;
-                let has_failed = matches!(reply, Err(_) | Ok(Reply::Refused(_)));
-                group.admin_log.record(&command, if has_failed { "failed" } else { "done" }).await;
-                reply?
-            } else {
-                group.submit(command).await?
-            };
-            Ok(reply.encode().into())
-        }
         path::MEMBERS => {
             let change: MemberChange = serde_json::from_slice(body).map_err(Refusal::unreadable)?;
             group.await_leader(CHANGE_PATIENCE).await;
@@ -193,11 +238,13 @@ async fn answer_client(group: &Group, path: &str, headers: &HeaderMap, body: &[u
             }
             Ok(Bytes::new())
         }
-        path::LEADER => {
-            let leader = if was_passed_on { group.leader() } else { group.confirmed_leader().await };
-            Ok(encode_record(&leader).into())
-        }
-        path::STATUS => Ok(if was_passed_on { group.status_json().await } else { group.leaders_status_json().await }),
+        path::STATUS => Ok(group.status_json().await),
+        path::NAMESPACE => match group.namespace_report(&decode_record(body).map_err(Refusal::unreadable)?) {
+            // The namespace may be in the entries that this member lacks.
+            None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),
+            report => Ok(json(&report)),
+        },
+        path::EXPORT => Ok(encode_record(&group.export().await?).into()),
         path::ORIGIN => {
             let OriginRequest { namespace, id } = decode_record(body).map_err(Refusal::unreadable)?;
             Ok(encode_record(&group.find_origin(&namespace, id).await?).into())
@@ -207,6 +254,10 @@ async fn answer_client(group: &Group, path: &str, headers: &HeaderMap, body: &[u
             Ok(encode_record(&group.state().audit().read(after)?).into())
         }
     }
+}
+
+fn json(answer: &impl serde::Serialize) -> Bytes {
+    serde_json::to_vec(answer).expect("a value in memory always has a JSON form").into()
 }
 
 fn with_status(status: StatusCode, message: impl Into<Bytes>) -> Response<Full<Bytes>> {

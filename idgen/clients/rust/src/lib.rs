@@ -11,6 +11,8 @@
 //! # }
 //! ```
 
+#![warn(missing_docs)]
+
 mod error;
 mod http;
 mod refill;

@@ -6,7 +6,7 @@ mod v1;
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, DecodeError};
-use super::{GrantId, LeaseId, NamespaceName, NamespaceSpec};
+use super::{GrantId, ImportStep, LeaseId, NamespaceName, NamespaceSpec};
 use crate::snowflake::{Epoch, WorkerId};
 
 pub use pool::PoolAction;
@@ -14,10 +14,10 @@ pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-const ENTRY_VERSION: u8 = 6;
+pub const ENTRY_VERSION: u8 = 7;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 5;
+const COMMAND_VERSION: u8 = 6;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -159,6 +159,47 @@ pub enum Command {
         /// The new epoch.
         epoch: Epoch,
     },
+    /// Skips the IDs that may have been granted in a part of the log that is lost. Unlike [`Command::Restore`] and
+    /// [`Command::Repair`], it pauses a namespace that has no room for the skip.
+    Recover(Loss),
+    /// Pauses a namespace, for one that is paused where it comes from.
+    Pause {
+        /// The namespace.
+        namespace: NamespaceName,
+    },
+    /// Ends the pause of a namespace. For a namespace that isn't paused, this is [`Command::RaiseFloor`].
+    Resume {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// A counter above all that were issued. It must not be below the stored floor.
+        floor: u64,
+    },
+    /// Gives a namespace more IDs at its end. A lower limit changes nothing.
+    RaiseLimit {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// One past its new last ID.
+        limit: u64,
+    },
+    /// Sets the state's clock back to the timestamp of this entry, if it is far ahead. All worker leases end, and each
+    /// worker ID stays blocked until the end of its last window.
+    ResetTime,
+    /// Adds a part of another group's export to a new group. Repeating it does no harm.
+    Import(ImportStep),
+}
+
+/// Which part of the log is lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Loss {
+    /// What came after the previous entry, because the data is a copy.
+    Copy,
+    /// Anything since the oldest possible copy, as for [`Command::Repair`].
+    Unknown,
+    /// Entries that running nodes have seen. The nodes may also have worker leases that the state doesn't know.
+    Rollback {
+        /// The timestamp of the last entry before the lost ones, or 0 if it is unknown.
+        since_ms: u64,
+    },
 }
 
 /// A command with the leader's timestamp. It is an entry of the replicated log.
@@ -176,15 +217,26 @@ impl Command {
         wire::encode(COMMAND_VERSION - self.versions_behind(), self)
     }
 
+    /// The oldest version of log entries that has this command.
+    pub const fn entry_version(&self) -> u8 {
+        ENTRY_VERSION - self.versions_behind()
+    }
+
     /// How far the oldest version that supports this command is behind the current one. Commands and entries are
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 0,
-            Self::Restore | Self::Repair => 1,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 2,
-            Self::SkipAhead { .. } => 3,
-            _ => 4,
+            Self::Recover(_)
+            | Self::Pause { .. }
+            | Self::Resume { .. }
+            | Self::RaiseLimit { .. }
+            | Self::ResetTime
+            | Self::Import(_) => 0,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 1,
+            Self::Restore | Self::Repair => 2,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 3,
+            Self::SkipAhead { .. } => 4,
+            _ => 5,
         }
     }
 
@@ -200,7 +252,7 @@ impl Command {
 impl Stamped {
     /// Encodes the log entry: a version byte, followed by postcard.
     pub fn encode(&self) -> Vec<u8> {
-        wire::encode(ENTRY_VERSION - self.command.versions_behind(), self)
+        wire::encode(self.command.entry_version(), self)
     }
 
     /// Decodes a log entry.

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The settings of a namespace. Only its quota and its block size can be changed later.
+/// The settings of a namespace. Only its quota and its block size can be changed later, and its limit can rise.
 ///
 /// Grants are ranges of counters, which start at `start` and have no gaps. Counter `c` is converted to the ID `start +
 /// offset + (c - start)·stride`. With a stride of 1 and no offset, counters and IDs are equal. If separate clusters
-/// must share a range of IDs, give them the same start and stride, and a different offset each.
+/// must share a range of IDs, give them the same stride, and a different [remainder](Self::remainder) each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamespaceSpec {
     /// The first counter. It is also the lowest ID, before the offset is added.
@@ -27,6 +27,11 @@ impl NamespaceSpec {
     /// A namespace with every ID in `[start, limit)`, without a quota, in blocks of at most `max_block`.
     pub const fn contiguous(start: u64, limit: u64, max_block: u64) -> Self {
         Self { start, limit, max_block, stride: 1, offset: 0, quota: None }
+    }
+
+    /// What remains of each ID when it is divided by the stride.
+    pub fn remainder(&self) -> u64 {
+        self.start.saturating_add(self.offset) % self.stride.max(1)
     }
 
     /// Converts a counter to its ID. Returns `None` if the counter is outside the namespace.

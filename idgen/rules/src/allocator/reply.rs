@@ -123,6 +123,13 @@ pub enum Reply {
     },
     /// The epoch is the requested one.
     EpochMoved,
+    /// The state's clock is not far ahead of the leader's.
+    TimeReset {
+        /// How far it was set back, in milliseconds. 0 means that nothing has changed.
+        by_ms: u64,
+    },
+    /// The state has this part of the export.
+    Imported,
 }
 
 /// Why a command was refused. A refusal uses no IDs. The allocator can remember it as the reply to a request number.
@@ -242,6 +249,33 @@ pub enum Refusal {
     /// The leader didn't add the first command for pools to the log, because this member may be unable to read it.
     #[error("pools need all allocators to run a version that has them, but allocator {0} is older or doesn't answer")]
     MemberLacksPools(u64),
+    /// The leader didn't add the command to the log, because this member may be unable to read it.
+    #[error("this needs all allocators to run a version that has it, but allocator {0} is older or doesn't answer")]
+    MemberIsOlder(u64),
+    /// The namespace had no room to skip the IDs that the allocators have lost track of.
+    #[error("the namespace `{0}` is paused, because the allocators don't know which of its IDs were issued")]
+    Paused(NamespaceName),
+    /// A pause can't end below the IDs that are known to be granted.
+    #[error("use a floor of at least {lowest}, because lower IDs were granted already")]
+    FloorTooLow {
+        /// The lowest ID that is not known to be granted.
+        lowest: u64,
+    },
+    /// The group has namespaces, pools or another import.
+    #[error("this group has data of its own; import into a new group")]
+    GroupIsUsed,
+    /// The group has only a part of an export.
+    #[error("the import into the allocators isn't finished; run `stint cluster import` again")]
+    ImportUnfinished,
+    /// The export's age is unknown, because it is newer than the state's clock.
+    #[error("the export is {} s ahead of this group's time; correct the clocks", .ms / 1_000)]
+    ExportIsAhead {
+        /// The difference in milliseconds.
+        ms: u64,
+    },
+    /// No state can have exported this, or the steps of an import are out of order.
+    #[error("the export is invalid")]
+    BadExport,
 }
 
 impl Reply {

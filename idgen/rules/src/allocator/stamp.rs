@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 /// How far the timestamps of a term can run ahead of the monotonic clock.
-pub const MAX_DRIFT: Duration = Duration::from_secs(5);
+pub const MAX_DRIFT: Duration = Duration::from_millis(MAX_DRIFT_MS);
+pub(super) const MAX_DRIFT_MS: u64 = 5_000;
 
 /// Creates the timestamps of one leader's term. Each term needs a new one.
 #[derive(Clone, Debug)]

@@ -10,12 +10,14 @@
 mod activity;
 mod grants;
 mod holders;
+mod imports;
 mod members;
 mod namespaces;
 mod origins;
 mod pace;
 mod pools;
 mod records;
+mod recovery;
 mod skips;
 mod snapshot;
 mod workers;
@@ -31,6 +33,7 @@ use members::Members;
 use namespaces::Namespace;
 use pools::Pools;
 use records::Records;
+use recovery::Recovery;
 use skips::Restores;
 use workers::Workers;
 
@@ -81,9 +84,12 @@ pub struct State {
     /// What restores have skipped. Snapshots have it next, if there was a restore.
     #[serde(skip)]
     restores: Restores,
-    /// The pools' worker IDs, and the epoch. Snapshots have them at their end, if any was set.
+    /// The pools' worker IDs, and the epoch. Snapshots have them next, if any was set.
     #[serde(skip)]
     pools: Pools,
+    /// Snapshots have this at their end, if anything in it was set.
+    #[serde(skip)]
+    recovery: Recovery,
 }
 
 /// The current state of a namespace.
@@ -102,8 +108,8 @@ pub struct NamespaceStatus<'a> {
 impl State {
     /// Applies a log entry.
     ///
-    /// A timestamp below the state's clock counts as equal to it, so time never goes back. Besides the command itself,
-    /// this also forgets a limited number of holders that were silent for too long.
+    /// A timestamp below the state's clock counts as equal to it, so only [`Command::ResetTime`] turns time back.
+    /// Besides the command itself, this also forgets a limited number of holders that were silent for too long.
     pub fn apply(&mut self, entry: &Stamped) -> Reply {
         let last_ms = self.clock_ms;
         self.clock_ms = last_ms.max(entry.at_ms);
@@ -131,6 +137,12 @@ impl State {
             Command::SkipAhead { restored } => Ok(self.skip_ahead(last_ms, *restored)),
             Command::Restore => Ok(self.restore(last_ms)),
             Command::Repair => Ok(self.repair(last_ms)),
+            Command::Recover(loss) => Ok(self.recover(last_ms, *loss)),
+            Command::Pause { namespace } => self.pause(namespace),
+            Command::Resume { namespace, floor } => self.resume(namespace, *floor),
+            Command::RaiseLimit { namespace, limit } => self.raise_limit(namespace, *limit),
+            Command::ResetTime => Ok(self.reset_time(entry.at_ms)),
+            Command::Import(step) => self.import(step),
         };
         outcome.unwrap_or_else(Reply::Refused)
     }

@@ -447,8 +447,37 @@ groups:
           summary: "The clock of {{ $labels.instance }} jumped ahead"
           description: >-
             The leader's clock was more than 5 s ahead, and the leader didn't use this time. Nodes may have to wait
-            before they can use a new Snowflake worker ID. Correct the clock before this allocator becomes leader again.
+            before they can use a new Snowflake worker ID. Correct the clock.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintstampsrefused'
+
+      - alert: StintClockWrong
+        expr: abs(stint_raft_clock_offset_seconds) > 5
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the majority's by {{ $value | humanizeDuration }}"
+          description: >-
+            The allocators follow the clocks of their majority. If another one goes wrong, Snowflake IDs may stop.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclockwrong'
+
+      - alert: StintTimeAhead
+        expr: max(stint_raft_time_ahead_seconds) > 5
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The allocators' time is {{ $value | humanizeDuration }} ahead of their clocks"
+          description: >-
+            New worker leases begin in the future, so they give no Snowflake IDs. Other IDs work.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stinttimeahead'
+
+      - alert: StintNamespacePaused
+        expr: max(last_over_time(stint_id_namespaces_paused[45s])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Namespaces that are paused after a restore: {{ $value }}"
+          description: >-
+            They grant no IDs until an operator names a floor above all that were issued.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnamespacepaused'
 
       # Looks back a day, because the counter starts again at 0 when the member restarts. The alert has no label
       # `instance`, so that it isn't suppressed when the member is stopped (StintNodeDown).

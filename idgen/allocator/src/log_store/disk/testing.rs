@@ -16,7 +16,7 @@ impl LogStore {
         if is_new {
             initialise(&database, 1, &*options.entropy).map_err(|error| refuse(path, error))?;
         }
-        let disk = Disk { database, _lock: None };
+        let disk = Disk { database, receipt: None, _lock: None };
         let recovered = disk.recover().map_err(|fault| fault.at(path))?;
         Self::start((disk, recovered), None, options)
     }

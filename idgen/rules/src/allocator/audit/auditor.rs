@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::namespaces::SeenNamespaces;
 use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
-use crate::allocator::{Command, NamespaceName, PoolAction, Reply, Stamped, State};
+use crate::allocator::export::Part;
+use crate::allocator::{Command, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
 
 /// Taken counters get a record when they pass a multiple of this. So the records show how far a namespace has got.
 const TAKEN_PER_RECORD: u64 = 1_000_000;
@@ -41,7 +42,8 @@ impl Auditor {
     ///
     /// `index` is the entry's index in the log. Pass every entry, because the auditor also needs their timestamps.
     pub fn observe(&mut self, index: u64, entry: &Stamped, reply: &Reply) -> Option<AuditRecord> {
-        self.now_ms = self.now_ms.max(entry.at_ms);
+        let was_reset = matches!(reply, Reply::TimeReset { by_ms: 1.. });
+        self.now_ms = if was_reset { entry.at_ms } else { self.now_ms.max(entry.at_ms) };
         let mut violations = Vec::new();
         let event = self
             .namespace_event(&entry.command, reply, &mut violations)
@@ -66,9 +68,21 @@ impl Auditor {
                 namespaces.create(name, spec, violations);
                 Some(AuditEvent::Namespace { name: name.clone(), spec })
             }
-            (Command::UpdateNamespace { name, .. }, &Reply::Namespace { spec, .. }) => {
+            (Command::Import(ImportStep { part: Part::Namespaces(imported), .. }), Reply::Imported) => {
+                for namespace in imported {
+                    namespaces.import(&namespace.name, namespace.spec, namespace.floor);
+                }
+                None
+            }
+            (
+                Command::UpdateNamespace { name, .. } | Command::RaiseLimit { namespace: name, .. },
+                &Reply::Namespace { spec, .. },
+            ) => {
                 if namespaces.spec(name) == Some(&spec) {
                     return None;
+                }
+                if let Command::RaiseLimit { limit, .. } = command {
+                    namespaces.raise_limit(name, *limit);
                 }
                 namespaces.change(name, spec, violations);
                 Some(AuditEvent::Namespace { name: name.clone(), spec })
@@ -93,7 +107,10 @@ impl Auditor {
                 }
                 Some(AuditEvent::Returned { grant, holder, used_to })
             }
-            (Command::RaiseFloor { namespace, floor: wanted }, &Reply::Floor(floor)) => {
+            (
+                Command::RaiseFloor { namespace, floor: wanted } | Command::Resume { namespace, floor: wanted },
+                &Reply::Floor(floor),
+            ) => {
                 if !namespaces.is_new_floor(namespace, floor) && floor >= *wanted {
                     return None;
                 }

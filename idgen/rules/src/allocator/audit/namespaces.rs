@@ -50,6 +50,18 @@ impl SeenNamespaces {
         self.by_name.insert(name.clone(), Seen::resume(spec, spec.start));
     }
 
+    /// Records a namespace in which another group has granted the counters below `floor`.
+    pub(super) fn import(&mut self, name: &NamespaceName, spec: NamespaceSpec, floor: u64) {
+        self.by_name.entry(name.clone()).or_insert_with(|| Seen::resume(spec, floor));
+    }
+
+    /// Records that an operator has asked for this limit.
+    pub(super) fn raise_limit(&mut self, name: &NamespaceName, limit: u64) {
+        if let Some(seen) = self.by_name.get_mut(name) {
+            seen.spec.limit = seen.spec.limit.max(limit);
+        }
+    }
+
     /// Records the new settings of a namespace. Counters that were already granted must keep their IDs.
     pub(super) fn change(&mut self, name: &NamespaceName, spec: NamespaceSpec, violations: &mut Vec<String>) {
         let Some(seen) = self.find(name, violations) else { return };

@@ -32,6 +32,8 @@ impl State {
         if let Some(known) = known.filter(|known| known.request == request) {
             return if known.asked == asked { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
+        // This refusal isn't remembered: nodes that can't read it repeat their request until the pause has ended.
+        self.check_not_paused(namespace)?;
         let reply = self.take(namespace, want, holder).map_or_else(Reply::Refused, Reply::Granted);
         self.holders.answer(holder, self.clock_ms, Holder::new(label, request, asked, reply.clone()));
         if let Reply::Granted(grant) = &reply {

@@ -101,6 +101,18 @@ impl Holders {
         }
     }
 
+    /// Replaces all later times with `now_ms`.
+    pub(super) fn reset_time(&mut self, now_ms: u64) {
+        self.by_time.clear();
+        for (&id, holder) in &mut self.by_id {
+            holder.seen_ms = holder.seen_ms.min(now_ms);
+            if let Reply::Granted(grant) = &mut holder.reply {
+                grant.granted_at_ms = grant.granted_at_ms.min(now_ms);
+            }
+            self.by_time.insert((holder.seen_ms, id));
+        }
+    }
+
     /// Rebuilds the indexes, which snapshots don't contain. Returns `None` if a grant's holder is missing.
     pub(super) fn index(&mut self, grants: impl Iterator<Item = (HolderId, GrantId)>) -> Option<()> {
         self.by_time = self.by_id.iter().map(|(&id, holder)| (holder.seen_ms, id)).collect();

@@ -31,12 +31,14 @@ impl State {
         spec: NamespaceSpec,
         ordered: bool,
     ) -> Result<Reply, Refusal> {
+        self.check_no_import()?;
         if let Some(namespace) = self.namespaces.get(name) {
             if ordered != self.is_ordered(name) {
                 return Err(if ordered { Refusal::NotOrdered(name.clone()) } else { Refusal::Ordered(name.clone()) });
             }
-            let now = namespace.spec;
-            if spec == now || spec == namespace.created_with.apply(now) {
+            let (now, first) = (namespace.spec, self.first_spec(name, namespace));
+            let has_limit = spec.limit == now.limit || spec.limit == first.limit;
+            if has_limit && [now, first].iter().any(|known| spec == NamespaceSpec { limit: spec.limit, ..*known }) {
                 return Ok(Reply::Namespace { spec: now, created: false });
             }
             return Err(Refusal::NamespaceDiffers { name: name.clone(), spec: now });
@@ -59,6 +61,22 @@ impl State {
         Ok(Reply::Namespace { spec, created: true })
     }
 
+    /// The settings that the namespace was created with.
+    pub(super) fn first_spec(&self, name: &NamespaceName, namespace: &Namespace) -> NamespaceSpec {
+        let limit = self.recovery.first_limits.get(name).copied().unwrap_or(namespace.spec.limit);
+        NamespaceSpec { limit, ..namespace.created_with.apply(namespace.spec) }
+    }
+
+    /// All counters keep their IDs.
+    pub(super) fn raise_limit(&mut self, name: &NamespaceName, limit: u64) -> Result<Reply, Refusal> {
+        let spec = &mut self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?.spec;
+        if limit > spec.limit {
+            self.recovery.first_limits.entry(name.clone()).or_insert(spec.limit);
+            spec.limit = limit;
+        }
+        Ok(Reply::Namespace { spec: *spec, created: false })
+    }
+
     /// Existing grants stay valid, even if they exceed the new quota or block size.
     pub(super) fn update_namespace(
         &mut self,
@@ -77,6 +95,7 @@ impl State {
 
     /// Takes all `count` counters or none. They are issued at once, so the block size doesn't limit them.
     pub(super) fn take_exactly(&mut self, name: &NamespaceName, count: u64) -> Result<Reply, Refusal> {
+        self.check_not_paused(name)?;
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         if count > namespace.spec.counter_limit().saturating_sub(namespace.floor) {
             return Err(Refusal::Exhausted(name.clone()));
@@ -113,6 +132,22 @@ impl Namespace {
         NamespaceStatus { name, spec: self.spec, floor: self.floor, totals: self.totals }
     }
 
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check(&self) -> Result<(), &'static str> {
+        let Self { spec, created_with, floor, totals } = *self;
+        if !spec.is_servable() || !created_with.apply(spec).is_servable() {
+            return Err("a namespace's settings are invalid");
+        }
+        if floor < spec.start || floor > spec.counter_limit() {
+            return Err("a namespace's floor is outside its range");
+        }
+        let sum = [totals.live, totals.used, totals.returned, totals.lost].into_iter().try_fold(0, u64::checked_add);
+        if sum != Some(totals.granted) || totals.granted > floor - spec.start {
+            return Err("a namespace's totals do not add up");
+        }
+        Ok(())
+    }
+
     /// Takes the next counters and raises the floor above them: at most `want`, and at most one block.
     pub(super) fn take_range(&mut self, name: &NamespaceName, want: u64) -> Result<IdRange, Refusal> {
         let left = self.spec.counter_limit().saturating_sub(self.floor);
@@ -133,9 +168,5 @@ impl Namespace {
 impl Settings {
     const fn apply(self, spec: NamespaceSpec) -> NamespaceSpec {
         NamespaceSpec { quota: self.quota, max_block: self.max_block, ..spec }
-    }
-
-    pub(super) const fn is_servable(self, spec: NamespaceSpec) -> bool {
-        self.apply(spec).is_servable()
     }
 }

@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::State;
 use super::workers::{MAX_WORKER_HOLDERS, Terms, WorkerStatus, Workers};
+use crate::allocator::export::ExportedPool;
 use crate::allocator::{Command, NamespaceName, PoolAction, Refusal, Reply};
-use crate::snowflake::{Epoch, Epochs, WorkerRange};
+use crate::snowflake::{Epoch, Epochs, WORKERS, WorkerRange};
 
 /// The maximum number of pools, besides `snowflake`.
 pub const MAX_POOLS: u32 = 256;
@@ -53,7 +54,7 @@ pub(super) struct Pools {
     /// The worker IDs of `snowflake`, if they were ever set.
     snowflake: Option<WorkerRange>,
     others: BTreeMap<NamespaceName, (WorkerRange, Workers)>,
-    epochs: Epochs,
+    pub(super) epochs: Epochs,
 }
 
 impl State {
@@ -77,6 +78,7 @@ impl State {
     }
 
     pub(super) fn apply_to_pool(&mut self, command: &Command) -> Result<Reply, Refusal> {
+        self.check_no_import()?;
         let (name, action) = command.pool_action().expect("the command is for a pool");
         let (now_ms, epoch) = (self.clock_ms, self.pools.epochs.current());
         let (range, workers, most_holders) = match self.pools.others.get_mut(&name) {
@@ -86,7 +88,7 @@ impl State {
             }
             None => return self.pools.create(name, &action),
         };
-        let terms = Terms { now_ms, range, epoch, most_holders };
+        let terms = Terms { now_ms, earliest_ms: self.recovery.leases_from_ms, range, epoch, most_holders };
         match action {
             PoolAction::Create(wanted) if wanted == range => Ok(Reply::Pool { created: false }),
             PoolAction::Create(_) => Err(Refusal::PoolDiffers { name, workers: range }),
@@ -99,6 +101,38 @@ impl State {
             }
             PoolAction::Release { holder, worker, lease } => workers.release(now_ms, holder, (worker, lease)),
         }
+    }
+
+    /// Ends the leases of all pools. Their windows stay blocked.
+    pub(super) fn end_all_leases(&mut self) {
+        for workers in self.pools.others.values_mut().map(|(_, workers)| workers).chain([&mut self.workers]) {
+            workers.end_all(self.clock_ms);
+        }
+    }
+
+    pub(super) fn export_pools(&self, now_ms: u64) -> Vec<ExportedPool> {
+        let pools = self.all_pools().map(|(name, workers, leases)| {
+            let ends = leases.last_leases(now_ms).map(|(last, _)| (last.worker.get(), last.lease_until_ms));
+            ExportedPool { name, workers, blocked_until_ms: ends.filter(|(_, end_ms)| *end_ms > now_ms).collect() }
+        });
+        pools.collect()
+    }
+
+    pub(super) fn import_pool(&mut self, pool: &ExportedPool) -> Result<(), Refusal> {
+        let ExportedPool { name, workers: range, blocked_until_ms } = pool;
+        if blocked_until_ms.keys().any(|number| *number >= WORKERS) {
+            return Err(Refusal::BadExport);
+        }
+        if !name.is_snowflake() && !self.pools.others.contains_key(name) {
+            self.pools.create(name.clone(), &PoolAction::Create(*range))?;
+        }
+        self.pools.resize(name, *range);
+        let workers = self.pools.others.get_mut(name).map_or(&mut self.workers, |(_, workers)| workers);
+        for (&number, &until_ms) in blocked_until_ms {
+            workers.block(number, until_ms);
+            self.recovery.leased_at_ms = self.recovery.leased_at_ms.max(until_ms);
+        }
+        Ok(())
     }
 
     pub(super) fn move_epoch(&mut self, epoch: Epoch) -> Result<Reply, Refusal> {

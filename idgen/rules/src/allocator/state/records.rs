@@ -127,6 +127,15 @@ impl Records {
         }
     }
 
+    /// Replaces all later times with `now_ms`.
+    pub(super) fn reset_time(&mut self, now_ms: u64) {
+        for NamespaceRecords { live, ended, .. } in self.namespaces.values_mut() {
+            for grant in live.values_mut().chain(ended.values_mut().map(|ended| &mut ended.grant)) {
+                grant.granted_at_ms = grant.granted_at_ms.min(now_ms);
+            }
+        }
+    }
+
     /// Rebuilds the indexes, which snapshots don't contain. Returns `None` if two records have the same number or the
     /// same start.
     pub(super) fn index(&mut self) -> Option<()> {

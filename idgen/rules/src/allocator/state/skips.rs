@@ -10,7 +10,7 @@ use super::namespaces::Namespace;
 use crate::allocator::{NamespaceName, Reply};
 
 /// IDs skipped for each millisecond since the last log entry. After a volume was rolled back to a snapshot, no ID is
-/// repeated, provided that at most a thousand IDs a second were drawn from the namespace.
+/// repeated, provided that nodes reserved at most a thousand IDs for each second. One block can be far more.
 pub(super) const PER_MS: u64 = 1;
 
 /// The longest time that counts: 100 days. If a clock is decades ahead, this costs only 1 % of the seven-character
@@ -53,10 +53,38 @@ pub(super) struct Restores {
     /// The IDs that were skipped for the age of the copies.
     pub(super) skipped: u64,
     /// The IDs that repairs have skipped in addition.
-    repaired: u64,
+    pub(super) repaired: u64,
+}
+
+/// How many IDs may have been granted in a part of the log that is lost.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Gap {
+    /// In each namespace that isn't `links`.
+    pub(super) ids: u64,
+    pub(super) links: u64,
+}
+
+impl Gap {
+    /// What a copy of this age lacks.
+    pub(super) fn of_age(age_ms: u64) -> Self {
+        Self { ids: forgotten_ids(age_ms, true), links: forgotten_links(age_ms, true) }
+    }
+}
+
+impl Restores {
+    pub(super) const fn add(&mut self, at_ms: u64, skipped: u64, repaired: u64) {
+        self.at_ms = at_ms;
+        self.skipped = self.skipped.saturating_add(skipped);
+        self.repaired = self.repaired.saturating_add(repaired);
+    }
 }
 
 impl State {
+    /// The age of a copy from `time_ms`. 0 stands for the oldest possible copy.
+    pub(super) const fn age_ms(&self, time_ms: u64) -> u64 {
+        self.clock_ms.saturating_sub(if time_ms == 0 { OLDEST_COPY_MS } else { time_ms })
+    }
+
     /// Raises the floor of every namespace above the IDs that may have been granted since `last_ms`, the timestamp of
     /// the previous entry.
     pub(super) fn skip_ahead(&mut self, last_ms: u64, restored: bool) -> Reply {
@@ -73,8 +101,7 @@ impl State {
     pub(super) fn restore(&mut self, last_ms: u64) -> Reply {
         // Before the first entry there is no time from which to count.
         let last_ms = if last_ms == 0 { self.clock_ms } else { last_ms };
-        self.restores.at_ms = self.clock_ms;
-        self.restores.skipped = self.restores.skipped.saturating_add(forgotten_ids(self.clock_ms - last_ms, true));
+        self.restores.add(self.clock_ms, forgotten_ids(self.clock_ms - last_ms, true), 0);
         self.skip_ahead(last_ms, true)
     }
 
@@ -83,7 +110,7 @@ impl State {
     pub(super) fn repair(&mut self, last_ms: u64) -> Reply {
         let reply = self.restore(last_ms);
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
-        self.restores.repaired = self.restores.repaired.saturating_add(ids);
+        self.restores.add(self.clock_ms, 0, ids);
         for (name, namespace) in &mut self.namespaces {
             namespace.skip_if_there_is_room(if name.is_links() { repaired_links(self.clock_ms) } else { ids });
         }
@@ -98,12 +125,25 @@ impl Namespace {
         self.skip_if_there_is_room(restores.repaired);
     }
 
+    /// Skips the gap. Returns `false` if the namespace has no room for that, and stays as it is.
+    pub(super) fn skip_gap(&mut self, name: &NamespaceName, gap: Gap) -> bool {
+        if name.is_links() {
+            // No operator could name the floor of `links`.
+            self.skip(gap.links, true);
+            return true;
+        }
+        // Even the smallest gap would take a large part of 32 bits.
+        self.spec.counter_limit().saturating_sub(self.floor) > 1 << 32 && self.skip_if_there_is_room(gap.ids)
+    }
+
     /// Skips IDs that were most likely never granted, unless that takes more than half of the remaining ones. Otherwise
     /// a repair would use up every small namespace, and none could be created after a restore.
-    fn skip_if_there_is_room(&mut self, ids: u64) {
-        if ids <= self.spec.counter_limit().saturating_sub(self.floor) / 2 {
+    fn skip_if_there_is_room(&mut self, ids: u64) -> bool {
+        let has_room = ids <= self.spec.counter_limit().saturating_sub(self.floor) / 2;
+        if has_room {
             self.floor += ids;
         }
+        has_room
     }
 
     fn skip(&mut self, forgotten: u64, restored: bool) {

@@ -6,13 +6,15 @@
 mod v1;
 
 use super::holders::label_is_bounded;
-use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Pools, Restores, State};
+use super::{MAX_NAMESPACES, MAX_WORKER_HOLDERS, Pools, Recovery, Restores, State};
 use crate::allocator::Reply;
 use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 5;
+const STATE_VERSION: u8 = 6;
+/// The version without [`Recovery`]. It is written while that is empty, so that older members can read it.
+const UNRECOVERED_VERSION: u8 = 5;
 /// The version without pools and epochs. It is written until one is set, so that older members can read it.
 const UNPOOLED_VERSION: u8 = 4;
 /// The version without restores. It is written until there is one, so that older members can read it.
@@ -23,8 +25,10 @@ const UNORDERED_VERSION: u8 = 2;
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
-        if self.pools != Pools::default() {
-            wire::encode(STATE_VERSION, &(self, &self.ordered, self.restores, &self.pools))
+        if self.recovery != Recovery::default() {
+            wire::encode(STATE_VERSION, &(self, &self.ordered, self.restores, &self.pools, &self.recovery))
+        } else if self.pools != Pools::default() {
+            wire::encode(UNRECOVERED_VERSION, &(self, &self.ordered, self.restores, &self.pools))
         } else if self.restores != Restores::default() {
             wire::encode(UNPOOLED_VERSION, &(self, &self.ordered, self.restores))
         } else if self.ordered.is_empty() {
@@ -51,9 +55,13 @@ impl State {
                 UNPOOLED_VERSION => {
                     wire::decode_body(body).map(|(state, ordered, restores)| Self { ordered, restores, ..state })?
                 }
-                _ => {
+                UNRECOVERED_VERSION => {
                     let (state, ordered, restores, pools) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, ..state }
+                }
+                _ => {
+                    let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
+                    Self { ordered, restores, pools, recovery, ..state }
                 }
             };
             let again = state.encode();
@@ -84,27 +92,17 @@ impl State {
         self.check_namespaces()?;
         self.records.check(self)?;
         self.check_holders()?;
-        self.workers.check(self.clock_ms, MAX_WORKER_HOLDERS)?;
-        self.pools.check(self.clock_ms)?;
+        self.check_recovery()?;
+        let latest_ms = self.clock_ms.max(self.recovery.leased_at_ms);
+        self.workers.check(latest_ms, MAX_WORKER_HOLDERS)?;
+        self.pools.check(latest_ms)?;
         self.members.check()
     }
 
     fn check_namespaces(&self) -> Result<(), &'static str> {
         for (name, namespace) in &self.namespaces {
-            let (spec, totals) = (&namespace.spec, &namespace.totals);
-            if !spec.is_servable() || !namespace.created_with.is_servable(*spec) {
-                return Err("a namespace's settings are invalid");
-            }
-            if namespace.floor < spec.start || namespace.floor > spec.counter_limit() {
-                return Err("a namespace's floor is outside its range");
-            }
-            let sum = [totals.live, totals.used, totals.returned, totals.lost]
-                .iter()
-                .try_fold(0_u64, |sum, &part| sum.checked_add(part));
-            if sum != Some(totals.granted) || totals.granted > namespace.floor - spec.start {
-                return Err("a namespace's totals do not add up");
-            }
-            if totals.live > 0 && self.records.of_namespace(name).is_none() {
+            namespace.check()?;
+            if namespace.totals.live > 0 && self.records.of_namespace(name).is_none() {
                 return Err("a namespace's live grants are missing");
             }
         }

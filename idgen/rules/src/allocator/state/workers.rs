@@ -32,7 +32,7 @@ pub const MAX_WORKER_HOLDERS: usize = 4 * WORKERS as usize;
 
 const MIN_LEASE_MS: u64 = MIN_WORKER_LEASE.as_secs() * 1_000;
 const MAX_LEASE_MS: u64 = MAX_WORKER_LEASE.as_secs() * 1_000;
-const MAX_WAIT_MS: u64 = MAX_WORKER_WAIT.as_secs() * 1_000;
+pub(super) const MAX_WAIT_MS: u64 = MAX_WORKER_WAIT.as_secs() * 1_000;
 const HOLDER_TTL_MS: u64 = HOLDER_TTL.as_secs() * 1_000;
 
 /// How the worker IDs of the pool `snowflake` were used.
@@ -82,6 +82,8 @@ pub(in crate::allocator) struct Workers {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Terms {
     pub(super) now_ms: u64,
+    /// No new window begins before this Unix millisecond.
+    pub(super) earliest_ms: u64,
     pub(super) range: WorkerRange,
     pub(super) epoch: Epoch,
     pub(super) most_holders: usize,
@@ -213,11 +215,37 @@ impl Workers {
         Ok(Reply::WorkerReleased)
     }
 
+    /// Ends all leases at `now_ms`, which may be earlier than their timestamps.
+    pub(super) fn end_all(&mut self, now_ms: u64) {
+        for slot in self.slots.iter_mut().filter(|slot| slot.is_live(now_ms)) {
+            slot.released = true;
+        }
+        for last in self.requests.values_mut() {
+            last.seen_ms = last.seen_ms.min(now_ms);
+        }
+    }
+
+    /// Keeps a worker ID without a live lease from being leased for times before `until_ms`.
+    pub(super) fn block(&mut self, number: u16, until_ms: u64) {
+        if self.slots.get(usize::from(number)).map_or(0, |slot| slot.lease_until_ms) < until_ms {
+            self.last_lease += 1;
+            let lease = LeaseId(self.last_lease);
+            self.put(number, Slot { lease, lease_until_ms: until_ms, released: true, ..Slot::UNUSED });
+        }
+    }
+
+    fn put(&mut self, number: u16, slot: Slot) {
+        let index = usize::from(number);
+        self.slots.resize(self.slots.len().max(index + 1), Slot::UNUSED);
+        self.slots[index] = slot;
+    }
+
     /// Leases the worker ID that was free longest. This releases the holder's previous lease.
     fn lease(&mut self, terms: Terms, holder: HolderId, label: &str, duration_ms: u64) -> Result<WorkerLease, Refusal> {
         check_duration(duration_ms)?;
         let now_ms = terms.now_ms;
-        let (number, not_before_ms) = self.longest_free(terms.range, now_ms)?;
+        let (number, free_at_ms) = self.longest_free(terms.range, now_ms)?;
+        let not_before_ms = free_at_ms.max(terms.earliest_ms);
         let lease_until_ms =
             not_before_ms.checked_add(duration_ms).ok_or(Refusal::NoWorkerFree { free_at_ms: u64::MAX })?;
         let worker = WorkerId::new(number).expect("a range has only worker IDs");
@@ -227,9 +255,7 @@ impl Workers {
         let label = bounded_label(label);
         let slot = Slot { lease, holder, label, not_before_ms, lease_until_ms, released: false };
         let granted = slot.granted(worker, now_ms);
-        let index = usize::from(number);
-        self.slots.resize(self.slots.len().max(index + 1), Slot::UNUSED);
-        self.slots[index] = slot;
+        self.put(number, slot);
         Ok(granted)
     }
 

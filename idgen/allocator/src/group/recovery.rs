@@ -1,0 +1,189 @@
+//! Keeps a member whose data is a copy, or whose log went back, from counting with that data.
+//!
+//! **Invariant: a member that may have forgotten entries or votes helps no leader that may lack them.** Such a member
+//! takes no part in Raft until it knows a *goal*: a term and an entry that are not before anything it has forgotten.
+//! From then on it follows no earlier term, and votes for no shorter log. There are two ways to a goal:
+//!
+//! - The others commit a command without it. Their leader has all committed entries, and the member catches up.
+//! - The others are too few for that. Then nobody knows what was committed, so all voters treat their data as a copy.
+//!   The goal is the best log among them, and its leader skips IDs as after a restore. This needs every voter, because
+//!   one that came later could overwrite the skip with a better log.
+
+use std::io;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::VoteRequest;
+use tokio::time::timeout;
+
+use super::survey::Answers;
+use super::{Group, NO_CHANGE};
+use crate::ports::coordination::{Allocator, ClusterStatus};
+use crate::rpc::{LogEnd, Refusal, RefusalKind, Standing, path};
+use crate::types::{LogId, Member, NodeId, Vote};
+
+/// The candidate of a vote that only raises the term. The numbers of members begin with 1.
+const NOBODY: NodeId = 0;
+/// How long the leader may take to answer.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What an operator needs to know about a member that waits.
+pub(super) const WAITING: &str = "it doesn't count until it has caught up with the other members: start all of them; \
+    if that isn't possible, see \"Replacing a member\" and \"When a majority is lost\" in docs/allocator.md";
+
+impl Group {
+    /// Whether this member's data counts.
+    pub(crate) fn standing(&self) -> Standing {
+        *self.standing.lock()
+    }
+
+    /// Checks that this member may take part in Raft.
+    pub(crate) fn check_takes_part(&self) -> Result<(), Refusal> {
+        if matches!(self.standing(), Standing::Waiting { .. }) { Err(self.lacks_entries()) } else { Ok(()) }
+    }
+
+    /// Checks that this member may vote for a candidate whose log ends with `last`.
+    pub(crate) fn check_may_elect(&self, candidate: NodeId, last: Option<LogId>) -> Result<(), Refusal> {
+        if self.survey.has_other_history(candidate) {
+            return Err(Refusal::new(RefusalKind::Target, format!("node {candidate} has another history")));
+        }
+        match self.standing() {
+            Standing::Whole => Ok(()),
+            Standing::CatchingUp { goal } | Standing::Restoring { goal, .. } if pair(last) >= goal.last => Ok(()),
+            _ => Err(self.lacks_entries()),
+        }
+    }
+
+    /// The refusal of a member whose data doesn't count. The caller logs it once.
+    pub(crate) fn lacks_entries(&self) -> Refusal {
+        let node_id = self.identity.node_id;
+        Refusal::new(RefusalKind::Target, format!("the data of node {node_id} may lack entries, so {WAITING}"))
+    }
+
+    /// Stops taking part in Raft, because the data may lack what this member has confirmed.
+    pub(crate) async fn distrust_data(&self, why: &str) {
+        let Some(own) = self.log_end().await else { return };
+        self.raft.runtime_config().elect(false);
+        *self.standing.lock() = Standing::Waiting { own };
+        self.distrusted.notify_one();
+        tracing::error!("{why}, so {WAITING}");
+    }
+
+    /// Takes the next step towards data that counts.
+    pub(super) async fn recover(&self, answers: &Answers) -> io::Result<()> {
+        let _marking = self.marking.lock().await;
+        match self.standing() {
+            Standing::Whole | Standing::CatchingUp { .. } if self.too_many_wait(answers) => {
+                self.disk.mark_as_copy().await?;
+                self.distrust_data("too many other members have lost entries, which this one may lack too").await;
+            }
+            Standing::Whole => {}
+            Standing::Waiting { own } => {
+                self.disk.mark_as_copy().await?;
+                if let Some(goal) = self.best_copy(own, answers) {
+                    self.proposer.restore_after(Some(goal.term));
+                    self.take_part(goal.term, Standing::Restoring { own, goal }).await;
+                } else if let Some(goal) = self.leaders_log(answers).await {
+                    self.take_part(goal.term, Standing::CatchingUp { goal }).await;
+                }
+            }
+            Standing::CatchingUp { goal } => {
+                self.stand_for_election(goal).await;
+                if self.state.read(|replica| pair(replica.last_applied)) >= goal.last {
+                    self.trust_data().await?;
+                }
+            }
+            Standing::Restoring { goal, .. } => {
+                self.stand_for_election(goal).await;
+                // The leader skips before its first command. If this one fails, the next step sends another.
+                let _ = timeout(LEADER_TIMEOUT, self.submit(NO_CHANGE)).await;
+                if self.state.read(|replica| replica.last_commands) > Some(goal.term) {
+                    self.trust_data().await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the voters that don't wait are no majority.
+    fn too_many_wait(&self, answers: &Answers) -> bool {
+        let waits = |voter: &&NodeId| matches!(standing_of(answers, **voter), Some(Standing::Waiting { .. }));
+        self.voter_sets().iter().any(|voters| voters.iter().filter(waits).count() >= voters.len().div_ceil(2))
+    }
+
+    /// The goal of a restore, if all voters treat their data as a copy.
+    fn best_copy(&self, own: LogEnd, answers: &Answers) -> Option<LogEnd> {
+        let (mut best, mut others) = (own, self.voters());
+        others.take(&self.identity.node_id)?;
+        for voter in others {
+            let (Standing::Waiting { own } | Standing::Restoring { own, .. }) = standing_of(answers, voter)? else {
+                return None;
+            };
+            best = LogEnd { term: best.term.max(own.term), last: best.last.max(own.last) };
+        }
+        // A later term, so that a member that still leads steps down.
+        Some(LogEnd { term: best.term + 1, ..best })
+    }
+
+    /// How far the leader is, after it has committed a command without this member.
+    async fn leaders_log(&self, answers: &Answers) -> Option<LogEnd> {
+        let (node_id, member) = self.find_leader(answers).await?;
+        let leader = self.peers.peer(node_id, &member);
+        leader.call(path::SUBMIT, NO_CHANGE.encode(), LEADER_TIMEOUT).await.ok()?;
+        let status = leader.call(path::STATUS, Vec::new(), LEADER_TIMEOUT).await.ok()?;
+        let ClusterStatus { leader, term, last_applied_index, .. } = serde_json::from_slice(&status).ok()?;
+        (leader == Some(node_id)).then_some(LogEnd { term, last: Some((term, last_applied_index?)) })
+    }
+
+    /// Asks the others for the leader, which may have joined after the end of this member's log.
+    async fn find_leader(&self, answers: &Answers) -> Option<(NodeId, Member)> {
+        for &node_id in answers.keys() {
+            if standing_of(answers, node_id) == Some(Standing::Whole)
+                && let Ok(status) = self.peers.status(&self.member(node_id)?.address).await
+                && let Some(leader) = status.members.into_iter().find(|member| Some(member.node_id) == status.leader)
+            {
+                return Some((leader.node_id, Member { address: leader.address, incarnation: leader.incarnation }));
+            }
+        }
+        None
+    }
+
+    /// Takes part in Raft again. A vote in `term` makes Raft refuse the leaders of earlier terms, and a second vote.
+    async fn take_part(&self, term: u64, standing: Standing) {
+        let own = self.raft.metrics().borrow_watched().vote;
+        let Ok(last_log_id) = self.raft.with_raft_state(|state| state.log_ids.last().copied()).await else { return };
+        let request = VoteRequest { vote: Vote::new(term, NOBODY), last_log_id, leadership_transfer_from: Some(own) };
+        if self.raft.vote(request).await.is_ok_and(|answer| answer.vote.leader_id.term >= term) {
+            *self.standing.lock() = standing;
+        }
+    }
+
+    async fn stand_for_election(&self, goal: LogEnd) {
+        self.raft.runtime_config().elect(self.log_end().await.is_some_and(|own| own.last >= goal.last));
+    }
+
+    async fn trust_data(&self) -> io::Result<()> {
+        // Entries can be applied before they are on this disk. This write changes nothing, but waits for them.
+        self.disk.join_cluster(self.cluster.clone()).await?;
+        self.disk.mark_as_original().await?;
+        self.proposer.restore_after(None);
+        self.raft.runtime_config().elect(true);
+        *self.standing.lock() = Standing::Whole;
+        tracing::info!("this member has caught up, and counts again");
+        Ok(())
+    }
+
+    /// `None` if Raft has stopped.
+    async fn log_end(&self) -> Option<LogEnd> {
+        let read = self.raft.with_raft_state(|state| (state.vote_ref().leader_id.term, state.log_ids.last().copied()));
+        read.await.ok().map(|(term, last)| LogEnd { term, last: pair(last) })
+    }
+}
+
+fn standing_of(answers: &Answers, node_id: NodeId) -> Option<Standing> {
+    Some(answers.get(&node_id)?.as_ref()?.standing)
+}
+
+fn pair(id: Option<LogId>) -> Option<(u64, u64)> {
+    id.map(|id| (id.leader_id.term, id.index))
+}

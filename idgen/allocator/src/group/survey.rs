@@ -1,0 +1,161 @@
+//! Asks the other members about themselves, and finds the time on which their clocks agree.
+//!
+//! **Invariant: the group's time is one that the clocks of a majority have reached.** So no minority can move it ahead.
+//! The last reading of a member that has stopped runs on with this member's monotonic clock. So after a failover, it
+//! still decides between two clocks that differ.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
+use tokio::time::timeout;
+
+use crate::network::Peers;
+use crate::ports::clock::Clock;
+use crate::ports::coordination::Condition;
+use crate::rpc::{Hello, Standing};
+use crate::state_machine::{Raft, StateMachine};
+use crate::types::{Member, NodeId};
+
+/// How long a member may take to answer. Nodes wait for 500 ms before they ask another member.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
+/// A reading is late by the time that its answer took. This close to the result, the member's own clock is better.
+const PRECISION_MS: u64 = 500;
+/// After this time, an answer no longer says how the member is now.
+const CURRENT_FOR: Duration = Duration::from_secs(3);
+
+/// The answer of each other member, or `None` if it gave none.
+pub(super) type Answers = BTreeMap<NodeId, Option<Hello>>;
+
+/// What this member knows about the others.
+#[derive(Debug)]
+pub(super) struct Survey {
+    node_id: NodeId,
+    raft: Raft,
+    state: StateMachine,
+    peers: Peers,
+    clock: Arc<dyn Clock>,
+    /// The last answer of each member, and the monotonic time of its arrival.
+    last: Mutex<BTreeMap<NodeId, (Hello, Duration)>>,
+}
+
+/// The latest time that a majority of the voters has reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct MajorityTime {
+    pub(super) unix_ms: u64,
+    /// Whether a majority is also close to it. Otherwise it may be far behind.
+    pub(super) is_agreed: bool,
+}
+
+impl Survey {
+    pub(super) fn new(node_id: NodeId, raft: Raft, state: StateMachine, peers: Peers, clock: Arc<dyn Clock>) -> Self {
+        Self { node_id, raft, state, peers, clock, last: Mutex::default() }
+    }
+
+    /// Asks all other members.
+    pub(super) async fn ask(&self) -> Answers {
+        // The metrics are empty right after the start.
+        let membership = self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await;
+        let Ok(membership) = membership else { return Answers::new() };
+        let others = membership.nodes().filter(|(node_id, _)| **node_id != self.node_id);
+        let asked: Vec<_> = others.map(|(&node_id, member)| self.ask_one(node_id, member)).collect();
+        let answers: Answers = join_all(asked).await.into_iter().collect();
+        self.last.lock().retain(|node_id, _| answers.contains_key(node_id));
+        answers
+    }
+
+    async fn ask_one(&self, node_id: NodeId, member: &Member) -> (NodeId, Option<Hello>) {
+        let asked = self.clock.monotonic();
+        let own = self.state.trail().last();
+        let mut hello =
+            timeout(ANSWER_TIMEOUT, self.peers.hello_at(&member.address, own)).await.ok().and_then(Result::ok);
+        if let Some(Hello { position: Some(theirs), has_other_history, .. }) = &mut hello {
+            // Only the member that is further can compare the two.
+            *has_other_history |= self.state.trail().contradicts(*theirs);
+        }
+        let arrived = self.clock.monotonic();
+        // If this process was stopped meanwhile, the answer can be older than the timeout.
+        let hello = hello.filter(|hello| hello.incarnation == member.incarnation && arrived <= asked + ANSWER_TIMEOUT);
+        self.last.lock().extend(hello.clone().map(|hello| (node_id, (hello, arrived))));
+        (node_id, hello)
+    }
+
+    /// Whether a member has said that it can't read log entries of this version.
+    pub(super) fn knows_older_than(&self, entry_version: u8) -> bool {
+        self.last.lock().values().any(|(hello, _)| !hello.reads(entry_version))
+    }
+
+    /// Whether the member's last answer says that its data doesn't count.
+    pub(super) fn is_recovering(&self, node_id: NodeId) -> bool {
+        self.last
+            .lock()
+            .get(&node_id)
+            .is_some_and(|(hello, _)| hello.standing != Standing::Whole || hello.has_other_history)
+    }
+
+    pub(super) fn has_other_history(&self, node_id: NodeId) -> bool {
+        self.last.lock().get(&node_id).is_some_and(|(hello, _)| hello.has_other_history)
+    }
+
+    /// The members that have answered just now.
+    pub(super) fn running(&self) -> Vec<NodeId> {
+        let now = self.clock.monotonic();
+        let last = self.last.lock();
+        last.iter().filter(|(_, (_, arrived))| now < *arrived + CURRENT_FOR).map(|(&node_id, _)| node_id).collect()
+    }
+
+    /// What a member's wall clock shows now. One of an older version counts as having this member's time.
+    pub(super) fn clock_ms(&self, node_id: NodeId) -> Option<u64> {
+        if node_id == self.node_id {
+            return Some(self.clock.unix_ms());
+        }
+        let (reading, arrived) = self.last.lock().get(&node_id).map(|(hello, arrived)| (hello.clock_ms, *arrived))?;
+        let since_ms = u64::try_from(self.clock.monotonic().saturating_sub(arrived).as_millis()).ok()?;
+        Some(reading.map_or_else(|| self.clock.unix_ms(), |reading| reading.saturating_add(since_ms)))
+    }
+
+    /// The majority's time. `None` if too few voters have ever answered.
+    pub(super) fn time(&self) -> Option<MajorityTime> {
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
+        let voters = membership.membership().get_joint_config().last()?;
+        let readings = voters.iter().filter_map(|&voter| self.clock_ms(voter)).collect();
+        MajorityTime::of(readings, voters.len(), self.clock.unix_ms())
+    }
+}
+
+impl MajorityTime {
+    fn of(mut readings: Vec<u64>, voters: usize, own_ms: u64) -> Option<Self> {
+        readings.sort_unstable();
+        let reached = *readings.iter().rev().nth(voters / 2)?;
+        let close = readings.iter().filter(|reading| reading.abs_diff(reached) <= Condition::CLOCK_TOLERANCE_MS);
+        let unix_ms = if own_ms.abs_diff(reached) <= PRECISION_MS { own_ms } else { reached };
+        Some(Self { unix_ms, is_agreed: close.count() > voters / 2 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_minority_moves_the_time_ahead() {
+        const RIGHT: u64 = 100_000;
+        const AHEAD: u64 = 900_000;
+        for (own_first, voters, expected) in [
+            (vec![AHEAD], 1, Some((AHEAD, true))),
+            (vec![AHEAD], 3, None),
+            (vec![AHEAD, RIGHT], 3, Some((RIGHT, false))),
+            (vec![AHEAD, RIGHT, RIGHT], 3, Some((RIGHT, true))),
+            (vec![0, RIGHT, RIGHT], 3, Some((RIGHT, true))),
+            (vec![RIGHT + 9, RIGHT, RIGHT], 3, Some((RIGHT + 9, true))),
+            (vec![AHEAD, AHEAD, RIGHT], 5, Some((RIGHT, false))),
+            (vec![AHEAD, AHEAD, RIGHT, RIGHT, RIGHT], 5, Some((RIGHT, true))),
+        ] {
+            let time = MajorityTime::of(own_first.clone(), voters, own_first[0]);
+            assert_eq!(time.map(|time| (time.unix_ms, time.is_agreed)), expected, "{own_first:?}");
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Watches the members: their clocks, whether their data counts, and whether they take entries.
+
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+use tokio::time::{Instant, timeout};
+
+use super::Group;
+use crate::ports::coordination::Condition;
+use crate::rpc::Standing;
+use crate::types::NodeId;
+
+/// The pause between two rounds while all is well.
+const CALM_INTERVAL: Duration = Duration::from_secs(1);
+/// The same while there is no leader, or the data of a member doesn't count.
+const ALERT_INTERVAL: Duration = Duration::from_millis(200);
+/// A member that lacks entries and confirms none for this long can't stand in for another one.
+const STUCK_AFTER: Duration = Duration::from_secs(2);
+
+impl Group {
+    /// Watches the members. Returns only if this one must stop, with the reason.
+    pub(crate) async fn watch_members(&self) -> String {
+        loop {
+            let answers = self.survey.ask().await;
+            if let Err(why) = self.check_history(&answers) {
+                return why.to_string();
+            }
+            if let Err(error) = self.recover(&answers).await {
+                return format!("writing to the data directory failed: {error}");
+            }
+            self.note_progress();
+            let mut standings = answers.values().flatten().map(|hello| hello.standing).chain([self.standing()]);
+            let is_calm = standings.all(|standing| standing == Standing::Whole) && self.leader().is_some();
+            let _ = timeout(if is_calm { CALM_INTERVAL } else { ALERT_INTERVAL }, self.distrusted.notified()).await;
+        }
+    }
+
+    fn note_progress(&self) {
+        let mut matched = self.raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
+        matched.retain(|&member, _| self.lag(member) > 0);
+        let mut behind = self.behind.lock();
+        behind.retain(|member, (last, _)| matched.get(member) == Some(last));
+        for (member, last) in matched {
+            behind.entry(member).or_insert_with(|| (last, Instant::now()));
+        }
+    }
+
+    /// How long a member has confirmed none of the entries that it lacks, if that is too long. Only the leader knows.
+    pub(super) fn stuck_for(&self, member: NodeId) -> Option<Duration> {
+        let (last, since) = self.behind.lock().get(&member).copied()?;
+        let matched = *self.raft.metrics().borrow_watched().replication.as_ref()?.get(&member)?;
+        Some(since.elapsed()).filter(|waited| matched == last && *waited >= STUCK_AFTER)
+    }
+
+    /// Whether a member can stand in for another one, provided that it answers.
+    pub(super) fn counts(&self, member: NodeId) -> bool {
+        self.stuck_for(member).is_none() && !self.survey.is_recovering(member)
+    }
+
+    /// What an operator may have to look at, as this member knows it.
+    pub(super) fn condition(&self) -> Condition {
+        let own = self.identity.node_id;
+        let (group_ms, paused) = self.state.read(|replica| (replica.state.clock_ms(), replica.state.paused().clone()));
+        let now_ms = self.survey.time().map(|time| time.unix_ms);
+        let agreed = self.survey.time().filter(|time| time.is_agreed);
+        let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
+        let mut condition = Condition { time_ahead_ms, paused, ..Condition::default() };
+        for member in self.survey.running().into_iter().chain([own]) {
+            let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
+            condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));
+            if self.survey.is_recovering(member) || (member == own && self.standing() != Standing::Whole) {
+                condition.recovering.insert(member);
+            } else if self.stuck_for(member).is_some() {
+                condition.stuck.insert(member);
+            }
+        }
+        condition
+    }
+}

@@ -1,0 +1,46 @@
+//! A second file with the number of the log's last commit, which shows if the log has gone back.
+//!
+//! redb takes a damaged last commit for one that a crash interrupted, and opens the commit before it. Its two-phase
+//! commit doesn't close this gap: one bit without a checksum then selects the commit.
+//!
+//! Guarantees: the number is written after its commit is on disk, and before the commit is acknowledged. So a log
+//! with fewer commits has lost something, and no crash can cause that.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::Path;
+
+const FILE: &str = "raft.receipt";
+
+/// The open file. It has the number, and the same with all bits inverted.
+#[derive(Debug)]
+pub(super) struct Receipt(File);
+
+impl Receipt {
+    /// How many commits the log in `dir` has at least. A file that is missing, or was torn by a crash, proves none.
+    pub(super) fn read(dir: &Path) -> io::Result<u64> {
+        let bytes = match fs::read(dir.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
+            read => read?,
+        };
+        Ok(match *bytes.as_chunks().0 {
+            [number, inverse, ..] if number == inverse.map(|byte| !byte) => u64::from_be_bytes(number),
+            _ => 0,
+        })
+    }
+
+    /// Opens or creates the file, for a log that has this many commits.
+    pub(super) fn open(dir: &Path, commits: u64) -> io::Result<Self> {
+        let receipt = Self(File::options().write(true).create(true).truncate(false).mode(0o600).open(dir.join(FILE))?);
+        receipt.write(commits)?;
+        File::open(dir)?.sync_all()?;
+        Ok(receipt)
+    }
+
+    /// Returns once the number is on disk.
+    pub(super) fn write(&self, commits: u64) -> io::Result<()> {
+        self.0.write_all_at([commits.to_be_bytes(), (!commits).to_be_bytes()].as_flattened(), 0)?;
+        self.0.sync_data()
+    }
+}

@@ -1,0 +1,71 @@
+//! The allocators that a client calls: the configured ones, and the other voters that the group has named.
+
+use std::sync::Arc;
+
+use crate::channel::Channel;
+use crate::transport::{Connections, Dial};
+
+/// The connections to the allocators, and which one is asked first.
+#[derive(Debug)]
+pub(super) struct Roster {
+    /// The configured ones come first.
+    channels: Vec<Channel>,
+    configured: usize,
+    preferred: usize,
+    dialer: Arc<dyn Dial>,
+    connections: Connections,
+}
+
+impl Roster {
+    pub(super) fn new(addresses: &[String], dialer: Arc<dyn Dial>, connections: Connections) -> Self {
+        let mut roster = Self { channels: Vec::new(), configured: addresses.len(), preferred: 0, dialer, connections };
+        roster.channels = addresses.iter().map(|address| roster.channel(address)).collect();
+        roster
+    }
+
+    /// The connection to any address.
+    pub(super) fn channel(&self, address: &str) -> Channel {
+        let new = || Channel::new(address, Arc::clone(&self.dialer), self.connections.clone());
+        self.find(address).map_or_else(new, |at| self.channels[at].clone())
+    }
+
+    /// The preferred one, and then the configured ones before the others.
+    pub(super) fn by_preference(&self) -> Vec<Channel> {
+        let mut channels = self.channels.clone();
+        if self.preferred < self.configured {
+            channels[..self.configured].rotate_left(self.preferred);
+        } else if let Some(first) = channels.get_mut(..=self.preferred) {
+            first.rotate_right(1);
+        }
+        channels
+    }
+
+    /// The one that is asked first. There is one once a call was answered.
+    pub(super) fn preferred(&self) -> Channel {
+        self.channels[self.preferred].clone()
+    }
+
+    /// Prefers the leader if its address is configured, otherwise the member that has answered. The members may know
+    /// each other by names that this client can't reach.
+    pub(super) fn prefer(&mut self, answering: &str, leader: Option<&str>) {
+        let leader = leader.and_then(|leader| self.find(leader)).filter(|at| *at < self.configured);
+        self.preferred = leader.or_else(|| self.find(answering)).unwrap_or(0);
+    }
+
+    /// Prefers another member, which may be able to reach the leader.
+    pub(super) fn prefer_next(&mut self) {
+        self.preferred = (self.preferred + 1) % self.channels.len();
+    }
+
+    /// Replaces the voters that the group has named before.
+    pub(super) fn learn<'a>(&mut self, voters: impl Iterator<Item = &'a str>) {
+        let others = voters.filter(|address| self.find(address).is_none_or(|at| at >= self.configured));
+        let others: Vec<_> = others.map(|address| self.channel(address)).collect();
+        self.channels.splice(self.configured.., others);
+        self.preferred = 0;
+    }
+
+    fn find(&self, address: &str) -> Option<usize> {
+        self.channels.iter().position(|channel| channel.address() == address)
+    }
+}

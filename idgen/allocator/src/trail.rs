@@ -1,0 +1,117 @@
+//! The last entries that a member has applied, to check whether its log has an entry that a node or another member has
+//! seen.
+//!
+//! After a rollback, the log grows again with the same terms and indexes. So an entry is also identified by the state
+//! that it has left.
+
+use std::collections::VecDeque;
+
+use http::HeaderMap;
+use serde::{Deserialize, Serialize};
+use stint_idgen::allocator::State;
+
+use crate::types::LogId;
+
+/// In an answer: the last entry that the leader has applied. In a node's call: the last one that the node was told.
+const POSITION: &str = "stint-position";
+/// How many entries are remembered: half a minute at the highest rate. Nodes call once a second.
+const KEPT: usize = 1 << 16;
+
+/// A committed entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Position {
+    index: u64,
+    term: u64,
+    /// The state's clock after the entry.
+    pub(crate) clock_ms: u64,
+    last_grant: u64,
+    pub(crate) restored_at_ms: u64,
+}
+
+/// The last applied entries, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Trail(VecDeque<Position>);
+
+impl Position {
+    pub(crate) fn after(id: LogId, state: &State) -> Self {
+        Self {
+            index: id.index,
+            term: id.leader_id.term,
+            clock_ms: state.clock_ms(),
+            last_grant: state.last_grant().0,
+            restored_at_ms: state.restored_at_ms(),
+        }
+    }
+
+    /// The position in the headers of a call or an answer.
+    pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Self> {
+        let mut numbers = headers.get(POSITION)?.to_str().ok()?.split('-').map(|number| number.parse().ok());
+        let mut next = || numbers.next()?;
+        Some(Self { index: next()?, term: next()?, clock_ms: next()?, last_grant: next()?, restored_at_ms: next()? })
+    }
+
+    /// Adds a position to the headers, if there is one.
+    pub(crate) fn put_into(position: Option<Self>, headers: &mut HeaderMap) {
+        if let Some(Self { index, term, clock_ms, last_grant, restored_at_ms }) = position {
+            let text = format!("{index}-{term}-{clock_ms}-{last_grant}-{restored_at_ms}");
+            headers.insert(POSITION, text.try_into().expect("digits and hyphens fit into a header"));
+        }
+    }
+}
+
+impl Trail {
+    pub(crate) fn push(&mut self, position: Position) {
+        if self.0.len() == KEPT {
+            self.0.pop_front();
+        }
+        self.0.push_back(position);
+    }
+
+    /// Whether the entry with this index is remembered, and is another one.
+    pub(crate) fn contradicts(&self, other: Position) -> bool {
+        self.0.binary_search_by_key(&other.index, |own| own.index).is_ok_and(|at| self.0[at] != other)
+    }
+
+    pub(crate) fn last(&self) -> Option<Position> {
+        self.0.back().copied()
+    }
+
+    /// If `seen` is known not to be among the applied entries: the time of the last one that can have come before it,
+    /// or 0 if that one is forgotten.
+    pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
+        let at = self.0.partition_point(|applied| applied.index < seen.index);
+        if self.0.get(at).is_some_and(|applied| *applied == seen || applied.index > seen.index) {
+            return None;
+        }
+        let mut earlier = self.0.range(..at).rev().map(|applied| applied.clock_ms);
+        Some(earlier.find(|clock_ms| *clock_ms <= seen.clock_ms).unwrap_or(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn position(term: u64, index: u64, clock_ms: u64) -> Position {
+        Position { index, term, clock_ms, last_grant: 0, restored_at_ms: 0 }
+    }
+
+    #[test]
+    fn a_lost_entry_is_noticed_even_if_the_log_has_grown_past_it_again() {
+        let mut trail = Trail::default();
+        for (term, index, clock_ms) in [(1, 10, 100), (1, 11, 200), (2, 12, 200), (2, 13, 900), (2, 14, 950)] {
+            trail.push(position(term, index, clock_ms));
+        }
+        for ((term, index, clock_ms), expected) in [
+            ((1, 3, 50), None),
+            ((1, 11, 200), None),
+            ((2, 14, 950), None),
+            ((1, 12, 300), Some(200)),
+            ((2, 14, 500), Some(200)),
+            ((1, 99, 800), Some(200)),
+            ((1, 10, 70), Some(0)),
+        ] {
+            assert_eq!(trail.lacks_since_ms(position(term, index, clock_ms)), expected, "entry {index}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Exports the state, and imports the export of another group.
+//!
+//! **Invariant: an import skips what the restore of a copy of the same age would skip.** It takes several commands.
+//! Until the last one, no namespace is created and no worker ID is leased, because the export may still have them.
+
+use serde::{Deserialize, Serialize};
+
+use super::namespaces::Namespace;
+use super::skips::{Gap, Restores};
+use super::{MAX_NAMESPACES, Pools, State};
+use crate::allocator::export::{ExportedGroup, ExportedNamespace, Part};
+use crate::allocator::stamp::MAX_DRIFT_MS;
+use crate::allocator::{Export, ImportStep, NamespaceName, NamespaceTotals, Refusal, Reply};
+
+/// The import with which a group began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Import {
+    /// The time of the export.
+    time_ms: u64,
+    /// Its age when the import began.
+    age_ms: u64,
+    is_finished: bool,
+}
+
+impl State {
+    /// Exports the state at `now_ms`, in Unix milliseconds. A state that lags behind the leader's gives an older export.
+    ///
+    /// # Errors
+    /// [`Refusal::ImportUnfinished`]
+    pub fn export(&self, now_ms: u64) -> Result<Export, Refusal> {
+        self.check_no_import()?;
+        // A clock that is ahead would make the export look younger than it is.
+        let time_ms = self.clock_ms.min(now_ms);
+        let Restores { skipped, repaired, .. } = self.restores;
+        let epochs = self.pools.epochs.clone();
+        let group = ExportedGroup { time_ms, timeline: self.timeline, epochs, skipped, repaired };
+        let namespaces = self.namespaces.iter().map(|(name, namespace)| ExportedNamespace {
+            name: name.clone(),
+            spec: namespace.spec,
+            created_with: self.first_spec(name, namespace),
+            ordered: self.is_ordered(name),
+            paused: self.is_paused(name),
+            floor: namespace.floor,
+            totals: namespace.totals,
+        });
+        Ok(Export { group, namespaces: namespaces.collect(), pools: self.export_pools(time_ms) })
+    }
+
+    pub(super) fn check_no_import(&self) -> Result<(), Refusal> {
+        match self.recovery.import {
+            Some(Import { is_finished: false, .. }) => Err(Refusal::ImportUnfinished),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn import(&mut self, step: &ImportStep) -> Result<Reply, Refusal> {
+        match (self.recovery.import, &step.part) {
+            (None, Part::Begin(group)) => self.begin_import(group)?,
+            (None, _) => return Err(Refusal::BadExport),
+            (Some(import), _) if import.time_ms != step.time_ms => return Err(Refusal::GroupIsUsed),
+            (Some(Import { is_finished: true, .. }), _) | (Some(_), Part::Begin(_)) => {}
+            (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, Gap::of_age(import.age_ms))?,
+            (Some(_), Part::Pool(pool)) => self.import_pool(pool)?,
+            (Some(import), Part::End) => self.recovery.import = Some(Import { is_finished: true, ..import }),
+        }
+        Ok(Reply::Imported)
+    }
+
+    fn begin_import(&mut self, group: &ExportedGroup) -> Result<(), Refusal> {
+        // Nodes create `links` before they find out that this isn't their group.
+        if !self.namespaces.keys().all(NamespaceName::is_links) || self.pools != Pools::default() {
+            return Err(Refusal::GroupIsUsed);
+        }
+        let ms = group.time_ms.saturating_sub(self.clock_ms);
+        if ms > MAX_DRIFT_MS {
+            return Err(Refusal::ExportIsAhead { ms });
+        }
+        if !group.epochs.is_valid() {
+            return Err(Refusal::BadExport);
+        }
+        let age_ms = self.age_ms(group.time_ms);
+        self.recovery.import = Some(Import { time_ms: group.time_ms, age_ms, is_finished: false });
+        self.timeline = self.timeline.max(group.timeline);
+        self.pools.epochs = group.epochs.clone();
+        self.restores.add(self.clock_ms, group.skipped.saturating_add(Gap::of_age(age_ms).ids), group.repaired);
+        self.end_all_leases();
+        self.delay_leases();
+        Ok(())
+    }
+
+    fn import_namespaces(&mut self, exported: &[ExportedNamespace], gap: Gap) -> Result<(), Refusal> {
+        let all: Vec<_> = exported.iter().map(Namespace::imported).collect::<Option<_>>().ok_or(Refusal::BadExport)?;
+        let new = exported.iter().filter(|it| !self.namespaces.contains_key(&it.name)).count();
+        if self.namespaces.len() + new > MAX_NAMESPACES as usize {
+            return Err(Refusal::TooManyNamespaces(MAX_NAMESPACES));
+        }
+        for (ExportedNamespace { name, created_with, ordered, paused, .. }, mut namespace) in exported.iter().zip(all) {
+            let is_paused = *paused || !namespace.skip_gap(name, gap);
+            if let Some(known) = self.namespaces.get_mut(name) {
+                known.floor = namespace.floor.clamp(known.floor, known.spec.counter_limit());
+                continue;
+            }
+            self.recovery.paused.extend(is_paused.then(|| name.clone()));
+            self.ordered.extend(ordered.then(|| name.clone()));
+            if created_with.limit != namespace.spec.limit {
+                self.recovery.first_limits.insert(name.clone(), created_with.limit);
+            }
+            self.namespaces.insert(name.clone(), namespace);
+        }
+        Ok(())
+    }
+}
+
+impl Namespace {
+    /// `None` if no state can have such a namespace.
+    fn imported(exported: &ExportedNamespace) -> Option<Self> {
+        let &ExportedNamespace { spec, created_with, floor, totals, .. } = exported;
+        // The holders of live grants can't report to the new group.
+        let totals = NamespaceTotals { live: 0, lost: totals.lost.checked_add(totals.live)?, ..totals };
+        Some(Self { spec, floor, totals, ..Self::new(created_with) }).filter(|namespace| namespace.check().is_ok())
+    }
+}

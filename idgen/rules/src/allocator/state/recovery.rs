@@ -1,0 +1,136 @@
+//! Continues safely after a part of the log was lost, or after the clock was far ahead.
+//!
+//! **Invariant: after a loss, a namespace has skipped all IDs that it may have granted, or is paused.** Only an operator
+//! can end the pause, because only the users of a namespace know its highest ID.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use super::imports::Import;
+use super::skips::Gap;
+use super::workers::MAX_WAIT_MS;
+use crate::allocator::stamp::MAX_DRIFT_MS;
+use crate::allocator::{Loss, NamespaceName, Refusal, Reply};
+
+/// The part of the state that has no place in snapshots before version 6.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Recovery {
+    pub(super) paused: BTreeSet<NamespaceName>,
+    /// For each namespace whose limit was raised, the one that it was created with.
+    pub(super) first_limits: BTreeMap<NamespaceName, u64>,
+    /// Worker IDs may have been leased at times up to this one, even if the clock is earlier.
+    pub(super) leased_at_ms: u64,
+    /// No new window of a worker ID begins before this Unix millisecond.
+    pub(super) leases_from_ms: u64,
+    pub(super) import: Option<Import>,
+}
+
+impl State {
+    /// Whether the namespace grants no IDs until an operator names its floor.
+    pub fn is_paused(&self, name: &NamespaceName) -> bool {
+        self.recovery.paused.contains(name)
+    }
+
+    /// The namespaces that are paused.
+    pub const fn paused(&self) -> &BTreeSet<NamespaceName> {
+        &self.recovery.paused
+    }
+
+    /// The timestamp of the last restore, repair or import. It is 0 before the first one.
+    pub const fn restored_at_ms(&self) -> u64 {
+        self.restores.at_ms
+    }
+
+    /// A version of log entries that all members can read, because the state shows that the log had such an entry.
+    pub fn used_entry_version(&self) -> u8 {
+        match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
+            (false, _) => 7,
+            (true, false) => 6,
+            (true, true) => 1,
+        }
+    }
+
+    pub(super) fn check_not_paused(&self, name: &NamespaceName) -> Result<(), Refusal> {
+        if self.is_paused(name) { Err(Refusal::Paused(name.clone())) } else { Ok(()) }
+    }
+
+    /// `last_ms` is the timestamp of the previous entry.
+    pub(super) fn recover(&mut self, last_ms: u64, loss: Loss) -> Reply {
+        let of_age = Gap::of_age(match loss {
+            Loss::Rollback { since_ms } => self.age_ms(since_ms),
+            // Before the first entry there is no time from which to count.
+            Loss::Copy | Loss::Unknown if last_ms == 0 => 0,
+            Loss::Copy | Loss::Unknown => self.age_ms(last_ms),
+        });
+        let repaired = if loss == Loss::Unknown { Gap::of_age(self.age_ms(0)) } else { Gap::default() };
+        self.restores.add(self.clock_ms, of_age.ids, repaired.ids);
+        let gap = Gap { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
+        for (name, namespace) in &mut self.namespaces {
+            if !self.recovery.paused.contains(name) && !namespace.skip_gap(name, gap) {
+                self.recovery.paused.insert(name.clone());
+            }
+        }
+        if matches!(loss, Loss::Rollback { .. }) {
+            self.delay_leases();
+        }
+        Reply::Skipped
+    }
+
+    /// Lets new windows begin only after those that nodes may hold without the state knowing. These last a minute.
+    pub(super) const fn delay_leases(&mut self) {
+        self.recovery.leases_from_ms = self.clock_ms.saturating_add(MAX_WAIT_MS);
+    }
+
+    pub(super) fn pause(&mut self, name: &NamespaceName) -> Result<Reply, Refusal> {
+        let floor = self.floor(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
+        self.recovery.paused.insert(name.clone());
+        Ok(Reply::Floor(floor))
+    }
+
+    pub(super) fn resume(&mut self, name: &NamespaceName, floor: u64) -> Result<Reply, Refusal> {
+        if let Some(stored) = self.namespace(name).filter(|stored| floor < stored.floor && self.is_paused(name)) {
+            return Err(Refusal::FloorTooLow { lowest: stored.spec.id(stored.floor).unwrap_or(stored.spec.limit) });
+        }
+        let reply = self.raise_floor(name, floor)?;
+        self.recovery.paused.remove(name);
+        Ok(reply)
+    }
+
+    /// Sets the clock back to `now_ms`, and with it all later times except the ends of windows. So the windows of a
+    /// worker ID still never overlap, even if `now_ms` is wrong too.
+    pub(super) fn reset_time(&mut self, now_ms: u64) -> Reply {
+        let by_ms = self.clock_ms - now_ms;
+        if by_ms <= MAX_DRIFT_MS {
+            return Reply::TimeReset { by_ms: 0 };
+        }
+        let were_leases_delayed = self.recovery.leases_from_ms > self.clock_ms;
+        self.recovery.leased_at_ms = self.recovery.leased_at_ms.max(self.clock_ms);
+        self.clock_ms = now_ms;
+        self.recovery.leases_from_ms = 0;
+        if were_leases_delayed {
+            self.delay_leases();
+        }
+        self.restores.at_ms = self.restores.at_ms.min(now_ms);
+        self.holders.reset_time(now_ms);
+        self.records.reset_time(now_ms);
+        self.end_all_leases();
+        Reply::TimeReset { by_ms }
+    }
+
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check_recovery(&self) -> Result<(), &'static str> {
+        let Recovery { paused, first_limits, leases_from_ms, .. } = &self.recovery;
+        if !paused.iter().chain(first_limits.keys()).all(|name| self.namespaces.contains_key(name)) {
+            return Err("a namespace that is paused, or whose limit was raised, is missing");
+        }
+        if *leases_from_ms > self.clock_ms.saturating_add(MAX_WAIT_MS) {
+            return Err("leases are delayed for too long");
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;
