@@ -15,12 +15,14 @@ RULES = [
     r" (host|logo|home_url|unknown_url|expired_url): (?!invalid)",
     # The description lists or names the possible values.
     r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
+    # From 10^14 on, a floating-point number may have been rounded, so it doesn't count as an integer.
+    r"invalid type: floating point `(\d{15,}\.0|[\d.]+e\+?\d\d+)`",
     # It depends on the time, or on what is stored.
     r"use a time in the future|between the years",
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` (must be|is unknown)",
     r"is not a short domain of this service|no team has ",
     # One field depends on another.
-    r" (start|stride|offset|max|floor|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
+    r" (start|stride|offset|remainder|max|floor|resume|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
     r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
     r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`|a `tag` on a `domain`",
     r"either `from` or `days`|`from` and `until` with|`tagged=now` can't|such a light colour",

@@ -33,6 +33,7 @@ x-allocator: &allocator
     STINT_CLUSTER__LISTEN: 0.0.0.0:7101
     STINT_CLUSTER__DATA_DIR: /var/lib/stint
     STINT_CLUSTER_SECRET_FILE: /run/secrets/cluster_secret
+    STINT_CLUSTER__PREVIOUS_SECRET:
     STINT_LOG__FORMAT: json
     STINT_LOG__FILTER: ${STINT_LOG_FILTER:-}
   healthcheck: &healthcheck
@@ -157,6 +158,7 @@ services:
       STINT_CLUSTER__ALLOCATORS: allocator-1:7101,allocator-2:7101,allocator-3:7101
       REDIS_URL_FILE: /run/secrets/redis_url
       STINT_CLUSTER_SECRET_FILE: /run/secrets/cluster_secret
+      STINT_CLUSTER__PREVIOUS_SECRET:
       STINT_CODE_KEY_FILE: /run/secrets/code_key
       STINT_ADMIN_KEY_FILE: /run/secrets/admin_key
       # Single sign-on. Each is passed on only if it is set, because an earlier release refuses even an empty one.

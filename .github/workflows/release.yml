@@ -73,7 +73,7 @@ jobs:
           target/release/stint --version
           mkdir "$NAME"
           strip --strip-all -o "$NAME/stint" target/release/stint
-          cp LICENSE README.md CHANGELOG.md node/config.default.toml "$NAME"
+          cp LICENSE README.md CHANGELOG.md node/process/config.default.toml "$NAME"
           # With these options, the same commit always results in the same archive.
           tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(git log -1 --format=%ct)" -cf - "$NAME" | gzip -n >"$NAME.tar.gz"
       - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2

@@ -51,6 +51,23 @@ jobs:
           cache: loadtest
       - run: make loadtest package
 
+  macos:
+    # This job hasn't been run yet, so it doesn't block a deployment.
+    continue-on-error: true
+    runs-on: macos-15
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
+        with:
+          persist-credentials: false
+      - run: cargo build --locked
+      - run: |
+          target/debug/stint dev &
+          curl -fsS --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8080/api/v1/links \
+            --json '{"url": "https://example.com/", "alias": "on-a-mac"}'
+          test "$(curl -sS -o /dev/null -w '%{redirect_url}' http://127.0.0.1:8080/on-a-mac)" = https://example.com/
+          kill $!
+
   supply-chain:
     runs-on: ubuntu-24.04
     timeout-minutes: 10

@@ -23,16 +23,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use stint::ports::coordination::Allocator;
+use grpc::{Etcd, Swap};
+use servers::{SECRET, Servers, etcd_leader};
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, TcpDialer};
 use stint_idgen::allocator::{Command, HolderId, NamespaceName, NamespaceSpec, Reply};
+use stint_model::ports::coordination::Allocator;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-
-use grpc::{Etcd, Swap};
-use servers::{SECRET, Servers, etcd_leader};
 
 /// The parts of the bench that can run alone, by the name of their argument.
 const PARTS: [&str; 3] = ["compare", "failover", "holders"];
@@ -278,7 +277,7 @@ async fn gap(servers: &mut Servers, leader: usize, kill: u64) -> Result<Duration
         });
     }
     sleep(Duration::from_secs(2)).await;
-    servers.kill(leader)?;
+    servers.kill(leader).await?;
     while probes.join_next().await.is_some() {}
     Ok(Duration::from_micros(longest.load(Ordering::Relaxed)))
 }

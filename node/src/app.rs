@@ -12,6 +12,7 @@ mod dev;
 mod frontend;
 mod limits;
 mod link_settings;
+mod links;
 mod migrate;
 mod moving;
 mod own_worker;
@@ -21,12 +22,6 @@ mod sso;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::http::Manual;
-use crate::ports::clock::Clock;
-use crate::ports::entropy::Entropy;
-use crate::telemetry::LogLevel;
-use crate::telemetry::traces::Traces;
-
 pub use allocator::{AllocatorNode, start_allocator};
 pub use check::check_start;
 pub use coordination::allocators_client;
@@ -34,8 +29,12 @@ pub use dev::{DevNode, start_dev};
 pub use migrate::migrate_database;
 pub(crate) use moving::Move;
 pub use serve::{ServeNode, start_serve};
-
-pub use crate::storage::postgres::MigrateReport;
+use stint_api::http::Manual;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::Entropy;
+use stint_process::telemetry::LogLevel;
+use stint_process::telemetry::traces::Traces;
+pub use stint_storage::postgres::MigrateReport;
 
 /// How long the stores may take to close.
 const CLOSED_WITHIN: Duration = Duration::from_secs(5);

@@ -21,11 +21,11 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use stint_idgen::CodeKey;
+use stint_model::domain::access::ApiKey;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::file_lock::FileLock;
 
 pub(crate) use self::moved::{Destination, MovingDir};
-use crate::domain::access::ApiKey;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::file_lock::FileLock;
 
 /// The format that this version writes, and the newest one that it can read.
 const FORMAT: u32 = 1;
@@ -134,9 +134,6 @@ pub enum DataDirError {
 
 impl DataDir {
     /// Opens and locks the directory. If it doesn't exist, creates it, with access for its owner only.
-    ///
-    /// # Errors
-    /// [`DataDirError`]
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed("create", path))?;
         // Check this before locking too, because the lock creates a file, and the directory may not be Stint's.

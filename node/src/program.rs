@@ -5,31 +5,32 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use anyhow::{Context as _, anyhow};
+use stint_api::http;
+pub use stint_api::http::Manual;
+use stint_cli::args::{
+    AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
+    MoveArgs, ServeArgs, Target,
+};
+use stint_cli::client::{
+    Connection, Console, GroupAccess, run_cluster, run_domains, run_healthcheck, run_ids, run_keys, run_links,
+    run_namespaces, run_pools,
+};
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_process::config::{
+    ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
+    unicode_variables,
+};
+use stint_process::keys_file::KeysFile;
+use stint_process::lifecycle::Signals;
+use stint_process::telemetry;
+use stint_process::telemetry::traces::Traces;
+
 use crate::app::{
     DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_allocator,
     start_dev, start_serve,
 };
-use crate::cli::{
-    AllocatorArgs, ClientArgs, ClusterCommand, Command, ConfigCommand, CreateKeyArgs, DevArgs, Invocation, KeysCommand,
-    MoveArgs, ServeArgs, Target,
-};
-use crate::client::{
-    Connection, Console, GroupAccess, run_cluster, run_domains, run_healthcheck, run_ids, run_keys, run_links,
-    run_namespaces, run_pools,
-};
-use crate::config::{
-    ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
-    unicode_variables,
-};
-use crate::keys_file::KeysFile;
-use crate::lifecycle::Signals;
-use crate::ports::clock::SystemClock;
-use crate::ports::entropy::OsEntropy;
-use crate::telemetry::traces::Traces;
-use crate::{http, telemetry};
-use anyhow::{Context as _, anyhow};
-
-pub use crate::http::Manual;
 
 /// Runs the program with the arguments and environment of this process.
 pub fn main(manual: Manual) -> ExitCode {
@@ -142,6 +143,9 @@ fn cluster(file: Option<&Path>, command: &ClusterCommand) -> anyhow::Result<Exit
         Ok(environment) => environment,
         Err(code) => return Ok(code),
     };
+    // No node can answer these, so STINT_SERVER doesn't count for them.
+    let is_direct = matches!(command, ClusterCommand::Export(_) | ClusterCommand::Import(_));
+    let environment = if is_direct { ClientEnvironment::default() } else { environment };
     if let Some(target) = group.named_server(&environment) {
         return run_with_target(file, target, ask_server);
     }
@@ -333,7 +337,7 @@ async fn allocator(loaded: &Loaded, args: &AllocatorArgs) -> anyhow::Result<Exit
 }
 
 fn take_signals() -> anyhow::Result<Signals> {
-    Signals::take().context("can't install the signal handlers")
+    Signals::take(std::io::stderr().is_terminal()).context("can't install the signal handlers")
 }
 
 fn warn(loaded: &Loaded, role: Role) {

@@ -1,5 +1,4 @@
-//! Checks the project's rules on the sources: which module may use which module and dependency, the shape of files, and
-//! the repository's top level.
+//! Checks the project's rules on the sources: the shape of files, links in documents, and the repository's top level.
 //!
 //! Each rule is a function from sources to violations. A test passes a violating snippet to each rule, to show that the
 //! rule can fail.
@@ -8,10 +7,6 @@
 mod documents;
 #[path = "tidy/files.rs"]
 mod files;
-#[path = "tidy/layers.rs"]
-mod layers;
-#[path = "tidy/source.rs"]
-mod source;
 #[path = "tidy/workflows.rs"]
 mod workflows;
 
@@ -19,7 +14,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use source::Source;
+use files::Source;
 
 /// A violation of a rule.
 #[derive(Debug, PartialEq, Eq)]
@@ -53,48 +48,15 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate lies in the repository").to_owned()
 }
 
-/// Every Rust file of the workspace's crates, parsed.
+/// Every Rust file of the workspace's crates.
 static SOURCES: LazyLock<Vec<Source>> = LazyLock::new(|| {
     let root = repository();
     let crates = ["idgen", "node", "loadtest"].map(|name| root.join(name));
     let paths: Vec<PathBuf> = crates.iter().flat_map(|dir| files::under(dir, "rs")).collect();
     assert!(paths.len() > 100, "only {} Rust files were found under {}", paths.len(), root.display());
-    let mut sources: Vec<Source> = paths.iter().map(|path| Source::read(&root, path)).collect();
-    source::mark_test_modules(&mut sources);
-    sources
+    let read = |path| std::fs::read_to_string(path).expect("sources are text");
+    paths.iter().map(|path| Source::new(&files::shown(&root, path), &read(path))).collect()
 });
-
-#[test]
-fn every_module_names_only_the_layers_below_it() {
-    let violations: Vec<_> = SOURCES.iter().flat_map(layers::modules).collect();
-    expect_none(&violations);
-}
-
-#[test]
-fn inside_http_imports_go_one_way() {
-    let violations: Vec<_> = SOURCES.iter().flat_map(layers::inside_http).collect();
-    expect_none(&violations);
-}
-
-#[test]
-fn each_driver_and_framework_is_named_only_in_its_home() {
-    let violations: Vec<_> = SOURCES.iter().flat_map(layers::homes).collect();
-    expect_none(&violations);
-}
-
-#[test]
-fn domain_uses_nothing_but_parsers() {
-    let manifest = std::fs::read_to_string(repository().join("node/Cargo.toml")).expect("the manifest is there");
-    let dependencies = layers::dependencies(&manifest);
-    assert!(dependencies.contains("sqlx") && dependencies.contains("axum"), "{dependencies:?}");
-    let violations: Vec<_> = SOURCES.iter().flat_map(|source| layers::domain(source, &dependencies)).collect();
-    expect_none(&violations);
-}
-
-#[test]
-fn no_files_import_each_other_in_a_circle() {
-    expect_none(&layers::circles(&SOURCES));
-}
 
 #[test]
 fn every_file_has_a_header_and_is_short_enough() {

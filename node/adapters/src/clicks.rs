@@ -23,23 +23,23 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use stint_model::ports::click_store::{ClickStore, KnowsDomains};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::ClickMetrics;
+
+pub use self::agent::{Agent, AgentKind};
+pub use self::collector::{Collector, Profile, Target, Visit};
 use self::consumer::Consumer;
+pub use self::countries::{Countries, CountriesError};
 use self::digest::Digest;
 use self::redis_stream::ClickStream;
 use self::salts::Salts;
 use self::sender::{Delivery, Sender};
 use self::watcher::Watcher;
 use self::writer::Writer;
-use crate::metrics::ClickMetrics;
-use crate::ports::click_store::{ClickStore, KnowsDomains};
-use crate::ports::clock::Clock;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::spawn::Spawn;
 use crate::redis_server::RedisServer;
-
-pub(crate) use self::agent::{Agent, AgentKind};
-pub use self::collector::{Collector, Profile, Target, Visit};
-pub use self::countries::{Countries, CountriesError};
 
 /// Limits and intervals for counting clicks.
 #[derive(Clone, Debug)]

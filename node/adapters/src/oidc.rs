@@ -11,22 +11,20 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+pub use client::ProviderClient;
+use client::Reply;
+use discovery::{Discovery, Metadata};
 use http::StatusCode;
 use openidconnect::{PkceCodeChallenge, PkceCodeVerifier};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use url::form_urlencoded::Serializer;
-
-pub use client::ProviderClient;
-use client::Reply;
-use discovery::{Discovery, Metadata};
+use stint_model::domain::claims::{Claims, GOOGLE};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::identity_provider::{Attempt, IdentityProvider, Proof, ProviderError};
+use stint_process::config::Secret;
 use token::{Expected, IdToken};
-
-use crate::config::Secret;
-use crate::domain::claims::{Claims, GOOGLE};
-use crate::ports::clock::Clock;
-use crate::ports::identity_provider::{Attempt, IdentityProvider, Proof, ProviderError};
+use url::form_urlencoded::Serializer;
 
 /// Credentials for HTTP Basic must be percent-encoded (RFC 6749), but not every provider decodes them. So the characters
 /// that are common in secrets stay as they are.

@@ -5,31 +5,30 @@
 //! because Redis may have lost its data in between.
 
 mod address;
-#[cfg(test)]
-#[path = "../tests/it/support/redis.rs"]
-pub(crate) mod real;
+mod key_space;
 mod refusals;
 mod startup_check;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+pub(crate) use key_space::KeySpace;
 use parking_lot::RwLock;
 use redis::aio::{MultiplexedConnection, PubSub};
 use redis::{AsyncConnectionConfig, ErrorKind, RedisError};
+pub(crate) use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
+pub use startup_check::{RedisRefused, StartupCheck};
+use stint_model::domain::deployment::DeploymentId;
+use stint_model::ports::error_chain::Chain;
+use stint_process::config::RedisUrl;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::address::Address;
 use self::refusals::RefusalLog;
-use crate::config::RedisUrl;
-use crate::ports::error_chain::Chain;
-
-pub(crate) use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
-pub use startup_check::{RedisRefused, StartupCheck};
 
 /// The pause after a failed attempt to connect. It doubles after each further failure.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -43,7 +42,7 @@ const LATE_UNBLOCKING: Duration = Duration::from_secs(2);
 
 /// The channel on which nodes announce changes of links and new timelines. All databases and deployments on a Redis
 /// server share it. An announcement from another deployment only causes one more read.
-pub const CHANNEL: &str = "stint:changes";
+pub(crate) const CHANNEL: &str = "stint:changes";
 
 /// A Redis server. Clones share the connection.
 #[derive(Clone, Debug)]
@@ -86,6 +85,9 @@ struct Shared {
     is_kept: AtomicBool,
     connection_lost: Notify,
     refusals: RefusalLog,
+    deployment: OnceLock<DeploymentId>,
+    /// This deployment's keys, and the connection on which they were found.
+    key_space: RwLock<Option<(KeySpace, u64)>>,
 }
 
 /// The current connection, if there is one, and when the next attempt may begin.
@@ -118,7 +120,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if the URL's database number or `ca_file` can't be used.
-    pub fn open_with(url: &RedisUrl, timeouts: Timeouts) -> Result<Self, RedisError> {
+    pub(crate) fn open_with(url: &RedisUrl, timeouts: Timeouts) -> Result<Self, RedisError> {
         // The redis crate uses the process's TLS provider. There is no default one if two are compiled in. An existing
         // one is kept.
         let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
@@ -133,6 +135,8 @@ impl RedisServer {
                 is_kept: AtomicBool::new(false),
                 connection_lost: Notify::new(),
                 refusals: RefusalLog::default(),
+                deployment: OnceLock::new(),
+                key_space: RwLock::default(),
             }),
         })
     }
@@ -151,7 +155,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
-    pub async fn connection_with_generation(&self) -> Result<(MultiplexedConnection, u64), RedisError> {
+    pub(crate) async fn connection_with_generation(&self) -> Result<(MultiplexedConnection, u64), RedisError> {
         if let Some(open) = self.current() {
             return Ok(open);
         }
@@ -186,7 +190,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
-    pub async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
+    pub(crate) async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
         let made = timeout(self.shared.timeouts.connect, async {
             self.shared.address.client().await?.get_async_pubsub().await
         });
@@ -206,12 +210,12 @@ impl RedisServer {
 
     /// Reports that a call failed. If the error means that the connection is unusable, callers get errors until there
     /// is a new one.
-    pub fn report_failure(&self, error: &RedisError) {
+    pub(crate) fn report_failure(&self, error: &RedisError) {
         self.report_failure_of(self.generation(), error);
     }
 
     /// Reports that a call on the connection `generation` failed.
-    pub fn report_failure_of(&self, generation: u64, error: &RedisError) {
+    pub(crate) fn report_failure_of(&self, generation: u64, error: &RedisError) {
         if !ends_connection(error) {
             self.report_refusal(error);
             return;

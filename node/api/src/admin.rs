@@ -5,11 +5,10 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-
-use crate::lifecycle::Readiness;
-use crate::metrics::{AdminMetrics, Registry};
-use crate::service::health::{Check, Condition, Health};
-use crate::telemetry::LogLevel;
+use stint_process::lifecycle::Readiness;
+use stint_process::metrics::{AdminMetrics, Registry};
+use stint_process::telemetry::LogLevel;
+use stint_service::health::{Check, Condition, Health};
 
 /// What the admin port shows.
 #[derive(Clone, Debug)]

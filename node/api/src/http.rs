@@ -1,31 +1,30 @@
 //! The public port: routes, errors, and the layers that every request passes through.
 //!
-//! Imports go one way: the server and the router use the pages (`ui`), the pages use the API (`routes`), and both use
-//! `html`. All other modules are below these.
+//! Imports go one way: the server and the router use the API (`routes`), which uses `html`. All other modules are below
+//! these. The pages for people are a crate of their own, whose routes the router is given.
 
-mod account;
+pub mod account;
 pub mod brand;
 pub mod capacity;
 pub mod cursor;
 pub mod error;
-mod extract;
-mod hosts;
-mod html;
+pub mod extract;
+pub mod hosts;
+pub mod html;
 mod layers;
 pub mod limits;
-mod manual;
+pub mod manual;
 mod openapi;
 mod router;
-mod routes;
+pub mod routes;
 mod sealer;
 pub mod server;
 pub mod sessions;
 mod shortcut;
-mod spreadsheet;
+pub mod spreadsheet;
 pub mod sso;
 pub mod state;
 mod streams;
-mod ui;
 mod visitors;
 
 pub use manual::Manual;

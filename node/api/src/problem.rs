@@ -10,17 +10,16 @@ mod links;
 mod mapping;
 mod people;
 mod pools;
+mod recovery;
 mod short_domains;
 
 use std::error::Error;
 use std::sync::Arc;
 
-use http::StatusCode;
-
-use crate::service::limits::Excess;
-
 pub use catalogue::ProblemKind;
 pub use failures::Failures;
+use http::StatusCode;
+use stint_service::limits::Excess;
 
 /// How many characters a detail and the name of a field can have. Both may quote the request.
 const LONGEST_DETAIL: usize = 1000;
@@ -81,7 +80,7 @@ impl Problem {
 
     /// Adds the cause, which is only logged.
     #[must_use]
-    pub fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
+    pub(crate) fn caused_by(mut self, source: impl Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
         self
     }
@@ -92,7 +91,7 @@ impl Problem {
     }
 
     /// The rate limit that was reached.
-    pub fn excess(&self) -> Option<&Excess> {
+    pub(crate) fn excess(&self) -> Option<&Excess> {
         self.excess.as_deref()
     }
 
@@ -110,7 +109,7 @@ impl Problem {
 
     /// Adds the site from which the visitor came, for the form that asks for a password.
     #[must_use]
-    pub fn coming_from(mut self, origin: Option<&str>) -> Self {
+    pub(crate) fn coming_from(mut self, origin: Option<&str>) -> Self {
         self.origin = origin.map(Into::into);
         self
     }

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use stint::ids::raft::{RaftIdOptions, RaftIds};
-use stint::lifecycle::{Tasks, raise_open_file_limit};
-use stint::metrics::{IdMetrics, Registry};
-use stint::ports::clock::SystemClock;
-use stint::ports::coordination::Allocator;
-use stint::ports::entropy::OsEntropy;
-use stint::ports::id_source::NamespaceSource as _;
+use stint_adapters::ids::raft::{RaftIdOptions, RaftIds};
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::OsEntropy;
+use stint_model::ports::id_source::NamespaceSource as _;
+use stint_process::lifecycle::{Tasks, raise_open_file_limit};
+use stint_process::metrics::{IdMetrics, Registry};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep};
 

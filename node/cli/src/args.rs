@@ -17,12 +17,9 @@ mod serve;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+pub use allocator::AllocatorArgs;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-
-use crate::config::{EXIT_USAGE, Role, WebUrl};
-
-pub use allocator::AllocatorArgs;
 pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKeyArgs, Target};
 pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
@@ -35,6 +32,7 @@ pub use moving::MoveArgs;
 pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
+use stint_process::config::{EXIT_USAGE, Role, WebUrl};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -27,14 +27,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-
-use crate::cli::{ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PoolsCommand};
-use crate::config::{Secret, WebUrl};
-use crate::ports::coordination::Allocator;
-
 use error::ClientError;
 pub use healthcheck::run_healthcheck;
 use http::ApiClient;
+use stint_model::ports::coordination::Allocator;
+use stint_process::config::{Secret, WebUrl};
+
+use crate::args::{
+    ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PoolsCommand,
+};
 
 /// A server, and the API key for it.
 #[derive(Debug, Clone)]

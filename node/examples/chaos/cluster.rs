@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use rustix::process::Signal;
-use stint::ports::coordination::{Allocator as _, ClusterStatus, MemberChange, MemberStatus};
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer};
+use stint_model::ports::coordination::{Allocator as _, ClusterStatus, MemberChange, MemberStatus};
+use stint_testbed::process::Process;
 
 use crate::network::Network;
 use crate::pace::until;
-use crate::process::Process;
 
 /// How many allocators there are.
 pub(crate) const SEATS: usize = 3;

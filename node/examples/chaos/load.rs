@@ -13,12 +13,12 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::Deserialize;
+use stint_testbed::process::Process;
 use tokio::task::JoinSet;
 
 use crate::cluster::Cluster;
 use crate::ledger::{Failure, Ledger, Range};
 use crate::pace::{until, wait};
-use crate::process::Process;
 
 /// How many holders there are.
 pub(crate) const HOLDERS: usize = 4;

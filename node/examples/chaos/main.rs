@@ -11,7 +11,6 @@ mod load;
 mod network;
 mod pace;
 mod probe;
-mod process;
 mod report;
 mod sandbox;
 mod world;
@@ -23,7 +22,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Parser;
-
 use world::World;
 
 /// Injects faults into a real cluster, and checks that no ID is issued twice.

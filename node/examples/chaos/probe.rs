@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint::ports::coordination::Allocator as _;
-use stint::ports::entropy::{OsEntropy, random_128};
 use stint_allocator::remote::RemoteAllocator;
 use stint_idgen::allocator::{Command, Grant, HolderId, NamespaceName, NamespaceSpec, Reply};
+use stint_model::ports::coordination::Allocator as _;
+use stint_model::ports::entropy::{OsEntropy, random_128};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

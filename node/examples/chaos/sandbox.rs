@@ -8,7 +8,7 @@ use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use stint::lifecycle::Signals;
+use stint_process::lifecycle::Signals;
 use tokio::process::Command;
 
 use crate::{Options, say};
@@ -34,7 +34,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("the runtime can't be started")?;
     runtime.block_on(async {
-        let mut signals = Signals::take().context("the signal handlers can't be installed")?;
+        let mut signals = Signals::take(true).context("the signal handlers can't be installed")?;
         let dir = tempfile::Builder::new()
             .prefix("stint-chaos-")
             .tempdir()

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use indexmap::IndexMap;
 use serde_json::{Map, Value, json};
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::MAX_RESTORED_CLICKS;
 
 use super::cells::{Unclear, count, flag, is_any, is_placeholder, list};
 use super::columns::{Column, Field, Mapping, Product, chosen, plain};
@@ -19,8 +21,6 @@ use super::record::Record;
 use super::row::{Note, Origin, Refusal, Remedy, Row, quote};
 use super::seconds::Seconds;
 use super::xlsx::UNCALCULATED;
-use crate::domain::disabled::Disabled;
-use crate::domain::link::MAX_RESTORED_CLICKS;
 
 /// How many different columns are remembered. Each object of JSON can have others.
 const MAX_COLUMNS: usize = 500;

@@ -4,10 +4,10 @@
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
+use stint_model::domain::timestamp::UnixMs;
 
 use super::cells::{Unclear, is_any};
 use super::options::{DateOrder, Options};
-use crate::domain::timestamp::UnixMs;
 
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 /// The number that spreadsheets have for [`EPOCH`]. They count days.

@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::short_domain;
 
 use super::row::{Refusal, Remedy, Route};
-use crate::domain::hosts::MAX_HOST_LENGTH;
-use crate::domain::short_domain;
 
 /// The names of a link, each with its column. The first one is its alias.
 pub(super) type Names = Vec<(usize, String)>;

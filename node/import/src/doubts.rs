@@ -2,6 +2,9 @@
 
 use std::collections::HashSet;
 
+use stint_model::domain::alias::is_well_formed;
+use stint_model::domain::hosts::is_shortener;
+
 use super::cells::{flag, is_placeholder};
 use super::columns::plain;
 use super::dates::is_never;
@@ -9,8 +12,6 @@ use super::domains::Names;
 use super::headings::{OPENING, PROTECTING, PROTECTING_WORDS, is_among};
 use super::names::{decode, host_and_path};
 use super::row::{Refusal, Remedy, quote};
-use crate::domain::alias::is_well_formed;
-use crate::domain::hosts::is_shortener;
 
 /// How many cells of a column decide.
 const SAMPLE: usize = 200;

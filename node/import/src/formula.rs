@@ -1,14 +1,14 @@
 //! The quote that keeps a spreadsheet from running a text as a formula. "Save as CSV" adds it, and an import removes it.
 
 /// Whether a spreadsheet would take a cell with this text for a formula.
-pub(crate) fn begins_formula(text: &str) -> bool {
+pub fn begins_formula(text: &str) -> bool {
     // The last four are what Japanese and Chinese keyboards write.
     const FORMULA: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
     text.trim_start_matches(|c: char| c.is_whitespace() || c == '"').starts_with(FORMULA)
 }
 
 /// Whether a text gets a quote. One that seems to have such a quote gets another, so that its own isn't removed.
-pub(crate) fn needs_quote(text: &str) -> bool {
+pub fn needs_quote(text: &str) -> bool {
     begins_formula(text.trim_start_matches('\''))
 }
 

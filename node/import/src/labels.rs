@@ -1,7 +1,8 @@
 //! Makes titles and tags fit, so that they never cost a link.
 
+use stint_model::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
+
 use super::row::Note;
-use crate::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
 
 /// The text as one line, with single spaces.
 pub(super) fn one_line(text: &str) -> String {

@@ -10,8 +10,9 @@ mod convert;
 mod dates;
 mod domains;
 mod doubts;
-pub(crate) mod formula;
+pub mod formula;
 mod headings;
+mod hint;
 mod json;
 mod labels;
 mod lines;
@@ -32,6 +33,7 @@ mod xlsx;
 
 pub use columns::{Column, Field, UnknownField};
 pub use domains::{Domains, host_in};
+pub use hint::{Hint, Message, Wording};
 pub use objects::Objects;
 pub use options::{DateOrder, DecimalMark, Folder, Format, Options};
 pub use preview::{MAX_HOSTS, Preview, preview};

@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::hosts::is_shortener;
 
 use super::cells::{is_placeholder, list};
 use super::columns::{Field, Mapping, Product};
 use super::domains::{Found, Placed, host_in};
 use super::options::{Folder, Options};
 use super::row::{Note, Refusal, Remedy, quote};
-use crate::domain::alias::Alias;
-use crate::domain::hosts::is_shortener;
 
 /// Reads names, and remembers whether all short URLs had the same folder.
 #[derive(Debug, Default)]

@@ -50,7 +50,7 @@ impl Objects {
 
     pub(super) fn describe(&self, format: Format, kind: &str, unit: &'static str) -> Layout {
         let source = self.converter.product.map_or_else(|| kind.to_owned(), |it| format!("{}, {kind}", it.name()));
-        Layout { format, source, unit, columns: self.converter.columns(), remarks: Vec::new() }
+        Layout { format, source: source.into(), unit, columns: self.converter.columns(), remarks: Vec::new() }
     }
 
     /// The row for a line of a list of URLs.
@@ -134,6 +134,7 @@ impl Objects {
             record.set("title", title);
         }
         let code = record.take("code");
+        let team = code.as_ref().and_then(|_| record.take("team"));
         // A new link couldn't have an expiry that has passed, or a rule for a country that doesn't exist.
         let needs_restore = code.is_some() && ["expires_at", "rules"].iter().any(|field| record.get(field).is_some());
         notes.extend((code.is_some() && !keep_codes).then_some(Note::NewCode));
@@ -153,6 +154,10 @@ impl Objects {
                 restore.remove("clicks");
                 notes.push(Note::NoHistory);
             }
+        }
+        if self.converter.options.keep_teams {
+            let cause = "the line names no `team`; export it again with this version, or remove --keep-teams";
+            restore.insert("team".to_owned(), team.ok_or_else(|| Refusal::invalid(cause))?);
         }
         if code.is_some() || needs_restore || !restore.is_empty() {
             if record.get("restore").is_some() {
@@ -192,7 +197,7 @@ impl Objects {
             mapping.columns.iter().zip(&cells).filter(|(column, _)| column.field == Field::Ignore).find(is_target);
         if let Some((column, _)) = unknown.filter(|_| mapping.find(Field::Url).is_none()) {
             let refusal = Refusal::new(422, "invalid-url", "no field is known as the target");
-            return Row::new(Err(refusal.with(Remedy::Target(column.name.clone()))));
+            return Row::new(Err(refusal.with(Remedy::Target(Some(column.name.clone())))));
         }
         self.converter.row(number, &mapping, &cells)
     }

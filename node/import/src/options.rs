@@ -8,11 +8,14 @@ use super::domains::Domains;
 
 /// How to read an input. What is `None` is detected, or gets a message if it can't be.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent choices")]
 pub struct Options {
     /// The format.
     pub format: Format,
     /// Whether the links of Stint's own NDJSON keep their codes. Those of all other inputs always do.
     pub keep_codes: bool,
+    /// Whether the links of Stint's own export go to the teams that they name.
+    pub keep_teams: bool,
     /// Whether the API key can give a link a creation date, clicks and further names.
     pub may_restore: bool,
     /// How to read `03/04/2031`.

@@ -6,14 +6,14 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Read};
 
 use serde_json::Value;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::target_url::TargetUrl;
 
 use super::options::Options;
 use super::reader::Reader;
 use super::record::Record;
 use super::row::{Outcome, ReadError, Refusal, Row, Stop, quote};
 use super::summary::{Layout, Summary};
-use crate::domain::alias::Alias;
-use crate::domain::target_url::TargetUrl;
 
 /// A file with more hosts has the domains of its targets in a column `domain`.
 pub const MAX_HOSTS: usize = 200;
@@ -117,7 +117,9 @@ impl Forecast {
         {
             return Err(of("url", Refusal::new(422, "invalid-url", error.to_string())));
         }
-        if link.get("max_visits").is_some_and(|limit| limit.as_u64().is_none_or(|limit| limit == 0)) {
+        // The server takes `60.0` as a whole number too.
+        let is_limit = |limit: &Value| limit.as_f64().is_some_and(|limit| limit >= 1.0 && limit.fract() == 0.0);
+        if link.get("max_visits").is_some_and(|limit| !limit.is_null() && !is_limit(limit)) {
             return Err(of("max_visits", Refusal::invalid("use a whole number from 1, or none for no limit")));
         }
         let Some(alias) = link.get("alias").and_then(Value::as_str) else { return Ok(201) };

@@ -4,8 +4,11 @@ use std::borrow::Cow;
 use std::fmt;
 use std::io::Read;
 
+use stint_model::domain::target_url::TargetUrl;
+
 use super::columns::{Mapping, plain};
 use super::convert::Converter;
+use super::hint::{Hint, Message};
 use super::json::{Document, is_document};
 use super::lines::{Line, LineReader};
 use super::objects::Objects;
@@ -16,7 +19,6 @@ use super::sql::{Dump, Values, is_dump};
 use super::summary::Layout;
 use super::text::{self, Charset, Opened, first_line};
 use super::{MAX_ROW, xlsx};
-use crate::domain::target_url::TargetUrl;
 
 /// The rows of an input. It reads no further than it must, so the rows of a slow stream don't wait for later ones.
 pub struct Reader {
@@ -46,7 +48,7 @@ impl Reader {
                 (text::prepend(Vec::new(), text), Vec::new(), Format::Xlsx, Some((name, others)))
             }
             (Opened::Text(..), Format::Xlsx) => {
-                return Err(ReadError::Unreadable("the input is no xlsx workbook; leave out --format".to_owned()));
+                return Err(ReadError::unreadable(Hint::DetectFormat.after("the input is no xlsx workbook")));
             }
             (Opened::Text(input, head), Format::Auto) => {
                 let format = detect(&head)?;
@@ -75,10 +77,10 @@ impl Reader {
     /// What the input was recognised as. JSON and SQL show their columns only with their rows.
     pub fn layout(&self) -> Layout {
         let mut remarks = Vec::new();
-        let (format, mut kind, unit) = match (&self.source, &self.sheets) {
+        let (format, kind, unit) = match (&self.source, &self.sheets) {
             (_, Some((name, others))) => {
                 if !others.is_empty() {
-                    remarks.push(format!("sheets not imported: {}; choose one with --sheet", others.join(", ")));
+                    remarks.push(Hint::ChooseSheet.after(format!("sheets not imported: {}", others.join(", "))));
                 }
                 (Format::Xlsx, format!("sheet \"{name}\" of a workbook"), "row")
             }
@@ -94,21 +96,22 @@ impl Reader {
                 (Format::Csv, format!("CSV separated by {separators}"), "line")
             }
             (Source::Json(document), _) => {
-                remarks.extend(document.remark());
+                remarks.extend(document.remark().map(Message::from));
                 (Format::Json, "JSON".to_owned(), "link")
             }
             (Source::Sql(dump), _) => {
-                remarks.extend(dump.remark());
+                remarks.extend(dump.remark().map(Message::from));
                 (Format::Sql, "SQL dump".to_owned(), "link")
             }
         };
         if let Source::Lines(_, Shape::Table(_, Some(header))) = &self.source {
-            remarks.push(format!("the text above the header row in {unit} {header} is not imported"));
+            remarks.push(format!("the text above the header row in {unit} {header} is not imported").into());
         }
+        let mut layout = Layout { remarks, ..self.objects.describe(format, &kind, unit) };
         if let Some(encoding) = self.charset.used() {
-            kind = format!("{kind}, in {} (--encoding sets another)", encoding.name());
+            layout.source = Hint::OtherEncoding.after(format!("{}, in {}", layout.source, encoding.name()));
         }
-        Layout { remarks, ..self.objects.describe(format, &kind, unit) }
+        layout
     }
 
     /// The options, with those that the rows so far have settled.
@@ -181,7 +184,7 @@ fn detect(head: &[u8]) -> Result<Format, ReadError> {
     let (first_line, _) = first_line(head);
     let line = first_line.to_ascii_lowercase();
     if ["<?xml", "<!doctype", "<html", "<table"].iter().any(|start| line.starts_with(start.as_bytes())) {
-        return Err(ReadError::Unreadable("the input is XML or a web page; export the links as CSV".to_owned()));
+        return Err(ReadError::unreadable("the input is XML or a web page; export the links as CSV".to_owned()));
     }
     Ok(match () {
         () if is_document(first_line) => Format::Json,
@@ -195,7 +198,7 @@ fn check_choices(mapping: &Mapping, options: &Options) -> Result<(), ReadError> 
     let names: Vec<_> = mapping.columns.iter().map(|column| column.name.as_str()).collect();
     match options.columns.iter().find(|(chosen, _)| names.iter().all(|name| plain(name) != plain(chosen))) {
         Some((chosen, _)) => {
-            Err(ReadError::Unreadable(format!("the table has no column \"{chosen}\", only: {}", names.join(", "))))
+            Err(ReadError::unreadable(format!("the table has no column \"{chosen}\", only: {}", names.join(", "))))
         }
         None => Ok(()),
     }
@@ -220,8 +223,7 @@ fn decode<'a>(charset: &mut Charset, bytes: &'a [u8]) -> Result<Cow<'a, str>, Re
 fn read_line(objects: &mut Objects, shape: &Shape, number: u64, text: &str) -> Result<Row, Refusal> {
     match shape {
         Shape::Urls { named: false } if holds_two_urls(text) => {
-            let cause =
-                "the line has two URLs; use --format csv if they are cells, or --format text if they are one URL";
+            let cause = Hint::CellsOrOneUrl.after("the line has two URLs");
             Err(Refusal::new(422, "invalid-url", cause))
         }
         Shape::Urls { .. } => Ok(objects.of_url(text)),

@@ -5,13 +5,14 @@ use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use stint_model::domain::alias::AliasError;
+use stint_model::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
 
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
 use super::headings::fitting_fields;
+use super::hint::{Hint, Message};
 use super::record::Record;
-use crate::domain::alias::AliasError;
-use crate::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
 
 /// How many characters of a cell a message shows.
 const QUOTED: usize = 60;
@@ -81,7 +82,7 @@ pub struct Refusal {
     /// The name of the column.
     pub column: Option<String>,
     /// What is wrong.
-    pub cause: String,
+    pub cause: Message,
     /// The choice that settles it.
     pub remedy: Option<Remedy>,
     /// Whether the link exists all the same, and only lacks a further name.
@@ -102,7 +103,7 @@ pub enum Remedy {
     /// What the column with this name contains.
     Column(String),
     /// Which column has the targets. It is probably the one with this name.
-    Target(String),
+    Target(Option<String>),
     /// Another API key, or doing without the column with this name.
     Key(String),
     /// Registering the short domain with this host, or doing without the domains of the input.
@@ -127,7 +128,7 @@ pub enum ReadError {
     Io(#[from] io::Error),
     /// It is damaged, too large, or of another kind.
     #[error("{0}")]
-    Unreadable(String),
+    Unreadable(Message),
     /// It can be read in several ways.
     #[error("{0}")]
     Unclear(Box<Stop>),
@@ -199,7 +200,14 @@ impl Row {
             }
             _ => (detail.to_owned(), false),
         };
-        Outcome::Refused(Refusal { status, kind: kind.to_owned(), column, cause, remedy: None, link_exists })
+        Outcome::Refused(Refusal {
+            status,
+            kind: kind.to_owned(),
+            column,
+            cause: cause.into(),
+            remedy: None,
+            link_exists,
+        })
     }
 
     /// The outcome if the server has created the link, but refuses one of its [`siblings`](Self::siblings).
@@ -212,7 +220,7 @@ impl Row {
             status,
             kind: kind.to_owned(),
             column: None,
-            cause,
+            cause: cause.into(),
             remedy: None,
             link_exists: true,
         })
@@ -273,6 +281,12 @@ impl Row {
     }
 }
 
+impl ReadError {
+    pub(super) fn unreadable(cause: impl Into<Message>) -> Self {
+        Self::Unreadable(cause.into())
+    }
+}
+
 impl Outcome {
     /// Whether the row's link exists, even if it lacks a name.
     pub const fn has_link(&self) -> bool {
@@ -286,7 +300,7 @@ impl Refusal {
         Self::new(403, "forbidden", format!("your team can't create links on {host}; ask an operator to allow it"))
     }
 
-    pub(super) fn new(status: u16, problem: &str, cause: impl Into<String>) -> Self {
+    pub(super) fn new(status: u16, problem: &str, cause: impl Into<Message>) -> Self {
         Self {
             status,
             kind: format!("/docs/problems/{problem}"),
@@ -297,7 +311,7 @@ impl Refusal {
         }
     }
 
-    pub(super) fn invalid(cause: impl Into<String>) -> Self {
+    pub(super) fn invalid(cause: impl Into<Message>) -> Self {
         Self::new(422, "invalid-field", cause)
     }
 
@@ -332,7 +346,7 @@ impl fmt::Display for Refusal {
         if let Some(column) = &self.column {
             write!(f, "column \"{column}\": ")?;
         }
-        f.write_str(&self.cause)?;
+        self.cause.fmt(f)?;
         self.remedy.as_ref().map_or(Ok(()), |remedy| write!(f, "; {remedy}"))
     }
 }
@@ -351,7 +365,10 @@ impl fmt::Display for Remedy {
                  '{name}=ignore'",
                 fitting_fields(name)
             ),
-            Self::Target(name) => write!(f, "name that column `url`, or use for example --column '{name}=url'"),
+            Self::Target(name) => {
+                let name = name.as_deref().unwrap_or("NAME");
+                write!(f, "name that column `url`, or use for example --column '{name}=url'")
+            }
             Self::Key(name) => {
                 write!(f, "use a key with the scope `links:write`, or drop the column with --column '{name}=ignore'")
             }
@@ -360,6 +377,16 @@ impl fmt::Display for Remedy {
                 "add it with `stint domains add {host}`, or use --column domain=ignore to give such links other short \
                  URLs"
             ),
+        }
+    }
+}
+
+impl Note {
+    pub(super) const fn hint(self) -> Option<Hint> {
+        match self {
+            Self::NoTimeZone => Some(Hint::NoTimeZone),
+            Self::BothFolders => Some(Hint::ChooseFolder),
+            _ => None,
         }
     }
 }
@@ -385,7 +412,7 @@ impl fmt::Display for Note {
             }
             Self::BadDate => f.write_str("the creation date can't be read, so it is lost"),
             Self::BadClicks => f.write_str("the clicks are no whole number, so they are lost"),
-            Self::NoTimeZone => f.write_str("a time without a zone is read as UTC, without --time-zone"),
+            Self::NoTimeZone => f.write_str("a time without a zone is read as UTC"),
             Self::WholeNumber => f.write_str("a name such as 4711.0 is a number, so it works as 4711"),
             Self::NoPassword => f.write_str("a placeholder such as `none` or `-` is no password, so the link is open"),
             Self::RedirectRules => f.write_str("the link loses its redirect rules, and keeps its default target"),
@@ -393,7 +420,7 @@ impl fmt::Display for Note {
                 "the names are on several domains, so each gets a link of its own, and the first has the clicks",
             ),
             Self::BothFolders => {
-                f.write_str("all short URLs have the same folder, so each name works with and without it; see --folder")
+                f.write_str("all short URLs have the same folder, so each name works with and without it")
             }
         }
     }

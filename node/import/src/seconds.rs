@@ -4,11 +4,12 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
+use stint_model::domain::alias::is_well_formed;
+use stint_model::domain::hosts::is_shortener;
+
 use super::cells::is_placeholder;
 use super::columns::{Field, Mapping, chosen, plain};
 use super::names::{decode, host_and_path};
-use crate::domain::alias::is_well_formed;
-use crate::domain::hosts::is_shortener;
 
 /// How many cells decide.
 const SAMPLE: usize = 1000;

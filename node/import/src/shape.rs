@@ -4,13 +4,15 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use stint_model::domain::hosts::is_shortener;
+
 use super::columns::{Field, Mapping};
+use super::hint::Hint;
 use super::lines::{Line, LineReader};
 use super::options::{Format, Options};
 use super::row::{ReadError, Refusal, Remedy, Stop, quote};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
-use crate::domain::hosts::is_shortener;
 
 /// How many bytes to examine at most.
 const SAMPLE: usize = 64 << 10;
@@ -115,10 +117,9 @@ fn without_names(rows: &[Sampled<'_>], is_table: bool, numbered: &[(String, Fiel
     let refusal = match widest.map(Grid::table) {
         Some(Some(table)) if is_table => return Ok(Shape::Table(table, None)),
         None if !is_table => return Ok(Shape::Urls { named: false }),
-        _ if is_table => Refusal::invalid(
-            "this looks like a table, but its columns have no names: add a header row such as short_url,url,title, \
-             number them as in --column 1=url --column 2=alias, or use --format text if each line is one URL",
-        ),
+        _ if is_table => Refusal::invalid(Hint::NumberColumns.after(
+            "this looks like a table, but its columns have no names: add a header row such as short_url,url,title",
+        )),
         _ => Refusal::invalid("this can be one URL or the cells of a table").with(Remedy::Format),
     };
     Err((*line, refusal))
@@ -134,9 +135,9 @@ fn unknown_header(header: &str, first: &str) -> Refusal {
     let names = cells(header, delimiter);
     let is_target =
         |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| is_one_url(cell.trim()) && Field::named(name).is_none();
-    let guess = names.iter().zip(cells(first, delimiter)).find(is_target).map_or("NAME", |(name, _)| name.trim());
+    let guess = names.iter().zip(cells(first, delimiter)).find(is_target).map(|(name, _)| name.trim().to_owned());
     let cause = format!("none of the columns {} is known as the target", quote(&names.join(", ")));
-    Refusal::invalid(cause).with(Remedy::Target(guess.to_owned()))
+    Refusal::invalid(cause).with(Remedy::Target(guess))
 }
 
 /// Rows that all have the same number of cells.

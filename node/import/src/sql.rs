@@ -116,7 +116,7 @@ impl Dump {
                 (Token::End, None) => {
                     let cause = "the SQL has no INSERT into a table of links, such as `yourls_url`; dump that table \
                                  with mysqldump, or export it as CSV";
-                    return Err(ReadError::Unreadable(cause.to_owned()));
+                    return Err(ReadError::unreadable(cause.to_owned()));
                 }
                 (token, None) if token.is("create") => self.create()?,
                 (token, None) if token.is("insert") || token.is("replace") => self.insert()?,

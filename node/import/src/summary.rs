@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::columns::{Column, Field};
+use super::hint::{Hint, Message, Wording};
 use super::options::Format;
 use super::row::{Note, Outcome, Route, Row};
 
@@ -22,13 +23,13 @@ pub struct Layout {
     /// The format. It is never [`Format::Auto`].
     pub format: Format,
     /// The product and the format, such as `Bitly, CSV separated by commas`.
-    pub source: String,
+    pub source: Message,
     /// What the numbers of its rows count: `line`, `row` or `link`.
     pub unit: &'static str,
     /// What each column becomes.
     pub columns: Vec<Column>,
     /// Parts of the input that aren't imported, such as other sheets.
-    pub remarks: Vec<String>,
+    pub remarks: Vec<Message>,
 }
 
 /// The number of rows for each result. It is saved with the progress of an import.
@@ -122,12 +123,13 @@ impl Summary {
     }
 
     /// Each note with its rows.
-    pub fn notes(&self, unit: &str) -> Vec<String> {
+    pub fn notes(&self, unit: &str, wording: Wording) -> Vec<String> {
         let describe = |(note, (count, lines)): (&Note, &(u64, Vec<u64>))| {
             let more = count.saturating_sub(lines.len() as u64);
             let more = if more == 0 { String::new() } else { format!(" and {more} more") };
             let lines: Vec<_> = lines.iter().map(u64::to_string).collect();
-            format!("{note}: {unit}{} {}{more}", if *count == 1 { "" } else { "s" }, lines.join(", "))
+            let hint = note.hint().map_or("", wording);
+            format!("{note}{hint}: {unit}{} {}{more}", if *count == 1 { "" } else { "s" }, lines.join(", "))
         };
         self.notes.iter().map(describe).collect()
     }
@@ -145,9 +147,9 @@ impl Summary {
             let names: Vec<_> = dropped.iter().map(|column| column.name.as_str()).collect();
             lines.push(format!("columns not imported: {}", names.join(", ")));
         }
-        lines.extend(remarks.iter().cloned());
+        lines.extend(remarks.iter().map(Message::to_string));
         lines.extend(self.routes());
-        lines.extend(self.notes(unit).into_iter().map(|note| format!("note: {note}")));
+        lines.extend(self.notes(unit, Hint::as_flags).into_iter().map(|note| format!("note: {note}")));
         lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
         lines
     }

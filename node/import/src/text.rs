@@ -8,6 +8,7 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 use super::MAX_ROW;
+use super::hint::Hint;
 use super::row::{ReadError, Refusal};
 
 /// Marks a file as UTF-8. It isn't part of the first line.
@@ -47,7 +48,7 @@ pub(super) fn open(mut source: impl Read + Send + 'static) -> Result<Opened, Rea
     let mut magic = Vec::new();
     source.by_ref().take(4).read_to_end(&mut magic)?;
     if let Some((_, kind)) = OTHER_FILES.iter().find(|(start, _)| magic.starts_with(start)) {
-        return Err(ReadError::Unreadable(format!("the input is {kind}")));
+        return Err(ReadError::unreadable(format!("the input is {kind}")));
     }
     let utf16 = match magic[..] {
         [b'P', b'K', 3, 4] => return Ok(Opened::Zip(prepend(magic, source))),
@@ -152,11 +153,8 @@ impl Charset {
         }
         let encoding = self.encoding();
         encoding.decode_without_bom_handling_and_without_replacement(bytes).ok_or_else(|| {
-            let cause = format!(
-                "the line is not {} (see byte {at}); save the file as UTF-8, or use --encoding",
-                encoding.name()
-            );
-            Refusal::new(400, "malformed-body", cause)
+            let cause = format!("the line is not {} (see byte {at}); save the file as UTF-8", encoding.name());
+            Refusal::new(400, "malformed-body", Hint::ChooseEncoding.after(cause))
         })
     }
 
@@ -234,7 +232,7 @@ impl Scanner {
     }
 
     pub(super) fn error(&self, cause: &str) -> ReadError {
-        ReadError::Unreadable(format!("line {}: {cause}", self.line))
+        ReadError::unreadable(format!("line {}: {cause}", self.line))
     }
 }
 

@@ -38,7 +38,7 @@ pub(super) fn read(input: impl Read, options: &Options) -> Result<Sheet, ReadErr
     let limit = options.max_unpacked.unwrap_or(MAX_UNPACKED);
     let mut file = tempfile::tempfile()?;
     if io::copy(&mut input.take(MAX_FILE + 1), &mut file)? > MAX_FILE {
-        return Err(ReadError::Unreadable(format!(
+        return Err(ReadError::unreadable(format!(
             "the workbook is larger than {} MiB; save it as CSV",
             MAX_FILE >> 20
         )));
@@ -65,15 +65,15 @@ pub(super) fn read(input: impl Read, options: &Options) -> Result<Sheet, ReadErr
             break;
         }
     }
-    found.ok_or_else(|| ReadError::Unreadable(format!("the workbook has no such sheet, only: {}", names.join(", "))))
+    found.ok_or_else(|| ReadError::unreadable(format!("the workbook has no such sheet, only: {}", names.join(", "))))
 }
 
 fn damaged(error: impl Display) -> ReadError {
-    ReadError::Unreadable(format!("the workbook is damaged ({error}); save it again as xlsx or CSV"))
+    ReadError::unreadable(format!("the workbook is damaged ({error}); save it again as xlsx or CSV"))
 }
 
 fn too_large(limit: u64) -> ReadError {
-    ReadError::Unreadable(format!("the workbook unpacks to more than {} MiB; save it as CSV", limit >> 20))
+    ReadError::unreadable(format!("the workbook unpacks to more than {} MiB; save it as CSV", limit >> 20))
 }
 
 /// Checks that the archive is a workbook, and that no part is larger than the archive says.
@@ -81,7 +81,7 @@ fn check_archive(file: &File, limit: u64) -> Result<(), ReadError> {
     let mut archive = ZipArchive::new(BufReader::new(file)).map_err(damaged)?;
     if archive.index_for_name("[Content_Types].xml").is_none() {
         let cause = "the input is a ZIP archive, but no xlsx workbook; unpack it, or save it as xlsx or CSV";
-        return Err(ReadError::Unreadable(cause.to_owned()));
+        return Err(ReadError::unreadable(cause.to_owned()));
     }
     if archive.len() > MAX_PARTS {
         return Err(damaged(format_args!("it has more than {MAX_PARTS} parts")));

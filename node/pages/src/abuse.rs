@@ -9,19 +9,19 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::{day, sentence, time, without_scheme};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::routes::reports::dismiss;
+use stint_api::http::state::Api;
+use stint_model::domain::hosts::HostPattern;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::abuse_store::{DomainEntry, Report};
+use stint_model::ports::audit_store::AuditEntry;
 
 use super::qr::obstacle;
-use crate::domain::hosts::HostPattern;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
-use crate::http::html::format::{day, sentence, time, without_scheme};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::routes::reports::dismiss;
-use crate::http::state::Api;
-use crate::ports::abuse_store::{DomainEntry, Report};
-use crate::ports::audit_store::AuditEntry;
 
 /// How many reports and entries of the audit log the page shows.
 const SHOWN: usize = 50;

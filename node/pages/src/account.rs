@@ -9,17 +9,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::sentence;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::limits::Sender;
+use stint_api::http::state::Api;
+use stint_model::domain::person::{Person, Rank};
+use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 use super::login::{Guesser, continue_session};
 use super::people::title;
-use crate::domain::person::{Person, Rank};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::format::sentence;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::limits::Sender;
-use crate::http::state::Api;
-use crate::service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 /// The page says "Saved" if its address ends like this.
 const SAVED: &str = "/ui/account#done";

@@ -10,22 +10,22 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::{day, without_scheme};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::routes::links::bin::position;
+use stint_api::http::routes::links::refused;
+use stint_api::http::state::Api;
+use stint_model::domain::access::{OwnerId, Scope};
+use stint_model::domain::bin::Binned;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::Whose;
+use stint_model::ports::link_store::Expected;
+use stint_service::links::{LinkError, may_restore};
 
 use super::changes::{Event, events_after};
-use crate::domain::access::{OwnerId, Scope};
-use crate::domain::bin::Binned;
-use crate::domain::link::Link;
-use crate::domain::permit::Whose;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::format::{day, without_scheme};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::routes::links::bin::position;
-use crate::http::routes::links::refused;
-use crate::http::state::Api;
-use crate::ports::link_store::Expected;
-use crate::service::links::{LinkError, may_restore};
 
 /// How many links a page shows.
 const PAGE: usize = 50;

@@ -1,11 +1,10 @@
 //! The history of a link in the words of the pages. `changes.html` shows a list of [`Event`]s.
 
 use serde_json::Value;
-
-use crate::domain::history::{Action, Entry, FieldChange};
-use crate::domain::timestamp::UnixMs;
-use crate::http::html::format::time;
-use crate::service::links::LinkHistory;
+use stint_api::http::html::format::time;
+use stint_model::domain::history::{Action, Entry, FieldChange};
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::links::LinkHistory;
 
 /// An entry of the history, or a note about missing ones.
 pub(super) struct Event {

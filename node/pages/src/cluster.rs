@@ -12,15 +12,15 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::time;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::Session;
+use stint_api::http::state::Api;
+use stint_service::cluster::Overview;
 
 use self::advice::Advice;
 use self::panels::{Level, Panel, panels};
-use crate::http::error::Problem;
-use crate::http::html::format::time;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::Session;
-use crate::http::state::Api;
-use crate::service::cluster::Overview;
 
 /// The routes of this page, and of the manual to which it links.
 pub(super) fn routes() -> Router<Arc<Api>> {

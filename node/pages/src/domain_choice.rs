@@ -1,7 +1,7 @@
 //! The short domains among which a form lets people choose.
 
-use crate::domain::access::{Caller, Scope};
-use crate::http::state::Api;
+use stint_api::http::state::Api;
+use stint_model::domain::access::{Caller, Scope};
 
 /// The further hosts on which the caller can create links. An operator can use those of all teams.
 pub(super) fn open_hosts(api: &Api, caller: Caller) -> Vec<String> {

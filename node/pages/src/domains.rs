@@ -13,17 +13,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::{sentence, without_scheme};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{Session, refuse_other_sites};
+use stint_api::http::routes::short_domains::{in_path, parse_logo};
+use stint_api::http::state::Api;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::short_domain::{MAX_LOGO_BYTES, ShortDomain};
+use stint_service::short_domains::DomainError;
 
 use self::form::DomainForm;
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::short_domain::{MAX_LOGO_BYTES, ShortDomain};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::format::{sentence, without_scheme};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{Session, refuse_other_sites};
-use crate::http::routes::short_domains::{in_path, parse_logo};
-use crate::http::state::Api;
-use crate::service::short_domains::DomainError;
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -12,23 +12,23 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use stint_api::http::error::Problem;
+use stint_api::http::extract::SingleLinkCreator;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::message::send_to;
+use stint_api::http::html::session::{
+    LARGEST_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first,
+};
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::links::create;
+use stint_api::http::state::Api;
+use stint_model::domain::access::Scope;
+use stint_model::domain::permit::ReadLinks;
+use stint_model::ports::entropy::random_128;
 
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
 use super::{domain_choice, links};
-use crate::domain::access::Scope;
-use crate::domain::permit::ReadLinks;
-use crate::http::error::Problem;
-use crate::http::extract::SingleLinkCreator;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::message::send_to;
-use crate::http::html::session::{
-    LARGEST_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first,
-};
-use crate::http::html::zone::Zone;
-use crate::http::routes::links::create;
-use crate::http::state::Api;
-use crate::ports::entropy::random_128;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -141,7 +141,7 @@ impl Home {
             layout: Layout::new(api, session, if session.is_some() { Section::Links } else { Section::Home }),
             can_create: session.map_or(api.settings.anonymous_create, may_create),
             editor: Editor { domains, ..Editor::new(api, form, zone) },
-            once: hex::encode(random_128(&*api.create.entropy)),
+            once: hex::encode(random_128(&*api.entropy)),
             made: None,
             several: Vec::new(),
         }

@@ -13,18 +13,18 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::{rounded, sentence, span};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::state::Api;
+use stint_model::domain::permit::UseIds;
+use stint_model::ports::id_source::SNOWFLAKE;
+use stint_service::namespaces::Supply;
 
 use self::origin::Origin;
 use self::requests::{Drawn, NewNamespace, NewQuota, Wanted, find_origin};
-use crate::domain::permit::UseIds;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::format::{rounded, sentence, span};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::state::Api;
-use crate::ports::id_source::SNOWFLAKE;
-use crate::service::namespaces::Supply;
 
 /// How many namespaces the table shows. Those that end first come first.
 const LISTED: usize = 100;
@@ -58,6 +58,7 @@ struct IdsPage {
 }
 
 /// A namespace in the table.
+#[expect(clippy::struct_excessive_bools, reason = "each shows another mark")]
 struct Row {
     name: String,
     is_for_links: bool,
@@ -66,6 +67,7 @@ struct Row {
     /// How much of the range or quota is used, in percent.
     used: f64,
     is_nearly_used: bool,
+    is_paused: bool,
     lasts: String,
     rate: Option<String>,
     ends_soon: bool,
@@ -216,6 +218,7 @@ impl Row {
             quota: supply.quota.map(rounded),
             used: supply.used_percent,
             is_nearly_used: supply.is_nearly_used(),
+            is_paused: supply.is_paused,
             lasts,
             rate,
             ends_soon: supply.lasts.is_some_and(|lasts| lasts < SOON),
@@ -229,6 +232,7 @@ mod tests {
 
     fn supply() -> Supply {
         Supply {
+            is_paused: false,
             name: "invoices".parse().unwrap(),
             quota: Some(1_000_000),
             used_percent: 93.0,

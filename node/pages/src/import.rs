@@ -18,21 +18,21 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use stint_api::http::account;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::creator;
+use stint_api::http::html::format::number;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{Session, refuse_other_sites};
+use stint_api::http::state::{Api, RequestId};
+use stint_import::Domains;
+use stint_model::domain::access::Caller;
+use stint_model::domain::permit::WriteLinks;
 
 use self::form::{MAX_INPUT, Upload};
 use self::preview::PreviewPage;
 use self::reading::{MAX_ROWS, Obstacle, Reading};
 use super::domain_choice::open_hosts;
-use crate::domain::access::Caller;
-use crate::domain::permit::WriteLinks;
-use crate::http::account;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Creator;
-use crate::http::html::format::number;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{Session, refuse_other_sites};
-use crate::http::state::{Api, RequestId};
-use crate::import::Domains;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -87,7 +87,7 @@ fn domains(api: &Api, caller: Caller) -> Domains {
 
 /// Shows the preview, or imports the links if the visitor has seen it.
 async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Body) -> Result<Response, Problem> {
-    let creator = Creator::from_request_parts(&mut parts, api).await?;
+    let creator = creator(&mut parts, api).await?;
     let request_id = parts.extensions.get::<RequestId>().cloned().unwrap_or_default();
     let _place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     let layout = || Layout::new(api, Some(session), Section::Links);

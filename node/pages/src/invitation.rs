@@ -10,20 +10,20 @@ use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
+use stint_api::http::account;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::sentence;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
+use stint_api::http::limits::Sender;
+use stint_api::http::state::Api;
+use stint_model::ports::people_store::Invitation;
+use stint_service::people::invitations::{Offer, Step};
+use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 use super::login::{Guesser, begin_session};
 use super::people::{help, title};
-use crate::http::account;
-use crate::http::error::Problem;
-use crate::http::extract::Query;
-use crate::http::html::format::sentence;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
-use crate::http::limits::Sender;
-use crate::http::state::Api;
-use crate::ports::people_store::Invitation;
-use crate::service::people::invitations::{Offer, Step};
-use crate::service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {

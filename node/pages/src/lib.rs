@@ -1,4 +1,4 @@
-//! The pages for people. Templates are in `node/templates`, and the files that pages load in `node/static`. A page
+//! The pages for people. They share their frame and the files in `node/api/static` with the pages for visitors. A page
 //! calls the same use cases as the API, with the same checks. Only copying, live updates and detecting the time zone
 //! need JavaScript.
 
@@ -19,28 +19,25 @@ mod link_form;
 mod links;
 mod login;
 mod names;
-pub(super) mod other_hosts;
+mod other_hosts;
 mod people;
-pub(super) mod problems;
 mod qr;
 mod report;
 mod sharing;
 mod sso;
-pub(super) mod static_files;
 mod statistics;
 mod team_statistics;
 mod teams;
 
 use std::sync::Arc;
 
-use axum::Router;
-
-use super::state::Api;
-use crate::domain::access::{Caller, OwnerId, Scope};
-use crate::domain::permit::Whose;
+use axum::{Router, middleware};
+use stint_api::http::state::Api;
+use stint_model::domain::access::{Caller, OwnerId, Scope};
+use stint_model::domain::permit::Whose;
 
 /// The routes of all pages, except the ones that every node has.
-pub(super) fn routes() -> Router<Arc<Api>> {
+pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
     home::routes()
         .merge(login::routes())
         .merge(invitation::routes())
@@ -60,6 +57,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .merge(domains::routes())
         .merge(team_statistics::routes())
         .merge(sharing::routes())
+        .route_layer(middleware::from_fn_with_state(Arc::clone(api), other_hosts::divert))
 }
 
 /// The links that a visitor sees unless they ask for others. In `stint dev`, people make links before they sign in.

@@ -11,25 +11,25 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use serde::de::IgnoredAny;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::{Name, Query};
+use stint_api::http::html::format::{self, day};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::links::{find, refused};
+use stint_api::http::state::Api;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::Link;
+use stint_model::domain::redirect::Rule;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::shared_stats::Shown;
+use stint_service::stats::Visible;
 
 use super::bin;
 use super::qr::{Look, ShortLink, obstacle};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
-use crate::domain::disabled::Disabled;
-use crate::domain::link::Link;
-use crate::domain::redirect::Rule;
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{Name, Query};
-use crate::http::html::format::{self, day};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::html::zone::Zone;
-use crate::http::routes::links::{find, refused};
-use crate::http::state::Api;
-use crate::service::shared_stats::Shown;
-use crate::service::stats::Visible;
 
 /// The routes of both views. A form that was sent after the session had ended leads back to its address.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -10,15 +10,15 @@ mod times;
 
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::redirect::RedirectOptions;
 
 pub(super) use self::editor::Editor;
 use self::times::Moment;
 use super::links::split_tags;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::redirect::RedirectOptions;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::zone::Zone;
-use crate::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
 
 /// The value that browsers send for a ticked box.
 const TICKED: &str = "on";

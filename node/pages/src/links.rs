@@ -13,23 +13,23 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::{number, without_scheme};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::Session;
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::links::find;
+use stint_api::http::state::Api;
+use stint_model::domain::label::caseless;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Permit, ReadLinks};
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::lists::MAX_TAGS_IN_USE;
 
 use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
 use super::qr::{ShortLink, obstacle};
-use crate::domain::label::caseless;
-use crate::domain::link::Link;
-use crate::domain::permit::{Permit, ReadLinks};
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
-use crate::http::html::format::{number, without_scheme};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::Session;
-use crate::http::html::zone::Zone;
-use crate::http::routes::links::find;
-use crate::http::state::Api;
-use crate::service::lists::MAX_TAGS_IN_USE;
 
 /// How many links a page shows.
 const PAGE: usize = 50;

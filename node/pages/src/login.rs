@@ -9,23 +9,22 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use serde::Deserialize;
+use stint_api::http::account;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::day;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::note::cookie;
+use stint_api::http::html::session::{SMALL_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites};
+use stint_api::http::limits::Sender;
+use stint_api::http::sessions::{COOKIE, Ticket};
+use stint_api::http::state::Api;
+use stint_model::domain::access::ApiKeyHash;
+use stint_model::domain::identity::{Credential, SESSION_LIFETIME};
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::keys::KeyEnd;
+use stint_service::people::{PeopleError, SignedIn};
 use url::{Position, Url};
-
-use crate::domain::access::ApiKeyHash;
-use crate::domain::identity::{Credential, SESSION_LIFETIME};
-use crate::domain::timestamp::UnixMs;
-use crate::http::account;
-use crate::http::error::Problem;
-use crate::http::extract::Query;
-use crate::http::html::format::day;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::note::cookie;
-use crate::http::html::session::{SMALL_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites};
-use crate::http::limits::Sender;
-use crate::http::sessions::{COOKIE, Ticket};
-use crate::http::state::Api;
-use crate::service::keys::KeyEnd;
-use crate::service::people::{PeopleError, SignedIn};
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -8,13 +8,12 @@ use axum::http::header;
 use axum::http::uri::PathAndQuery;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
-
-use crate::http::hosts;
-use crate::http::html::message;
-use crate::http::state::Api;
+use stint_api::http::hosts;
+use stint_api::http::html::message;
+use stint_api::http::state::Api;
 
 /// Wraps all pages.
-pub(in crate::http) async fn divert(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
+pub(crate) async fn divert(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let Some(domain) = hosts::domain_of(&api, &request) else { return next.run(request).await };
     if request.uri().path() == "/" && request.method().is_safe() {
         return message::front_page(&api, &domain);

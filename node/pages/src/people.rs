@@ -11,18 +11,17 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 use serde::Deserialize;
-
-use crate::domain::permit::{ManageTeam, Permit};
-use crate::domain::person::{Address, Person, Rank, Role};
-use crate::http::error::Problem;
-use crate::http::extract::parse_field;
-use crate::http::html::format::{day, sentence};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::note::{Note, SealedNote};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::state::Api;
-use crate::ports::people_store::Invitation;
-use crate::service::people::PeopleError;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::parse_field;
+use stint_api::http::html::format::{day, sentence};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::note::{Note, SealedNote};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::state::Api;
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::{Address, Person, Rank, Role};
+use stint_model::ports::people_store::Invitation;
+use stint_service::people::PeopleError;
 
 const PATH: &str = "/ui/people";
 

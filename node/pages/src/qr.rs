@@ -1,14 +1,13 @@
 //! A link as pages offer it for use: its short URL, whether it works, and its QR code in the team's colour.
 
 use serde::Deserialize;
-
-use crate::domain::color::DarkColor;
-use crate::domain::link::{Link, LinkState};
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
-use crate::http::html::format::{sentence, without_scheme};
-use crate::http::routes::links::qr::{DEFAULT_MARGIN, MAX_MARGIN};
-use crate::http::state::Api;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::{sentence, without_scheme};
+use stint_api::http::routes::links::qr::{DEFAULT_MARGIN, MAX_MARGIN};
+use stint_api::http::state::Api;
+use stint_model::domain::color::DarkColor;
+use stint_model::domain::link::{Link, LinkState};
+use stint_model::domain::timestamp::UnixMs;
 
 pub(super) struct ShortLink {
     /// The name in the addresses of pages.

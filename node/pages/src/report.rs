@@ -9,16 +9,15 @@ use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
-
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::format::sentence;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
-use crate::http::limits::Sender;
-use crate::http::routes::follow::admit;
-use crate::http::routes::reports::{ReportReason, ReportRequest, report};
-use crate::http::state::Api;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::sentence;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
+use stint_api::http::limits::Sender;
+use stint_api::http::routes::follow::admit;
+use stint_api::http::routes::reports::{ReportReason, ReportRequest, report};
+use stint_api::http::state::Api;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {

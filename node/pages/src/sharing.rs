@@ -10,21 +10,21 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::without_scheme;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::html::zone::Zone;
+use stint_api::http::limits::Sender;
+use stint_api::http::routes::follow::admit;
+use stint_api::http::routes::links::find;
+use stint_api::http::state::Api;
+use stint_model::domain::label::Tags;
+use stint_service::shared_stats::Shown;
 use url::form_urlencoded::byte_serialize;
 
 use super::statistics::{Audience, Statistics, StatisticsQuery};
-use crate::domain::label::Tags;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::format::without_scheme;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::html::zone::Zone;
-use crate::http::limits::Sender;
-use crate::http::routes::follow::admit;
-use crate::http::routes::links::find;
-use crate::http::state::Api;
-use crate::service::shared_stats::Shown;
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -9,20 +9,20 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
+use stint_api::http::account;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::Query;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::limits::Sender;
+use stint_api::http::sso::{CALLBACK, START, Site, Sso};
+use stint_api::http::state::Api;
+use stint_model::domain::admission::NotAdmitted;
+use stint_model::ports::identity_provider::ProviderError;
+use stint_service::people::PeopleError;
+use stint_service::sso::{Callback, Refusal};
 use url::form_urlencoded::byte_serialize;
 
 use super::login::{Guesser, begin_session};
-use crate::domain::admission::NotAdmitted;
-use crate::http::account;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Query;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::limits::Sender;
-use crate::http::sso::{CALLBACK, START, Site, Sso};
-use crate::http::state::Api;
-use crate::ports::identity_provider::ProviderError;
-use crate::service::people::PeopleError;
-use crate::service::sso::{Callback, Refusal};
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -8,23 +8,23 @@ mod sources;
 mod tops;
 
 use axum::response::Response;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::number;
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::stats::answer;
+use stint_api::http::routes::stats::view::StatsView;
+use stint_api::http::state::Api;
+use stint_model::domain::statistics::report::Counts;
+use stint_model::domain::statistics::values::{Kind, Values};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::Depth;
+use stint_service::stats::{Case, Comparison, MAX_EXACT, Selection, Top};
 
 use self::chart::Chart;
 pub(super) use self::choices::StatisticsQuery;
 use self::choices::{Period, View};
 use self::panels::{ALL_ROWS, Panel, ROWS};
 use self::tops::{Change, TopList};
-use crate::domain::statistics::report::Counts;
-use crate::domain::statistics::values::{Kind, Values};
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::format::number;
-use crate::http::html::zone::Zone;
-use crate::http::routes::stats::answer;
-use crate::http::routes::stats::view::StatsView;
-use crate::http::state::Api;
-use crate::ports::click_store::Depth;
-use crate::service::stats::{Case, Comparison, MAX_EXACT, Selection, Top};
 
 /// Who looks at statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,23 +8,23 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::Query;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::Session;
+use stint_api::http::html::zone::Zone;
+use stint_api::http::routes::links::list::{on_domain, whose};
+use stint_api::http::state::Api;
+use stint_model::domain::label::spellings;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_service::lists::Among;
+use stint_service::shared_stats::Shown;
+use stint_service::stats::Selection;
 
 use super::statistics::{Audience, Statistics, StatisticsQuery};
-use crate::domain::label::spellings;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
-use crate::http::error::Problem;
-use crate::http::extract::Query;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::Session;
-use crate::http::html::zone::Zone;
-use crate::http::routes::links::list::{on_domain, whose};
-use crate::http::state::Api;
-use crate::http::ui::domain_choice::{self, Choice};
-use crate::http::ui::own_links;
-use crate::http::ui::sharing::{self, Sharing};
-use crate::service::lists::Among;
-use crate::service::shared_stats::Shown;
-use crate::service::stats::Selection;
+use crate::domain_choice::{self, Choice};
+use crate::own_links;
+use crate::sharing::{self, Sharing};
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {

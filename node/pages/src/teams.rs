@@ -9,18 +9,18 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 use serde::Deserialize;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::Query;
+use stint_api::http::html::format::sentence;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::state::Api;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Title;
+use stint_model::domain::person::Team;
+use stint_service::people::PeopleError;
 
 use super::login::continue_session;
-use crate::domain::access::OwnerId;
-use crate::domain::label::Title;
-use crate::domain::person::Team;
-use crate::http::error::Problem;
-use crate::http::extract::Query;
-use crate::http::html::format::sentence;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::state::Api;
-use crate::service::people::PeopleError;
 
 /// How many teams the page shows. A search finds the others.
 const SHOWN: usize = 100;

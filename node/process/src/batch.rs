@@ -12,11 +12,10 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use stint_model::ports::link_store::StoreError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-
-use crate::ports::link_store::StoreError;
 
 /// The maximum number of waiting requests, besides those in progress. It has room for all shares of new links: those
 /// of single requests and those of bulk requests.
@@ -64,7 +63,7 @@ struct Pace {
 }
 
 /// Sends requests to a batch worker.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Batcher<I, O> {
     queue: mpsc::Sender<Waiting<I, O>>,
 }

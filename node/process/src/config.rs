@@ -32,8 +32,6 @@ mod warnings;
 mod tests;
 
 use ::http::HeaderName;
-use serde::{Deserialize, Serialize};
-
 pub use auth::{AnonymousCreate, AuthConfig};
 pub use cache::{CacheConfig, RedisUrl};
 pub use cluster::{ClusterConfig, HostPort, Peer, TlsConfig};
@@ -47,6 +45,7 @@ pub use load::{Inputs, Loaded, load};
 pub use log::{LogConfig, LogFilter, LogFormat, TraceConfig};
 pub use pages::{Color, PagesConfig};
 pub use secret::Secret;
+use serde::{Deserialize, Serialize};
 pub use source::{Disk, Flag, ReadFile, Source};
 pub use sso::SsoConfig;
 pub use value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};

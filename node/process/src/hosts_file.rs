@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use metrics::Gauge;
+use stint_model::domain::hosts::{HostPattern, HostSet};
+use stint_model::ports::error_chain::Chain;
 
 use self::adblock::Rule;
-use crate::domain::hosts::{HostPattern, HostSet};
-use crate::ports::error_chain::Chain;
 
 /// How often the file is checked for changes. The rest of a second is enough to read half a million domains.
 const CHECKED_EVERY: Duration = Duration::from_millis(100);
@@ -43,9 +43,6 @@ pub enum HostsFileError {
 
 impl HostsFile {
     /// Reads the file. Single invalid lines are skipped with a warning, because most public lists have some.
-    ///
-    /// # Errors
-    /// [`HostsFileError`].
     pub fn open(path: &Path) -> Result<(Self, HostSet), HostsFileError> {
         let stamp = std::fs::metadata(path).ok().as_ref().map(stamp);
         Ok((Self { path: path.to_owned(), stamp }, read(path)?))

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
+use stint_model::domain::identity::{Identity, Namespaces};
+use stint_model::domain::label::Title;
+use stint_model::domain::person::Team;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::error_chain::Chain;
 
-use crate::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
-use crate::domain::identity::{Identity, Namespaces};
-use crate::domain::label::Title;
-use crate::domain::person::Team;
 use crate::metrics::KeyMetrics;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::error_chain::Chain;
 
 /// How often the file is read.
 const READ_EVERY: Duration = Duration::from_secs(1);

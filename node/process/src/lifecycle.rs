@@ -14,11 +14,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use stint_model::ports::spawn::{BoxTask, Spawn};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-
-use crate::ports::spawn::{BoxTask, Spawn};
 
 /// The background tasks of one node.
 #[derive(Clone, Debug, Default)]
@@ -107,33 +106,49 @@ pub fn raise_open_file_limit() -> usize {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
     let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
-    let current = if setrlimit(Resource::Nofile, raised).is_ok() { limit.maximum } else { limit.current };
+    // macOS reports no maximum, but can refuse more than its `OPEN_MAX`.
+    let wanted = [limit.maximum, limit.current.map(|files| files.max(10_240))];
+    let is_granted = |&current: &Option<u64>| setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok();
+    let current = wanted.into_iter().find(is_granted).unwrap_or(limit.current);
     // `None` means that there is no limit.
     current.map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX))
 }
 
-/// SIGTERM and SIGINT.
+/// The signals that stop the process: SIGTERM, SIGINT, and in a terminal SIGHUP.
 #[derive(Debug)]
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    hangup: Signal,
+    has_terminal: bool,
 }
 
 impl Signals {
-    /// Takes over both signals.
+    /// Takes over the signals. With a terminal, SIGHUP means that it was closed. Without one, it asks for a reload.
     ///
     /// # Errors
     /// When the operating system refuses.
-    pub fn take() -> std::io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+    pub fn take(has_terminal: bool) -> std::io::Result<Self> {
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            hangup: signal(SignalKind::hangup())?,
+            has_terminal,
+        })
     }
 
     /// Waits until one of them arrives.
     pub async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
+        loop {
+            tokio::select! {
+                _ = self.terminate.recv() => return,
+                _ = self.interrupt.recv() => return,
+                _ = self.hangup.recv() => {}
+            }
+            if self.has_terminal {
+                return;
+            }
+            tracing::warn!("SIGHUP is ignored: restart the process to apply new settings or certificates");
         }
     }
 }

@@ -1,28 +1,35 @@
-//! The cache in this process's memory (L1). Its size is limited, and its links expire after `cache.l1_ttl`. It never
-//! stores a link that is older than a change it knows of.
+//! The cache in this process's memory (L1). Its size is limited. It never stores a link that is older than a change it
+//! knows of, and returns a link only shortly after the link was read or known to be current.
 //!
 //! For each changed link, it records the new version as a *floor*. A reader that returns from the store with an older
 //! version can neither cache nor use it. The floor is deleted once no such read can still be in progress.
 
+pub mod packed;
+
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::target_url::UrlHash;
+use stint_model::ports::clock::Clock;
 
-use super::packed::{pack, unpack};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::target_url::UrlHash;
-use crate::ports::clock::Clock;
+use self::packed::{pack, unpack};
 
 /// How long a floor is kept: much longer than any read of the store may take.
 const FLOOR_KEPT: Duration = Duration::from_mins(1);
 
+/// How long a link is used after it was last known to be current, unless `cache.l1_ttl` is set.
+const UNCONFIRMED_FOR: Duration = Duration::from_secs(30);
+/// Even a confirmed link is read again after this time, because changes with SQL aren't in the change record.
+const MAX_AGE: Duration = Duration::from_hours(1);
 /// A packed link below this many bytes counts as one entry. Longer links count as several, so that
 /// the cache's memory is limited.
 const BYTES_PER_ENTRY: usize = 256;
@@ -41,7 +48,11 @@ pub struct MemoryLinkCache {
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
     floors: Mutex<Floors>,
-    ttl: Duration,
+    ttl: Option<Duration>,
+    /// Up to this second of the clock, all changes of links were noted.
+    confirmed_at: AtomicU64,
+    /// Links that were stored before this second are never confirmed.
+    confirmable_from: AtomicU64,
     clock: Arc<dyn Clock>,
 }
 
@@ -68,8 +79,8 @@ struct Floors {
 
 impl MemoryLinkCache {
     /// A cache for up to `entries` ordinary links, or fewer long ones, and for as many aliases and targets. Links
-    /// expire after `ttl`.
-    pub fn new(entries: usize, ttl: Duration, clock: Arc<dyn Clock>) -> Self {
+    /// expire after `ttl`. Without one, they stay while [`Self::confirm`] is called.
+    pub fn new(entries: usize, ttl: Option<Duration>, clock: Arc<dyn Clock>) -> Self {
         let popular = entries.min(POPULAR_LINKS);
         let links = Cache::with_weighter(entries, entries as u64, BySize);
         // With this, no request waits while a large table grows. Pages take no memory until they are used.
@@ -81,13 +92,15 @@ impl MemoryLinkCache {
             targets: Cache::new(entries),
             floors: Mutex::default(),
             ttl,
+            confirmed_at: AtomicU64::new(0),
+            confirmable_from: AtomicU64::new(0),
             clock,
         }
     }
 
     /// A cached link. It can be deleted (a tombstone).
     pub fn link(&self, key: Key) -> Option<Arc<Link>> {
-        let is_fresh = |entry: &Entry| self.clock.monotonic() < entry.stored_at + self.ttl;
+        let is_fresh = |entry: &Entry| self.clock.monotonic() < self.expiry(entry.stored_at);
         if let Some(entry) = self.popular.get(&key) {
             return is_fresh(&entry).then_some(entry.link);
         }
@@ -100,6 +113,20 @@ impl MemoryLinkCache {
             self.popular.insert(key, entry.clone());
         }
         Some(entry.link)
+    }
+
+    fn expiry(&self, stored_at: Duration) -> Duration {
+        let confirmed_at = Duration::from_secs(self.confirmed_at.load(Ordering::Acquire));
+        match self.ttl {
+            Some(ttl) => stored_at + ttl,
+            None if stored_at.as_secs() < self.confirmable_from.load(Ordering::Acquire) => stored_at + UNCONFIRMED_FOR,
+            None => (stored_at.max(confirmed_at) + UNCONFIRMED_FOR).min(stored_at + MAX_AGE),
+        }
+    }
+
+    /// Records that every change up to this monotonic time was noted, so the links that are left were current then.
+    pub fn confirm(&self, at: Duration) {
+        self.confirmed_at.fetch_max(at.as_secs(), Ordering::Release);
     }
 
     /// Stores a link that was read, unless a newer version was recorded in the meantime.
@@ -131,6 +158,8 @@ impl MemoryLinkCache {
     /// Removes everything except the floors, because cached changes may have been undone.
     pub fn clear(&self) {
         let _floors = self.floors.lock();
+        // A read that is in progress can still bring a link from a replaced primary, and no change would remove that.
+        self.confirmable_from.store((self.clock.monotonic() + FLOOR_KEPT).as_secs(), Ordering::Release);
         self.links.clear();
         self.popular.clear();
         self.aliases.clear();
@@ -222,12 +251,13 @@ impl Floors {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::domain::link::LinkContent;
+    use stint_model::domain::short_domain::Place;
+    use stint_model::domain::sparse::Sparse;
+    use stint_model::domain::timestamp::UnixMs;
+    use stint_model::ports::clock::ManualClock;
+
     use super::*;
-    use crate::domain::link::LinkContent;
-    use crate::domain::short_domain::Place;
-    use crate::domain::sparse::Sparse;
-    use crate::domain::timestamp::UnixMs;
-    use crate::ports::clock::ManualClock;
 
     fn link(version: i64) -> Arc<Link> {
         Arc::new(Link {
@@ -244,7 +274,7 @@ mod tests {
 
     fn cache() -> (MemoryLinkCache, Arc<ManualClock>) {
         let clock = Arc::new(ManualClock::default());
-        (MemoryLinkCache::new(100, Duration::from_secs(30), Arc::clone(&clock) as Arc<dyn Clock>), clock)
+        (MemoryLinkCache::new(100, Some(Duration::from_secs(30)), Arc::clone(&clock) as Arc<dyn Clock>), clock)
     }
 
     #[test]
@@ -252,9 +282,37 @@ mod tests {
         let (cache, clock) = cache();
         cache.remember(&link(1));
         clock.advance(Duration::from_secs(29));
+        cache.confirm(clock.monotonic());
         assert!(cache.link(link(1).key).is_some());
         clock.advance(Duration::from_secs(1));
         assert!(cache.link(link(1).key).is_none());
+    }
+
+    /// For how many seconds a link stays without a TTL, if it is confirmed during the first ones.
+    fn seconds_kept(stored_after_clear: u64, confirmed_for: u64) -> u64 {
+        let clock = Arc::new(ManualClock::default());
+        let cache = MemoryLinkCache::new(100, None, clock.clone());
+        cache.clear();
+        clock.advance(Duration::from_secs(stored_after_clear));
+        cache.remember(&link(1));
+        let is_gone = |second: &u64| {
+            clock.advance(Duration::from_secs(1));
+            if *second <= confirmed_for {
+                cache.confirm(clock.monotonic());
+            }
+            cache.link(link(1).key).is_none()
+        };
+        (1..10_000).find(is_gone).unwrap()
+    }
+
+    #[test]
+    fn without_a_ttl_a_link_stays_while_it_is_confirmed_for_up_to_an_hour() {
+        assert_eq!([0, 600, u64::MAX].map(|confirmed_for| seconds_kept(60, confirmed_for)), [30, 630, 3600]);
+    }
+
+    #[test]
+    fn a_link_whose_read_may_have_begun_before_a_failover_is_never_confirmed() {
+        assert_eq!(seconds_kept(59, u64::MAX), 30);
     }
 
     #[test]

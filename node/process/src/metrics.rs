@@ -23,10 +23,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
-use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
-use parking_lot::{Mutex, RwLock};
-
 pub use admin::AdminMetrics;
 pub use cache::{CacheMetrics, CacheReads};
 pub use certificate::set_certificate_expiry;
@@ -38,8 +34,11 @@ pub use ids::{FallbackMetrics, IdMetrics};
 pub use keys::KeyMetrics;
 pub use limits::LimitMetrics;
 pub use links::LinkMetrics;
+use metrics::{Counter, Gauge, Histogram, Key, Label, Level, Metadata, Recorder};
+use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
+use parking_lot::{Mutex, RwLock};
 use process::ProcessMetrics;
-pub use raft::{member_metrics, pool_metrics};
+pub use raft::{condition_metrics, member_metrics, pool_metrics};
 pub use resp::RespMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};
 

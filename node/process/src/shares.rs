@@ -12,10 +12,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::rate::Client;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-use crate::domain::access::OwnerId;
-use crate::domain::rate::Client;
 
 /// Who uses a share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -96,9 +95,6 @@ impl Shares {
     }
 
     /// Takes `amount` if it is free now.
-    ///
-    /// # Errors
-    /// [`Busy`].
     pub fn try_take(&self, party: Party, amount: usize) -> Result<Share, Busy> {
         let (own, strangers, amount) = self.sources(party, amount);
         let common = |from: &Arc<Semaphore>| {

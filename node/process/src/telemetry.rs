@@ -4,7 +4,9 @@
 pub mod traces;
 
 use std::io::{self, IsTerminal};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tracing::Subscriber;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
@@ -19,6 +21,7 @@ use crate::config::{LogConfig, LogFilter, LogFormat};
 #[derive(Debug, Clone)]
 pub struct LogLevel {
     handle: reload::Handle<Targets, Registry>,
+    filter: Arc<Mutex<LogFilter>>,
 }
 
 /// The filter is invalid. The previous one stays in force.
@@ -32,9 +35,6 @@ pub struct BadFilter(String);
 pub struct AlreadyStarted(#[source] tracing_subscriber::util::TryInitError);
 
 /// Starts the process's log on stderr. Call it once.
-///
-/// # Errors
-/// [`AlreadyStarted`].
 pub fn start(config: &LogConfig) -> Result<LogLevel, AlreadyStarted> {
     let (subscriber, level) = subscriber(config, io::stderr().is_terminal(), io::stderr);
     subscriber.try_init().map_err(AlreadyStarted)?;
@@ -57,14 +57,13 @@ where
         fmt::layer().json().flatten_event(true).with_writer(writer).boxed()
     };
     let (filter, handle) = reload::Layer::new(config.filter.targets());
-    (Registry::default().with(filter).with(lines), LogLevel { handle })
+    (Registry::default().with(filter).with(lines), LogLevel { handle, filter: Arc::new(config.filter.clone().into()) })
 }
 
 impl LogLevel {
     /// The filter in force, in the order in which it is applied.
     pub fn get(&self) -> String {
-        // This fails only if the log no longer exists, and then nothing is logged.
-        self.handle.with_current(ToString::to_string).unwrap_or_else(|_| "off".to_owned())
+        self.filter.lock().in_order()
     }
 
     /// Replaces the filter immediately, for all threads.
@@ -73,16 +72,16 @@ impl LogLevel {
     /// [`BadFilter`]. The previous filter stays in force.
     pub fn set(&self, filter: &str) -> Result<(), BadFilter> {
         let filter: LogFilter = filter.trim().parse().map_err(|reason| BadFilter(format!("{reason}")))?;
-        self.handle.reload(filter.targets()).map_err(|reason| BadFilter(reason.to_string()))
+        let mut in_force = self.filter.lock();
+        self.handle.reload(filter.targets()).map_err(|reason| BadFilter(reason.to_string()))?;
+        *in_force = filter;
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::Write;
-    use std::sync::Arc;
-
-    use parking_lot::Mutex;
 
     use super::*;
 

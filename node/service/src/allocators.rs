@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::coordination::Allocator;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::coordination::Allocator;
 
 /// The allocators, for those who may operate them.
 #[derive(Debug)]

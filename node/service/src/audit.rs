@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::domain::identity::Identity;
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
-use crate::ports::link_store::StoreError;
+use stint_model::domain::identity::Identity;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::StoreError;
 
 /// How long to wait for a write that isn't required.
 const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,9 +60,6 @@ impl AuditLog {
     }
 
     /// The entries below the number `before`, newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn list(&self, _: &Permit<Administer>, before: i64, limit: usize) -> Result<Vec<AuditEntry>, StoreError> {
         let Some(store) = &self.store else { return Ok(Vec::new()) };
         store.list_events(before, limit).await
@@ -70,7 +67,12 @@ impl AuditLog {
 
     async fn begin(&self, by: &Identity, action: &str, details: String) -> Result<Option<i64>, StoreError> {
         let name = by.account.as_deref().unwrap_or(by.name.as_str());
-        tracing::info!(key_name = %name, key_id = by.key_id, action, details, "an administrative change was requested");
+        // Log collectors select these lines by their target.
+        tracing::info!(
+            target: "stint::service::audit",
+            key_name = %name, key_id = by.key_id, action, details,
+            "an administrative change was requested"
+        );
         let Some(store) = &self.store else { return Ok(None) };
         let at = UnixMs::from_clock(self.clock.unix_ms());
         let event = AuditEvent { at, key_name: name.to_owned(), key_id: by.key_id, action: action.to_owned(), details };

@@ -12,13 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint_idgen::Key;
+use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::shared_cache::SharedCache;
+use stint_process::link_cache::MemoryLinkCache;
 use tokio::sync::watch;
 use tokio::time::timeout;
-
-use crate::cache::memory::MemoryLinkCache;
-use crate::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
-use crate::ports::link_store::StoreError;
-use crate::ports::shared_cache::SharedCache;
 
 /// How many changes are read at a time.
 const PAGE_SIZE: usize = 2000;
@@ -130,6 +129,7 @@ impl FollowChanges {
             // Links that were read from replicas in the meantime may be outdated.
             self.local.clear();
         }
+        self.local.confirm(now);
         self.last_read = Some(now);
         self.progress.0.send_replace(self.position());
         if self.shared.needs_replay() {

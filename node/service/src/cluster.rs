@@ -8,15 +8,14 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use findings::Finding;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, MemberStatus};
 
 use super::health::{Check, Health};
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::clock::Clock;
-use crate::ports::coordination::{Allocator, ClusterStatus, MemberStatus};
-
-pub use findings::Finding;
 
 /// What a node knows about itself and its servers without asking them.
 pub trait KnownServers: Send + Sync + Debug + 'static {
@@ -99,6 +98,8 @@ pub struct Overview {
     pub has_allocators: bool,
     /// The allocators, if one of them has answered.
     pub allocators: Option<ClusterStatus>,
+    /// Their clocks and paused namespaces.
+    pub condition: Condition,
     /// Their pools of worker IDs.
     pub pools: Vec<PoolStatus>,
 }
@@ -148,11 +149,12 @@ impl InspectCluster {
     pub async fn inspect(&self, _: &Permit<Administer>) -> Overview {
         let has_allocators = self.known.has_allocators();
         let (allocators, pools) = if has_allocators {
-            let (status, pools) = tokio::join!(self.allocator.status(), self.allocator.worker_pools());
+            let (status, pools) = tokio::join!(self.allocator.status_and_condition(), self.allocator.worker_pools());
             (status.ok(), pools.map(|all| all.pools).unwrap_or_default())
         } else {
             (None, Vec::new())
         };
+        let (allocators, condition) = allocators.unzip();
         Overview {
             node: self.known.node().to_owned(),
             at: UnixMs::from_clock(self.clock.unix_ms()),
@@ -163,6 +165,7 @@ impl InspectCluster {
             reserved: self.known.reserved(),
             has_allocators,
             allocators,
+            condition: condition.unwrap_or_default(),
             pools,
         }
     }

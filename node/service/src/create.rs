@@ -3,32 +3,35 @@
 
 mod authors;
 mod names;
+mod restoring;
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use stint_idgen::{Key, KeyCodec};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::{Alias, is_reserved};
+use stint_model::domain::label::Title;
+use stint_model::domain::link::{Link, LinkContent, Naming, max_former_codes};
+use stint_model::domain::redirect::Rule;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
+use stint_process::batch::{BatchError, Batcher};
+use stint_process::shares::{Busy, Shares};
 
-pub use self::authors::{Author, WriteShares};
-use super::edits::Edited;
+pub use self::authors::Author;
+pub use self::restoring::{SpareKeys, TeamsByName};
+use super::edits::Edits;
 use super::passwords::{Password, Passwords};
 use super::resolve::ResolveLinks;
 use super::short_domains::{DomainError, ShortDomains};
 use super::targets::{TargetPolicy, TargetRefusal};
 use super::tiers::Tiers;
-use crate::batch::{BatchError, Batcher};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::{Alias, is_reserved};
-use crate::domain::link::{Link, LinkContent, Naming, max_former_codes};
-use crate::domain::redirect::Rule;
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::clock::Clock;
-use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource};
-use crate::ports::link_store::{Codes, CreateOutcome, Edit, Editor, Idempotency, LinkStore, NewLink, StoreError};
-use crate::shares::Busy;
 
 /// How often to try to create a link. Two keys in a row are never taken by chance, but they can be after an import into
 /// an emptied deployment. That may take millions of keys, so each retry skips twice as many.
@@ -76,6 +79,8 @@ pub struct Restored {
     pub former_codes: Option<Vec<Alias>>,
     /// How often it was followed before.
     pub clicks: u64,
+    /// The team that gets the link, in place of the author's. Only an admin can choose one.
+    pub team: Option<Title>,
     /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody
     /// could take the link's code. A link to a blocked domain still doesn't redirect.
     pub by_admin: bool,
@@ -97,6 +102,11 @@ impl CreateRequest {
             idempotency: None,
             is_bulk: false,
         }
+    }
+
+    /// Whether the link gets one of the [`SpareKeys`] if its names determine none.
+    const fn takes_spare_key(&self) -> bool {
+        self.restored.is_some() && self.alias.is_some()
     }
 
     /// The target, unless the request has tags. Only such a request can get a link that was found by its target alone.
@@ -182,6 +192,9 @@ pub enum CreateError {
     /// The link that the request is about got another owner.
     #[error("the link was handed to another owner")]
     HandedOver,
+    /// An earlier request with the same idempotency key created the link.
+    #[error("the link that this request created was deleted since")]
+    DeletedSince,
     /// The link to rename doesn't have the expected version.
     #[error("the link was changed in the meantime")]
     Stale,
@@ -211,14 +224,18 @@ impl From<StoreError> for CreateError {
 pub struct CreateLinks {
     /// The source of link keys.
     pub keys: Arc<dyn KeySource>,
+    /// The keys of further and restored names.
+    pub spare_keys: SpareKeys,
+    /// The teams of restored links.
+    pub teams: TeamsByName,
     /// The store, for reading.
     pub store: Arc<dyn LinkStore>,
     /// Sends new links to the store.
     pub writes: Batcher<NewLink, CreateOutcome>,
-    /// Sends edits to the store. Its worker is [`super::edits::make_edits`].
-    pub edits: Batcher<(Editor, Key, Edit), Edited>,
-    /// Each owner's part of these two queues.
-    pub shares: WriteShares,
+    /// Each owner's part of that queue, from [`Self::shares`].
+    pub shares: Shares,
+    /// Gives existing links more names.
+    pub edits: Arc<Edits>,
     /// The caches.
     pub tiers: Tiers,
     /// Finds existing links.
@@ -255,7 +272,7 @@ impl CreateLinks {
         // The rare cases are boxed, because a bulk request has a thousand of these futures at a time.
         let refused = match self.complete(&request, reuse).await {
             Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
-            Ok(new) => return self.insert(new, request.is_bulk).await,
+            Ok(new) => return self.insert(new, &request).await,
             Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_)))
                 if reuse && request.untagged_target().is_some() =>
             {
@@ -276,7 +293,7 @@ impl CreateLinks {
     }
 
     /// Which of these idempotency keys the owner has used before. None if the store doesn't respond.
-    pub async fn find_used(&self, owner: OwnerId, idempotency_keys: Vec<String>) -> HashSet<String> {
+    pub(crate) async fn find_used(&self, owner: OwnerId, idempotency_keys: Vec<String>) -> HashSet<String> {
         let found = self.store.find_requests(owner, idempotency_keys).await.unwrap_or_default();
         found.into_iter().map(|request| request.idempotency.key).collect()
     }
@@ -318,7 +335,7 @@ impl CreateLinks {
         Ok(())
     }
 
-    pub(super) fn now(&self) -> UnixMs {
+    fn now(&self) -> UnixMs {
         UnixMs::from_clock(self.clock.unix_ms())
     }
 
@@ -351,6 +368,7 @@ impl CreateLinks {
         // the code is taken, another key is drawn.
         let key = match named_key.or_else(|| self.codec.key(restored.drawn_code.as_ref()?.as_str())) {
             Some(key) => key,
+            None if request.takes_spare_key() => self.spare_keys.next(),
             None => self.draw().await?,
         };
         // This comes last, so that little time passes until the link is stored.
@@ -376,7 +394,7 @@ impl CreateLinks {
     }
 
     /// Sends the link to the store, with another key if its generated code is taken.
-    async fn insert(&self, mut new: NewLink, is_bulk: bool) -> Result<CreatedLink, CreateError> {
+    async fn insert(&self, mut new: NewLink, request: &CreateRequest) -> Result<CreatedLink, CreateError> {
         let as_of = self.tiers.position();
         for tried in 0..TRIES {
             let outcome = self.writes.submit(new.clone()).await.map_err(CreateError::Store)?;
@@ -387,13 +405,13 @@ impl CreateLinks {
                 // The link may have been edited since, so it isn't cached for reuse.
                 CreateOutcome::Replayed { link, created } => (link, created, false),
                 refused => {
-                    Box::pin(self.replace_key(&mut new, &refused, tried)).await?;
+                    Box::pin(self.replace_key(&mut new, &refused, tried, request.takes_spare_key())).await?;
                     continue;
                 }
             };
             let link = Arc::new(link);
             // With several nodes, an existing link isn't cached: each repeat would write to Redis for nothing.
-            if !is_bulk && (created || !self.tiers.has_other_nodes()) {
+            if !request.is_bulk && (created || !self.tiers.has_other_nodes()) {
                 self.tiers.remember(&link, as_of);
                 let code = link.domain().filter(|_| link.alias.is_none()).map(|_| self.code(link.key));
                 if let Some(name) = link.alias.as_ref().or(code.as_ref()) {
@@ -409,12 +427,18 @@ impl CreateLinks {
     }
 
     /// Gives a link that the store has refused another key, if that helps. Otherwise, this returns why it was refused.
-    async fn replace_key(&self, new: &mut NewLink, refused: &CreateOutcome, tried: u32) -> Result<(), CreateError> {
+    async fn replace_key(
+        &self,
+        new: &mut NewLink,
+        refused: &CreateOutcome,
+        tried: u32,
+        takes_spare_key: bool,
+    ) -> Result<(), CreateError> {
         match refused {
             // A custom alias has the code of this key, so the key is skipped.
             CreateOutcome::KeyTaken if new.alias.is_some() || new.nonce.is_none() => {
                 for _ in 0..1_u32 << tried {
-                    new.key = self.draw().await?;
+                    new.key = if takes_spare_key { self.spare_keys.next() } else { self.draw().await? };
                 }
                 if let Some(codes) = &mut new.codes {
                     codes.own = self.code(new.key);
@@ -433,7 +457,7 @@ impl CreateLinks {
         new.alias.clone().unwrap_or_else(|| self.code(new.key))
     }
 
-    pub(super) fn code(&self, key: Key) -> Alias {
+    fn code(&self, key: Key) -> Alias {
         Alias::from_stored(self.codec.code(key).as_str().to_owned())
     }
 

@@ -8,11 +8,10 @@ use parking_lot::Mutex;
 use stint_idgen::allocator::{GrantFate, GrantRecord, IdOrigin, NamespaceName, NamespaceSpec, Refusal};
 use stint_idgen::snowflake::{self, Epochs, Snowflake};
 use stint_idgen::{IdRange, Key, KeyCodec, Lane, base62};
-
-use crate::domain::access::Scope;
-use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::ports::coordination::{Allocator, CoordinationError};
-use crate::ports::id_source::{IdError, IdRun, SNOWFLAKE};
+use stint_model::domain::access::Scope;
+use stint_model::domain::identity::{ForeignNamespace, Identity};
+use stint_model::ports::coordination::{Allocator, CoordinationError};
+use stint_model::ports::id_source::{IdError, IdRun, SNOWFLAKE};
 
 /// Why an ID can't be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -112,9 +111,6 @@ impl DecodeIds {
 
     /// Decodes `text`. It is read as a decimal number if it has only digits and `is_base62` is false, otherwise as
     /// Base62, or with `_` as the clients' text form. In the namespace `links`, the Base62 text is the link's code.
-    ///
-    /// # Errors
-    /// [`DecodeError`]
     pub async fn decode_for(
         &self,
         sender: &Identity,
@@ -181,9 +177,7 @@ impl DecodeIds {
     }
 
     async fn spec(&self, namespace: &NamespaceName) -> Result<NamespaceSpec, DecodeError> {
-        let status = self.allocator.status().await?;
-        let found = status.namespaces.into_iter().find(|known| known.name == *namespace);
-        found.map(|known| known.spec).ok_or_else(|| unknown(namespace))
+        self.allocator.namespace(namespace).await?.map(|known| known.status.spec).ok_or_else(|| unknown(namespace))
     }
 
     /// Asks the allocator for the origin of an ID with this counter. `None` if the namespace has no such ID.

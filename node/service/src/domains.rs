@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use stint_model::domain::hosts::HostPattern;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::abuse_store::{AbuseStore, DomainEntry};
+use stint_model::ports::link_store::StoreError;
 use tokio::sync::Mutex;
 
 use super::audit::AuditLog;
 use super::short_domains::ShortDomains;
 use super::targets::{DomainList, ListSource, TargetPolicy};
-use crate::domain::hosts::HostPattern;
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::abuse_store::{AbuseStore, DomainEntry};
-use crate::ports::link_store::StoreError;
 
 /// Manages the domains in the database.
 #[derive(Debug)]
@@ -36,17 +36,11 @@ impl ManageDomains {
     }
 
     /// All domains, sorted by pattern.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn list(&self, _: &Permit<Administer>) -> Result<Vec<DomainEntry>, StoreError> {
         Ok(self.store.list_domains().await?.0)
     }
 
     /// Blocks or allows a domain. This node follows at once, and the others within a second.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn put(&self, by: &Permit<Administer>, entry: &DomainEntry) -> Result<(), StoreError> {
         let action = if entry.is_allowed { "domain.allow" } else { "domain.block" };
         self.audit.record(by, action, entry.pattern.as_str().to_owned(), self.store.put_domain(entry)).await?;
@@ -54,9 +48,6 @@ impl ManageDomains {
     }
 
     /// Removes a domain. Returns whether it existed.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn remove(&self, by: &Permit<Administer>, pattern: &HostPattern) -> Result<bool, StoreError> {
         let removing = self.store.remove_domain(pattern);
         let existed = self.audit.record(by, "domain.remove", pattern.as_str().to_owned(), removing).await?;

@@ -3,24 +3,51 @@
 use std::sync::Arc;
 
 use stint_idgen::Key;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::{Edit, EditRefusal, Editor, LinkStore, StoreError};
+use stint_model::ports::spawn::Spawn;
+use stint_process::batch::{BatchError, Batcher};
+use stint_process::shares::{Shares, Sizes};
 
 use super::tiers::Tiers;
-use crate::domain::link::Link;
-use crate::ports::link_store::{Edit, EditRefusal, Editor, LinkStore, StoreError};
 
 /// The result of an edit: the link's newest version, or why the edit changed nothing.
-pub type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
+type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
+
+/// The queue of edits.
+#[derive(Debug)]
+pub struct Edits {
+    queue: Batcher<(Editor, Key, Edit), Edited>,
+    /// Each edit is a transaction of its own, so only a few of an owner's are queued, and the others wait.
+    turns: Shares,
+}
+
+impl Edits {
+    /// Starts the worker.
+    pub fn start(store: Arc<dyn LinkStore>, tiers: Tiers, spawn: &dyn Spawn) -> Self {
+        let (queue, worker) = Batcher::new(spawn.stopping(), 1, move |edits| {
+            let (store, tiers) = (Arc::clone(&store), tiers.clone());
+            async move { Ok(make_edits(&*store, &tiers, edits).await) }
+        });
+        spawn.spawn("link editor", Box::pin(worker));
+        Self { queue, turns: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }) }
+    }
+
+    /// Edits a link when it is its owner's turn.
+    pub(crate) async fn make(
+        &self,
+        by: Editor,
+        link: &Link,
+        edit: Edit,
+    ) -> Result<Result<Arc<Link>, EditRefusal>, BatchError> {
+        let _turn = self.turns.take(link.owner.into(), 1).await;
+        Ok(self.queue.submit((by, link.key, edit)).await??)
+    }
+}
 
 /// Makes edits one after the other, and updates the caches after each. This runs in its own worker, so that the caches
 /// are updated even if the caller stops waiting after the commit.
-///
-/// # Errors
-/// Never for all edits together. Each edit has its own result.
-pub async fn make_edits(
-    store: &dyn LinkStore,
-    tiers: &Tiers,
-    edits: Vec<(Editor, Key, Edit)>,
-) -> Result<Vec<Edited>, StoreError> {
+pub(crate) async fn make_edits(store: &dyn LinkStore, tiers: &Tiers, edits: Vec<(Editor, Key, Edit)>) -> Vec<Edited> {
     let as_of = tiers.position();
     let mut outcomes = Vec::with_capacity(edits.len());
     let mut noted = Vec::new();
@@ -38,5 +65,5 @@ pub async fn make_edits(
         outcomes.push(edited);
     }
     tiers.note_changes(&noted, as_of).await;
-    Ok(outcomes)
+    outcomes
 }

@@ -9,10 +9,9 @@ mod tests;
 
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, repaired_links};
 use stint_idgen::{CodeKey, Lane};
-
-use crate::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
-use crate::ports::coordination::{Allocator, CoordinationError};
-use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ports::coordination::{Allocator, CoordinationError};
+use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 /// Why the node must not start.
 #[derive(Debug, thiserror::Error)]
@@ -32,8 +31,8 @@ pub enum FenceError {
     #[error(
         "this database's link keys were issued by the allocator {stored}, but this one is {given}; restore the data \
          of the first one, or start once with --repair-ids to continue above the highest link key ({mark}); this \
-         restores links only: if the allocator's data was lost, create your other namespaces again, with a start above \
-         their highest ID"
+         restores links only: if the allocator's data was lost, first run `stint cluster import`, or create your other \
+         namespaces again, with a start above their highest ID"
     )]
     OtherSource {
         /// The identity of the configured allocators.

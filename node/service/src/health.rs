@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-
-use crate::ports::clock::Clock;
-use crate::ports::coordination::Availability;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::Availability;
+pub use stint_model::ports::id_source::IdReadiness;
 
 /// How long the public report is cached.
 const CACHED_FOR: Duration = Duration::from_secs(1);
@@ -45,15 +45,6 @@ pub struct Check {
     pub name: &'static str,
     /// The component's condition.
     pub condition: Condition,
-}
-
-/// Reports whether this node has reserved IDs.
-pub trait IdReadiness: Send + Sync + Debug + 'static {
-    /// Whether the node can issue IDs without the allocators.
-    ///
-    /// # Errors
-    /// Why it can't.
-    fn readiness(&self) -> Result<(), String>;
 }
 
 /// The health of one node. Clones share the cached public report.

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use stint_idgen::allocator::NamespaceName;
-
-use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::metrics::KeyMetrics;
-use crate::ports::id_source::{IdError, IdRun, NamespaceSource, SNOWFLAKE, SnowflakeSource};
+use stint_model::domain::identity::{ForeignNamespace, Identity};
+use stint_model::ports::id_source::{IdError, IdRun, NamespaceSource, SNOWFLAKE, SnowflakeSource};
+use stint_process::metrics::KeyMetrics;
 
 /// The maximum number of IDs in a request if the response lists them one by one. For Snowflake IDs, it always applies.
-pub const MAX_COUNT: u64 = 100_000;
+pub(crate) const MAX_COUNT: u64 = 100_000;
 /// The maximum number of IDs in a request if the response contains ranges.
 pub const MAX_COUNT_IN_RANGES: u64 = 10_000_000;
 
@@ -89,9 +88,6 @@ impl IssueIds {
     }
 
     /// Issues `count` consecutive IDs, and returns the last one.
-    ///
-    /// # Errors
-    /// [`IssueError`]
     pub async fn increment(&self, sender: &Identity, namespace: &NamespaceName, count: u64) -> Result<u64, IssueError> {
         check(sender, namespace, count, MAX_COUNT_IN_RANGES)?;
         match (namespace.as_str(), count) {

@@ -9,22 +9,22 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
+use stint_model::domain::access::{ApiKey, ApiKeyHash, Caller, Scope, Scopes};
+use stint_model::domain::identity::{Credential, Identity, Namespaces};
+use stint_model::domain::label::Title;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::person::Person;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::key_store::{KeyRecord, KeyStore, NewKey};
+use stint_model::ports::link_store::StoreError;
+use stint_process::keys_file::KeysFile;
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 
 use super::audit::AuditLog;
 use super::known_people::KnownPeople;
-use crate::domain::access::{ApiKey, ApiKeyHash, Caller, Scope, Scopes};
-use crate::domain::identity::{Credential, Identity, Namespaces};
-use crate::domain::label::Title;
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::person::Person;
-use crate::domain::timestamp::UnixMs;
-use crate::keys_file::KeysFile;
-use crate::ports::clock::Clock;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::key_store::{KeyRecord, KeyStore, NewKey};
-use crate::ports::link_store::StoreError;
 
 /// How long a key is cached. For this time, a revoked key can still work on other nodes.
 const CACHED_FOR: Duration = Duration::from_secs(1);
@@ -106,9 +106,6 @@ impl IdentifyCallers {
     }
 
     /// Finds the sender of a credential. `None` if it no longer works, or not for its team.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn check(&self, credential: &Credential) -> Result<Option<Checked>, StoreError> {
         match credential {
             Credential::Key { hash, team } => {
@@ -131,9 +128,6 @@ impl IdentifyCallers {
     }
 
     /// Whether this API key works and has the scope `admin`. This doesn't count as a use of it.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn is_operator(&self, hash: ApiKeyHash) -> Result<bool, StoreError> {
         match (self.in_memory(hash), &self.keys) {
             (None, Some(keys)) => Ok(keys.working(hash).await?.is_some_and(|key| key.scopes.allow(Scope::Admin))),
@@ -200,9 +194,6 @@ impl ManageKeys {
     }
 
     /// Why this key no longer works. Whoever has the key may know that.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn end_of(&self, hash: ApiKeyHash) -> Result<Option<KeyEnd>, StoreError> {
         let _turn = self.unknown_lookups.acquire().await;
         let Some(key) = self.store.find_any_key(hash).await? else { return Ok(None) };
@@ -211,9 +202,6 @@ impl ManageKeys {
     }
 
     /// Creates a key. Only its hash is stored, so it can't be shown again.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn create(
         &self,
         by: &Permit<Administer>,
@@ -270,7 +258,7 @@ impl ManageKeys {
     ///
     /// # Errors
     /// [`StoreError`]. The remaining keys are noted at their next use.
-    pub async fn save_uses(&self) -> Result<(), StoreError> {
+    pub(crate) async fn save_uses(&self) -> Result<(), StoreError> {
         let used = std::mem::take(&mut *self.used.lock());
         for (id, at) in used {
             self.store.note_key_use(id, at).await?;
@@ -279,17 +267,11 @@ impl ManageKeys {
     }
 
     /// Returns the keys above the number `after`, at most `limit`.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn list(&self, _: &Permit<Administer>, after: i64, limit: usize) -> Result<Vec<KeyRecord>, StoreError> {
         self.store.list_keys(after, limit).await
     }
 
     /// Revokes a key. On this node, it stops working at once. `None` if there is no such key.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn revoke(&self, by: &Permit<Administer>, id: i64) -> Result<Option<KeyRecord>, StoreError> {
         self.revoke_as(by, id).await
     }

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quick_cache::sync::Cache;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::person::{Person, PersonId, Stamp};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::PeopleStore;
 use tokio::sync::Semaphore;
-
-use crate::domain::access::OwnerId;
-use crate::domain::person::{Person, PersonId, Stamp};
-use crate::ports::clock::Clock;
-use crate::ports::link_store::StoreError;
-use crate::ports::people_store::PeopleStore;
 
 /// How long a person is cached.
 const CACHED_FOR: Duration = Duration::from_secs(1);
@@ -36,9 +35,6 @@ impl KnownPeople {
     }
 
     /// The person, if they still have this stamp and may work in this team.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn find(&self, id: PersonId, stamp: Stamp, team: OwnerId) -> Result<Option<Arc<Person>>, StoreError> {
         let fits = |person: &Arc<Person>| person.stamp == stamp && person.rank_in(team).is_some();
         // Only the store can refuse a session: another node may have begun it a moment ago.

@@ -2,9 +2,11 @@
 
 pub mod allocators;
 pub mod audit;
+pub mod bulk;
 pub mod changes;
 pub mod cluster;
 pub mod create;
+pub mod creator;
 pub mod decode_ids;
 pub mod domains;
 pub mod edits;
@@ -31,6 +33,8 @@ mod single_flight;
 pub mod sso;
 pub mod stats;
 pub mod targets;
+pub mod tasks;
 pub mod tiers;
 pub mod warm_up;
 pub mod workers;
+pub mod writers;

@@ -12,10 +12,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quick_cache::sync::Cache;
-
-use crate::domain::rate::{Client, Policy, Rate};
-use crate::ports::clock::Clock;
-use crate::ports::rate_limiter::{RateLimiter, Taken};
+use stint_model::domain::rate::{Client, Policy, Rate};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 
 /// The maximum number of refused clients to remember.
 const MAX_REFUSED_CLIENTS: usize = 10_000;
@@ -158,7 +157,7 @@ impl Excess {
 }
 
 /// The seconds of a time, rounded up, so that no client tries too early.
-pub(crate) fn whole_seconds(time: Duration) -> u64 {
+pub fn whole_seconds(time: Duration) -> u64 {
     time.as_secs() + u64::from(time.subsec_nanos() > 0)
 }
 

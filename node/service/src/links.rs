@@ -1,5 +1,6 @@
 //! Shows, changes and deletes links.
 
+mod adjust;
 mod bin;
 mod hand_over;
 mod history;
@@ -7,27 +8,36 @@ mod reset;
 
 use std::sync::Arc;
 
+use stint_idgen::{Key, KeyCodec};
+use stint_model::domain::access::{Caller, OwnerId, Scope};
+use stint_model::domain::alias::Alias;
+use stint_model::domain::bin::KEPT_FOR;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::history::Entry;
+use stint_model::domain::identity::Identity;
+use stint_model::domain::label::LabelError;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::permit::{Permit, ReadLinks, WriteLinks};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::ClickStore;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, LinkStore, StoreError};
+use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::record_store::RecordStore;
+use stint_process::batch::BatchError;
+
+pub use self::adjust::Adjustment;
 pub use self::bin::may_restore;
 pub use self::hand_over::HandOverRefusal;
 pub use self::history::LinkHistory;
 use super::audit::AuditLog;
 use super::create::{CreateError, CreateLinks};
+use super::edits::Edits;
 use super::long_reads::LongReads;
-use super::passwords::Password;
-use crate::batch::BatchError;
-use crate::domain::access::{Caller, OwnerId, Scope};
-use crate::domain::alias::Alias;
-use crate::domain::bin::KEPT_FOR;
-use crate::domain::disabled::Disabled;
-use crate::domain::history::Entry;
-use crate::domain::identity::Identity;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::permit::{Permit, ReadLinks, WriteLinks};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::ClickStore;
-use crate::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, StoreError};
-use crate::ports::people_store::PeopleStore;
-use crate::ports::record_store::RecordStore;
+use super::passwords::{Password, Passwords};
+use super::resolve::ResolveLinks;
+use super::short_domains::ShortDomains;
+use super::targets::TargetPolicy;
 
 /// Why a link can't be shown or changed.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +57,12 @@ pub enum LinkError {
     /// The link doesn't have the expected version. These changes were made since, as far as the sender may know.
     #[error("the link was changed in the meantime")]
     Stale(Vec<Entry>),
+    /// Each attempt at an adjustment came too late.
+    #[error("others keep changing this link; try again in a moment")]
+    Contended,
+    /// An adjustment would give the link invalid tags, or too many.
+    #[error(transparent)]
+    Tags(LabelError),
     /// The link to restore is live.
     #[error("the link isn't in the bin; somebody may have restored it already")]
     NotInBin,
@@ -90,6 +106,14 @@ pub struct ChangeRequest {
 pub struct ManageLinks {
     /// Checks new targets and reserves new names, in the same way as for new links.
     pub create: Arc<CreateLinks>,
+    pub edits: Arc<Edits>,
+    pub store: Arc<dyn LinkStore>,
+    pub resolve: Arc<ResolveLinks>,
+    pub codec: Arc<KeyCodec>,
+    pub targets: Arc<TargetPolicy>,
+    pub domains: Arc<ShortDomains>,
+    pub passwords: Passwords,
+    pub clock: Arc<dyn Clock>,
     /// Records the changes that only an admin can make.
     pub audit: AuditLog,
     /// The history of links, and the bin.
@@ -121,9 +145,6 @@ impl ChangeRequest {
 
 impl ManageLinks {
     /// Reads the link with this code or alias from the store.
-    ///
-    /// # Errors
-    /// [`LinkError`].
     pub async fn get(&self, name: &str, by: &Permit<ReadLinks>) -> Result<Link, LinkError> {
         self.get_live(name, by.caller).await
     }
@@ -134,7 +155,7 @@ impl ManageLinks {
 
     /// The same, but the link may have been deleted.
     async fn get_any(&self, name: &str, caller: Caller) -> Result<Link, LinkError> {
-        let link = self.create.resolve.find_latest(name).await?.ok_or(LinkError::Missing)?;
+        let link = self.resolve.find_latest(name).await?.ok_or(LinkError::Missing)?;
         if !caller.may_touch(link.owner) {
             return Err(LinkError::Foreign);
         }
@@ -163,7 +184,7 @@ impl ManageLinks {
             return Err(LinkError::Blocked);
         }
         self.create.check_targets(change.url.as_ref(), change.rules.as_deref().unwrap_or_default(), false)?;
-        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.create.now()) {
+        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now()) {
             return Err(CreateError::ExpiryPassed(expiry).into());
         }
         change.clone().apply(&mut content);
@@ -176,9 +197,8 @@ impl ManageLinks {
         };
         let changing = async {
             if let Some(password) = password {
-                change.password_hash = Some(Some(
-                    self.create.passwords.hash(by.caller.owner.into(), password).await.map_err(CreateError::from)?,
-                ));
+                change.password_hash =
+                    Some(Some(self.passwords.hash(by.caller.owner.into(), password).await.map_err(CreateError::from)?));
             }
             match alias {
                 Some(alias) => {
@@ -217,13 +237,13 @@ impl ManageLinks {
         edit: fn(Option<UnixMs>) -> Edit,
     ) -> Result<(), LinkError> {
         let link = self.get_any(name, by.caller).await?;
-        let reclaim_until = is_own(&link, by).then(|| self.create.now().plus(KEPT_FOR));
+        let reclaim_until = is_own(&link, by).then(|| self.now().plus(KEPT_FOR));
         let removing = Box::pin(async { self.edit(&link, edit(reclaim_until), expected, by).await.map(drop) });
         if is_own(&link, by) { removing.await } else { self.audit.record(by, action, name.to_owned(), removing).await }
     }
 
     async fn edit(&self, link: &Link, edit: Edit, expected: Expected, by: &Identity) -> Result<Link, LinkError> {
-        match self.create.edit(self.editor(link, &expected, by), link, edit).await? {
+        match self.edits.make(self.editor(link, &expected, by), link, edit).await? {
             Ok(edited) => Ok(Arc::unwrap_or_clone(edited)),
             Err(EditRefusal::Stale) => Err(self.stale(link, &expected, by).await),
             Err(EditRefusal::OtherOwner) => Err(CreateError::HandedOver.into()),
@@ -231,9 +251,17 @@ impl ManageLinks {
         }
     }
 
+    fn now(&self) -> UnixMs {
+        UnixMs::from_clock(self.clock.unix_ms())
+    }
+
+    fn code(&self, key: Key) -> Alias {
+        Alias::from_stored(self.codec.code(key).as_str().to_owned())
+    }
+
     /// The sender as the editor of a link for which its rights were checked.
     fn editor(&self, link: &Link, expected: &Expected, by: &Identity) -> Editor {
-        Editor { actor: Some(by.into()), now: self.create.now(), owner: link.owner, expected: expected.clone() }
+        Editor { actor: Some(by.into()), now: self.now(), owner: link.owner, expected: expected.clone() }
     }
 }
 

@@ -9,19 +9,21 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use stint_idgen::KeyCodec;
+use stint_model::domain::access::Scope;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_model::domain::search_text::{Words, search_terms, search_text};
+use stint_model::ports::link_search::{
+    ClickPosition, Clues, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest,
+};
+use stint_model::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 use tokio::time::Instant;
 
 pub use self::among::Among;
 use super::long_reads::{LongReads, ReadError};
 use super::resolve::{Located, ResolveLinks};
 use super::targets::TargetPolicy;
-use crate::domain::access::Scope;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
-use crate::domain::search_text::{Words, search_terms, search_text};
-use crate::ports::link_search::{ClickPosition, Clues, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest};
-use crate::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 
 /// After this time, a search starts no further statement.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
@@ -95,9 +97,6 @@ struct TooSlow;
 
 impl ReadLists {
     /// Returns a page of a list.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn list(&self, by: &Permit<ReadLinks>, request: ListRequest) -> Result<ListPage, ReadError> {
         let ListRequest { whose, tags, domain, search, deleted, after, limit } = request;
         let (among, lists) = (Among::new(by, whose, domain, tags)?, Arc::clone(&self.lists));
@@ -108,9 +107,6 @@ impl ReadLists {
     }
 
     /// How many links the owners have. Counting reads an entry of an index for each link, so it stops at `most`.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn count(&self, by: &Permit<ReadLinks>, whose: Whose, most: u32) -> Result<u64, ReadError> {
         let (owners, search) = (by.owners_of(whose)?, Arc::clone(&self.lists.search));
         let read = async move {
@@ -124,18 +120,12 @@ impl ReadLists {
     }
 
     /// The tags of the owners' links, in order: at most [`MAX_TAGS_IN_USE`] of each owner.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn tags(&self, by: &Permit<ReadLinks>, whose: Whose) -> Result<Vec<String>, ReadError> {
         let (owners, lists) = (by.owners_of(whose)?, Arc::clone(&self.lists));
         self.reads.run(by.caller.owner, async move { lists.tags(&owners).await }).await
     }
 
     /// Returns a page of the links that were followed most.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn list_by_clicks(
         &self,
         by: &Permit<ReadLinks>,
@@ -166,9 +156,6 @@ fn hide_hash(link: &mut Link, by: &Permit<ReadLinks>) {
 
 impl ListLinks {
     /// Adds some new and changed links to the search index.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn index(&self, batch: IndexBatch) -> Result<Indexed, StoreError> {
         let codec = Arc::clone(&self.codec);
         let text_of = move |link: &Link| search_text(link, codec.code(link.key).as_str());

@@ -7,13 +7,12 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::permit::Denied;
+use stint_model::ports::link_store::StoreError;
+use stint_process::shares::{Busy, Shares, Sizes};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-
-use crate::domain::access::OwnerId;
-use crate::domain::permit::Denied;
-use crate::ports::link_store::StoreError;
-use crate::shares::{Busy, Shares, Sizes};
 
 /// How long a read waits for its turn. It is a little longer than the databases let a statement run.
 const PATIENCE: Duration = Duration::from_secs(6);

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use stint_model::domain::access::{Caller, Scope};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::permit::{Administer, Denied, Permit};
+use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::people_store::PeopleStore;
+
 use super::audit::AuditLog;
-use super::create::CreateLinks;
 use super::short_domains::{DomainError, MAX_DOMAINS, ShortDomains};
 use super::targets::TargetPolicy;
-use crate::domain::access::{Caller, Scope};
-use crate::domain::identity::Identity;
-use crate::domain::permit::{Administer, Denied, Permit};
-use crate::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
-use crate::domain::target_url::TargetUrl;
-use crate::ports::people_store::PeopleStore;
 
 /// The longest name of a domain, in characters. It must fit into the header of a page.
 const MAX_NAME_LENGTH: usize = 60;
@@ -38,8 +38,13 @@ pub struct SavedDomain {
 
 impl ManageShortDomains {
     /// Manages the domains on which `create` makes links.
-    pub fn new(create: &CreateLinks, people: Arc<dyn PeopleStore>, audit: AuditLog) -> Self {
-        Self { domains: Arc::clone(&create.domains), people, targets: Arc::clone(&create.targets), audit }
+    pub fn new(
+        domains: Arc<ShortDomains>,
+        targets: Arc<TargetPolicy>,
+        people: Arc<dyn PeopleStore>,
+        audit: AuditLog,
+    ) -> Self {
+        Self { domains, people, targets, audit }
     }
 
     /// The further domains on which the sender can create links, or all for an operator. While there is no primary,
@@ -58,9 +63,6 @@ impl ManageShortDomains {
 
     /// Registers a domain, or replaces its settings. It takes links on all nodes when this returns, and they follow
     /// later changes within a second.
-    ///
-    /// # Errors
-    /// [`DomainError`].
     pub async fn put(
         &self,
         by: &Permit<Administer>,
@@ -95,9 +97,6 @@ impl ManageShortDomains {
     }
 
     /// Replaces or removes the logo of a domain.
-    ///
-    /// # Errors
-    /// [`DomainError`].
     pub async fn set_logo(&self, by: &Permit<Administer>, host: &str, logo: Option<&Logo>) -> Result<(), DomainError> {
         let domain = self.find(by, host).await?;
         let saving = self.domains.store.set_domain_logo(domain.id, logo);
@@ -106,9 +105,6 @@ impl ManageShortDomains {
     }
 
     /// Removes a domain on which no link was ever created. Its host then serves the first domain again.
-    ///
-    /// # Errors
-    /// [`DomainError`].
     pub async fn remove(&self, by: &Permit<Administer>, host: &str) -> Result<(), DomainError> {
         let (domain, store) = (self.find(by, host).await?, &self.domains.store);
         let removing = async {
@@ -176,9 +172,6 @@ impl ManageShortDomains {
     }
 
     /// The domain with this host, with its latest settings.
-    ///
-    /// # Errors
-    /// [`DomainError`].
     pub async fn find(&self, _: &Permit<Administer>, host: &str) -> Result<Arc<ShortDomain>, DomainError> {
         self.domains.read_again().await?;
         self.domains.by_host(host).ok_or(DomainError::Missing)

@@ -6,16 +6,15 @@ mod supply;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
+pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal};
+use stint_model::domain::identity::{ForeignNamespace, Identity};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport, NamespaceStatus};
+use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
+pub use supply::Supply;
 
 use super::audit::AuditLog;
-use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::coordination::{Allocator, CoordinationError, NamespaceStatus};
-use crate::ports::id_source::{IdError, NamespaceSource, submit};
-
-pub use settings::{BadSetting, INT53_LIMIT, NamespaceSettings, check_quota};
-pub use supply::Supply;
 
 /// Why a namespace can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +48,7 @@ pub struct ManageNamespaces {
 #[derive(Debug)]
 pub struct NamespacePage {
     /// The namespaces.
-    pub namespaces: Vec<NamespaceStatus>,
+    pub namespaces: Vec<NamespaceReport>,
     /// Whether there are more after these.
     pub more: bool,
 }
@@ -61,9 +60,6 @@ impl ManageNamespaces {
     }
 
     /// Creates a namespace. The flag tells whether it is new.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
     pub async fn create(
         &self,
         by: &Permit<Administer>,
@@ -83,97 +79,90 @@ impl ManageNamespaces {
         Ok(self.audit.record_for_allocators(by, "namespace.create", details, creating).await?)
     }
 
-    /// Sets or removes the quota, and returns the new settings.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
-    pub async fn set_quota(
+    /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved.
+    pub async fn change(
         &self,
         by: &Permit<Administer>,
         name: &NamespaceName,
-        quota: Option<u64>,
-    ) -> Result<NamespaceSpec, NamespaceError> {
+        change: NamespaceChange,
+    ) -> Result<NamespaceReport, NamespaceError> {
         refuse_own(name)?;
-        check_quota(quota)?;
-        // No other request changes the block size, so the value that was just read is still valid.
-        let max_block = self.get(by, name).await?.spec.max_block;
-        let details = quota.map_or_else(|| format!("`{name}`: none"), |quota| format!("`{name}`: {quota}"));
-        let updating = self.issuer.update_namespace(name, quota, max_block);
-        Ok(self.audit.record_for_allocators(by, "namespace.quota", details, updating).await?)
-    }
-
-    /// From now on, nodes receive only IDs from `id` on. They keep those that they have reserved. A lower `id` than the
-    /// current floor changes nothing. Returns the namespace after the change.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
-    pub async fn raise_floor(
-        &self,
-        by: &Permit<Administer>,
-        name: &NamespaceName,
-        id: u64,
-    ) -> Result<NamespaceStatus, NamespaceError> {
-        refuse_own(name)?;
-        let spec = self.get(by, name).await?.spec;
-        let floor = spec.counter_from(id).ok_or(BadSetting::Floor { limit: spec.limit })?;
-        let raising = async {
-            match submit(&*self.allocator, Command::RaiseFloor { namespace: name.clone(), floor }).await? {
-                Reply::Floor(floor) => Ok(NamespaceStatus { floor, ..self.get(by, name).await? }),
-                reply => unreachable!("unexpected reply to a change of a floor: {reply:?}"),
+        let before = self.get(by, name).await?;
+        // Everything is checked first, because neither a raised `max` nor a raised floor can be undone.
+        let (spec, floor) = change.applied_to(before.status.spec)?;
+        if change.resume && before.paused && floor < Some(before.status.floor) {
+            let lowest = spec.id(before.status.floor).unwrap_or(spec.limit);
+            return Err(IdError::Refused(Refusal::FloorTooLow { lowest }).into());
+        }
+        let mut commands = Vec::new();
+        if spec.limit > before.status.spec.limit {
+            let raise = Command::RaiseLimit { namespace: name.clone(), limit: spec.limit };
+            commands.push(("namespace.max", spec.limit - 1, raise));
+        }
+        commands.extend(change.floor.zip(floor).map(|(id, floor)| {
+            if change.resume {
+                ("namespace.resume", id, Command::Resume { namespace: name.clone(), floor })
+            } else {
+                ("namespace.floor", id, Command::RaiseFloor { namespace: name.clone(), floor })
             }
-        };
-        self.audit.record_for_allocators(by, "namespace.floor", format!("`{name}`: {id}"), raising).await
+        }));
+        for (action, id, command) in commands {
+            let submitting = submit(&*self.allocator, command);
+            self.audit.record_for_allocators(by, action, format!("`{name}`: {id}"), submitting).await?;
+            self.issuer.reopen(name);
+        }
+        for (action, value) in [("namespace.quota", change.quota), ("namespace.max_block", change.max_block.map(Some))]
+        {
+            let Some(value) = value else { continue };
+            let details = value.map_or_else(|| format!("`{name}`: none"), |value| format!("`{name}`: {value}"));
+            let updating = self.issuer.update_namespace(name, spec.quota, spec.max_block);
+            self.audit.record_for_allocators(by, action, details, updating).await?;
+        }
+        // A node may already have reserved the next block, so the namespace isn't read again.
+        let mut after = before;
+        after.status = NamespaceStatus { spec, floor: after.status.floor.max(floor.unwrap_or(0)), ..after.status };
+        after.paused &= !change.resume;
+        Ok(after)
     }
 
     /// The namespace with this name. It can be one of Stint's own.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
-    pub async fn get(&self, sender: &Identity, name: &NamespaceName) -> Result<NamespaceStatus, NamespaceError> {
+    pub async fn get(&self, sender: &Identity, name: &NamespaceName) -> Result<NamespaceReport, NamespaceError> {
         sender.check(name)?;
-        let status = self.allocator.status().await?;
-        let found = status.namespaces.into_iter().find(|namespace| namespace.name == *name);
+        let found = self.allocator.namespace(name).await?;
         Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(name.clone())))?)
     }
 
     /// The first `limit` namespaces that `sender` may use, and whose names come after `after`.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
     pub async fn list(&self, sender: &Identity, after: &str, limit: usize) -> Result<NamespacePage, NamespaceError> {
-        let status = self.allocator.status().await?;
+        let (status, condition) = self.allocator.status_and_condition().await?;
         let mut namespaces: Vec<_> = status
             .namespaces
             .into_iter()
             .filter(|namespace| namespace.name.as_str() > after && sender.may_use(namespace.name.as_str()))
+            .map(|namespace| condition.report(namespace))
             .collect();
         let more = namespaces.len() > limit;
         namespaces.truncate(limit);
         Ok(NamespacePage { namespaces, more })
     }
 
-    /// What is left of each namespace that `sender` may use at `now_ms`, in Unix milliseconds. Those that are nearly
-    /// used up come first, and then those that end first.
-    ///
-    /// # Errors
-    /// [`NamespaceError`]
+    /// What is left of each namespace that `sender` may use at `now_ms`, in Unix milliseconds. Those that are paused
+    /// or nearly used up come first, and then those that end first.
     pub async fn supplies(&self, sender: &Identity, now_ms: u64) -> Result<Vec<Supply>, NamespaceError> {
-        let status = self.allocator.status().await?;
-        let supply = |namespace: &NamespaceStatus| {
-            Supply::new(namespace, status.activity.granted.get(&namespace.name).copied(), now_ms)
+        let (status, condition) = self.allocator.status_and_condition().await?;
+        let supply = |namespace: &NamespaceStatus| Supply {
+            is_paused: condition.paused.contains(&namespace.name),
+            ..Supply::new(namespace, status.activity.granted.get(&namespace.name).copied(), now_ms)
         };
         let mut supplies: Vec<_> =
             status.namespaces.iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();
         // They were sorted by name, and those that last equally long stay so.
-        supplies.sort_by_key(|supply| (!supply.is_nearly_used(), supply.lasts.unwrap_or(Duration::MAX)));
+        supplies.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
         Ok(supplies)
     }
 }
 
 /// Checks that clients may create and change a namespace with this name.
-///
-/// # Errors
-/// [`NamespaceError::Own`]
-pub fn refuse_own(name: &NamespaceName) -> Result<(), NamespaceError> {
+fn refuse_own(name: &NamespaceName) -> Result<(), NamespaceError> {
     if name.is_links() || name.is_snowflake() { Err(NamespaceError::Own(name.clone())) } else { Ok(()) }
 }

@@ -3,9 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::TargetUrl;
+
 use super::short_domains::KnownDomains;
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::TargetUrl;
 
 /// The standard ports of HTTP and HTTPS. A host usually serves the same site on both.
 const WEB_PORTS: [u16; 2] = [80, 443];

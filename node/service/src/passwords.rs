@@ -11,16 +11,15 @@ use std::time::Duration;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
-
-use crate::domain::alias::compose;
-use crate::domain::label::{LabelError, Title};
-use crate::ports::entropy::{Entropy, random_128};
-use crate::shares::{Busy, Party, Shares, Sizes};
+use stint_model::domain::alias::compose;
+use stint_model::domain::label::{LabelError, Title};
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_process::shares::{Busy, Party, Shares, Sizes};
 
 /// How all our hashes begin. These are the defaults of the library, which follow OWASP's advice.
 const PARAMETERS: &str = "$argon2id$v=19$m=19456,t=2,p=1$";
 /// The hash of no password. Checking it takes as long as checking a real one.
-pub const NO_PASSWORD: &str =
+pub(crate) const NO_PASSWORD: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 /// How long a password waits for the others.
 const LONGEST_WAIT: Duration = Duration::from_secs(8);
@@ -52,9 +51,6 @@ impl Passwords {
     }
 
     /// Hashes a password with a new salt. The result is in the PHC format.
-    ///
-    /// # Errors
-    /// [`Busy`].
     #[expect(clippy::missing_panics_doc, reason = "it can't panic")]
     pub async fn hash(&self, party: Party, Password(password): Password) -> Result<String, Busy> {
         let salt = random_128(&*self.entropy);
@@ -68,9 +64,6 @@ impl Passwords {
     }
 
     /// Whether the password has this hash.
-    ///
-    /// # Errors
-    /// [`Busy`].
     pub async fn check(&self, party: Party, Password(password): Password, hash: &str) -> Result<bool, Busy> {
         let Ok(hash) = PasswordHash::new(hash) else { return Ok(false) };
         let check = move || Argon2::default().verify_password(password.as_bytes(), &hash).is_ok();

@@ -15,29 +15,29 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::identity::{Credential, Identity};
+use stint_model::domain::label::Title;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::person::{InvalidAddress, PersonId, Rank, Role, Stamp, Team};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::PeopleStore;
+use stint_process::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
 use super::audit::AuditLog;
 use super::keys::IdentifyCallers;
 use super::known_people::KnownPeople;
 use super::passwords::Passwords;
-use crate::domain::access::OwnerId;
-use crate::domain::identity::{Credential, Identity};
-use crate::domain::label::Title;
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::person::{InvalidAddress, PersonId, Rank, Role, Stamp, Team};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::link_store::StoreError;
-use crate::ports::people_store::PeopleStore;
-use crate::shares::{Busy, Shares, Sizes};
 
 /// The shortest password of a person, in characters.
 pub const MIN_PASSWORD_LENGTH: usize = 12;
 /// The maximum number of open invitations of a team.
-pub const MAX_INVITATIONS: usize = 100;
+pub(crate) const MAX_INVITATIONS: usize = 100;
 /// A team with this many people can't invite more.
-pub const MAX_MEMBERS: usize = 1000;
+pub(crate) const MAX_MEMBERS: usize = 1000;
 /// How many addresses and invitations are looked up at a time. Anybody can send any number of them.
 const STRANGERS_LOOKUPS: usize = 2;
 
@@ -163,17 +163,11 @@ impl ManagePeople {
     }
 
     /// All teams, sorted by name.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn teams(&self, _: &Permit<Administer>) -> Result<Vec<Team>, StoreError> {
         self.store.teams().await
     }
 
     /// The name of an owner.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError> {
         self.store.team_name(id).await
     }
@@ -191,9 +185,6 @@ impl ManagePeople {
     }
 
     /// What a session must contain to work in another team.
-    ///
-    /// # Errors
-    /// [`PeopleError::NotInTeam`].
     pub async fn switch(&self, credential: &Credential, id: OwnerId) -> Result<Credential, PeopleError> {
         let name = self.store.team_name(id).await?.filter(|_| id != OwnerId::ANONYMOUS);
         let switched = credential.in_team(Team { id, name: name.ok_or(PeopleError::NotInTeam)? });

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolStatus, Refusal, Reply};
 use stint_idgen::snowflake::{Epoch, NotAWorkerRange, NotAnEpoch, WorkerRange};
+use stint_model::domain::identity::{ForeignNamespace, Identity};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::id_source::{IdError, submit};
 
 use super::audit::AuditLog;
-use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::coordination::Allocator;
-use crate::ports::id_source::{IdError, submit};
 
 /// Why a pool can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
@@ -68,9 +68,6 @@ impl ManagePools {
     }
 
     /// Creates a pool with `size` worker IDs from `first` on. The flag tells whether it is new.
-    ///
-    /// # Errors
-    /// [`PoolError`]
     pub async fn create(
         &self,
         by: &Permit<Administer>,
@@ -86,9 +83,6 @@ impl ManagePools {
     }
 
     /// Changes a pool, and returns it. If a part of the change is invalid, nothing changes.
-    ///
-    /// # Errors
-    /// [`PoolError`]
     pub async fn change(
         &self,
         by: &Permit<Administer>,
@@ -112,9 +106,6 @@ impl ManagePools {
     }
 
     /// The pool with this name.
-    ///
-    /// # Errors
-    /// [`PoolError`]
     pub async fn get(&self, sender: &Identity, name: &NamespaceName) -> Result<Pool, PoolError> {
         sender.check(name)?;
         let found = self.list(sender).await?.into_iter().find(|pool| pool.status.name == *name);
@@ -122,9 +113,6 @@ impl ManagePools {
     }
 
     /// The pools that `sender` may use: `snowflake`, and then the others by name.
-    ///
-    /// # Errors
-    /// [`PoolError`]
     pub async fn list(&self, sender: &Identity) -> Result<Vec<Pool>, PoolError> {
         let all = self.allocator.worker_pools().await.map_err(IdError::from)?;
         if all.pools.is_empty() {

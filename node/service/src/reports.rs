@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use stint_idgen::Key;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::abuse_store::{AbuseStore, Report};
+use stint_model::ports::link_search::PAGE_BYTES;
+use stint_model::ports::link_store::{LinkStore, StoreError};
 use tokio::sync::Mutex;
 
 use super::audit::AuditLog;
-use crate::domain::link::Link;
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::abuse_store::{AbuseStore, Report};
-use crate::ports::link_search::PAGE_BYTES;
-use crate::ports::link_store::{LinkStore, StoreError};
 
 /// How many links of reports are read at a time.
 const READ_TOGETHER: usize = 50;
@@ -33,18 +33,12 @@ impl ManageReports {
     }
 
     /// Stores a report.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn add(&self, report: &Report) -> Result<(), StoreError> {
         let _turn = self.turn.lock().await;
         self.store.add_report(report).await
     }
 
     /// The latest reports with their links, newest first. The list ends early if its links fill a page.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn list(&self, _: &Permit<Administer>, limit: usize) -> Result<Vec<(Report, Link)>, StoreError> {
         let reports = self.store.list_reports(limit).await?;
         let (mut listed, mut bytes) = (Vec::new(), 0);
@@ -62,9 +56,6 @@ impl ManageReports {
     }
 
     /// Removes all reports of the link with this key and code.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn dismiss(&self, by: &Permit<Administer>, link: Key, code: String) -> Result<(), StoreError> {
         self.audit.record(by, "report.dismiss", code, self.store.remove_reports(link)).await
     }

@@ -16,18 +16,18 @@ use std::sync::Arc;
 
 use quick_cache::sync::Cache;
 use stint_idgen::{Key, KeyCodec};
+use stint_model::domain::alias::{Alias, compose, is_reserved, is_well_formed};
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::{Link, LinkState};
+use stint_model::domain::short_domain::{DomainId, Place};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::change_feed::FeedPosition;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::{LinkStore, StoreError, VisitOutcome};
+use stint_process::batch::{BatchError, Batcher};
 
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
-use crate::batch::{BatchError, Batcher};
-use crate::domain::alias::{Alias, compose, is_reserved, is_well_formed};
-use crate::domain::disabled::Disabled;
-use crate::domain::link::{Link, LinkState};
-use crate::domain::short_domain::{DomainId, Place};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::change_feed::FeedPosition;
-use crate::ports::clock::Clock;
-use crate::ports::link_store::{LinkStore, StoreError, VisitOutcome};
 
 /// How often a link is read if it changes at the same time. In practice, changes are much rarer than one per read.
 const ATTEMPTS: usize = 8;
@@ -157,10 +157,7 @@ impl ResolveLinks {
 
     /// Reads the link with this code or alias from the primary. While there is none, a replica may return an older
     /// version.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    pub async fn find_latest(&self, name: &str) -> Result<Option<Link>, StoreError> {
+    pub(crate) async fn find_latest(&self, name: &str) -> Result<Option<Link>, StoreError> {
         self.find_latest_on(None, name).await
     }
 

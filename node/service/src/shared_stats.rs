@@ -5,19 +5,20 @@
 
 use std::sync::Arc;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::{caseless, spellings};
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Denied, Permit, WriteLinks};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
+
 use super::audit::AuditLog;
 use super::lists::Among;
 use super::long_reads::ReadError;
 use super::stats::{RankLinks, Selection};
-use crate::domain::access::OwnerId;
-use crate::domain::label::{caseless, spellings};
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Denied, Permit, WriteLinks};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::link_store::StoreError;
-use crate::ports::shared_stats::{About, Shareable, SharedStatsStore};
 
 /// How many shared statistics of a team are listed.
 const MAX_LISTED: usize = 100;
@@ -56,17 +57,11 @@ impl Shown {
 
 impl ShareStats {
     /// The secret in the address of these statistics, if they are shared.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn secret(&self, by: &Permit<WriteLinks>, what: &Shown) -> Result<Option<String>, ReadError> {
         Ok(self.store.secret_of(&what.checked(by)?).await?)
     }
 
     /// Shares them, or stops that. Each time that they are shared anew, they get another address.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn set(&self, by: &Permit<WriteLinks>, what: &Shown, is_shared: bool) -> Result<(), ReadError> {
         let details = match what {
             Shown::Link(link) => self.ranks.lists.codec.code(link.key).as_str().to_owned(),
@@ -83,9 +78,6 @@ impl ShareStats {
     }
 
     /// What the sender's team shares, the newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn of_team(&self, by: &Permit<WriteLinks>) -> Result<Vec<Shown>, StoreError> {
         let shared = self.store.shared_by(by.caller.owner, MAX_LISTED).await?;
         let found = futures_util::future::try_join_all(shared.into_iter().map(|what| self.find(what))).await?;
@@ -93,9 +85,6 @@ impl ShareStats {
     }
 
     /// What is shared under this secret, and its clicks. Reading them takes no turn of the team.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn open(&self, secret: &str) -> Result<Option<(Shown, Selection)>, ReadError> {
         let is_possible = secret.len() == 32 && secret.bytes().all(|digit| digit.is_ascii_hexdigit());
         let Some(what) = (if is_possible { self.store.shared_under(secret).await? } else { None }) else {

@@ -12,19 +12,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::short_domain::{DomainId, Place, host_in};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
 use tokio::sync::Mutex;
 
 pub use self::known::KnownDomains;
 use super::tiers::Tiers;
-use crate::domain::access::OwnerId;
-use crate::domain::hosts::MAX_HOST_LENGTH;
-use crate::domain::short_domain::{DomainId, Place, host_in};
-use crate::ports::clock::Clock;
-use crate::ports::link_store::StoreError;
-use crate::ports::short_domain_store::{Registered, ShortDomainStore};
 
 /// How many further domains there can be. Every node keeps them in memory, with their logos.
-pub const MAX_DOMAINS: usize = 500;
+pub(crate) const MAX_DOMAINS: usize = 500;
 /// For how long a node relies on what it has read. It reads more than twice as often, so requests rarely wait.
 const LEASE: Duration = Duration::from_secs(1);
 /// How often requests try to renew it. They all fail together, so a single read that finds the database busy must not

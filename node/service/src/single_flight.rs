@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use stint_idgen::Key;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::StoreError;
 use tokio::sync::OnceCell;
 
 use super::tiers::Tier;
-use crate::domain::link::Link;
-use crate::ports::link_store::StoreError;
 
 /// The result of a read, and where the link was found.
 pub(super) type Outcome = Result<Option<(Arc<Link>, Tier)>, StoreError>;

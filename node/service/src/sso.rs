@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::Deserialize;
+use stint_model::domain::admission::{Admission, NotAdmitted, Rights};
+use stint_model::domain::claims::Claims;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::identity_provider::{Attempt, IdentityProvider, ProviderError};
+use stint_process::shares::{Busy, Party, Shares, Sizes};
 use subtle::ConstantTimeEq;
 
 use super::people::Vouched;
-use crate::domain::admission::{Admission, NotAdmitted, Rights};
-use crate::domain::claims::Claims;
-use crate::ports::clock::Clock;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::identity_provider::{Attempt, IdentityProvider, ProviderError};
-use crate::shares::{Busy, Party, Shares, Sizes};
 
 /// How many sign-ins can wait for the provider at once, and how many of them from one address.
 const TURNS: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };

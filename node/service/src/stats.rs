@@ -13,24 +13,24 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use quick_cache::sync::Cache;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Tag;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Denied, Permit, ReadLinks, Whose};
+use stint_model::domain::statistics::calendar::Calendar;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{ClickStore, ClickTotals, Depth, HistoryQuery};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::StoreError;
 
 pub use self::selection::Selection;
 pub use self::summing::{SumUpClicks, WantedSums};
 pub use self::top::{Case, Comparison, MAX_EXACT, RankLinks, Ranked, Top};
 use super::long_reads::{LongReads, ReadError};
-use crate::domain::access::OwnerId;
-use crate::domain::label::Tag;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Denied, Permit, ReadLinks, Whose};
-use crate::domain::statistics::calendar::Calendar;
-use crate::domain::statistics::period::Day;
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::subject::Subject;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ClickStore, ClickTotals, Depth, HistoryQuery};
-use crate::ports::clock::Clock;
-use crate::ports::link_store::StoreError;
 
 /// How many live totals are cached. There are fewer streams than this.
 const MAX_LIVE: usize = 2000;
@@ -56,9 +56,6 @@ impl Visible {
     }
 
     /// The links of all owners, those of one, or those of one with a tag.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn links(by: &Permit<ReadLinks>, whose: Whose, tag: Option<&str>) -> Result<Self, Denied> {
         let subject = match (by.owner_of(whose)?, tag) {
             (Some(owner), Some(tag)) => Subject::tag(owner, tag),
@@ -69,9 +66,6 @@ impl Visible {
     }
 
     /// The links on a domain, of all owners or of one.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn on_domain(by: &Permit<ReadLinks>, whose: Whose, domain: OnDomain) -> Result<Self, Denied> {
         let (all, owner) = (Self::links(by, whose, None)?, by.owner_of(whose)?);
         Ok(match domain {
@@ -101,9 +95,6 @@ impl LinkStats {
     }
 
     /// The clicks of a link: the total, and those of each day of `days`, in its time zone.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn of(&self, link: Visible, days: &Calendar) -> Result<ClickTotals, ReadError> {
         let mut totals = self.store.clicks(link.subject, days.days().next().unwrap_or(Day(0))).await?;
         if days.days().all(|day| days.position_of_day(day).is_some()) {
@@ -118,9 +109,6 @@ impl LinkStats {
     }
 
     /// How often people have clicked in total.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn total(&self, of: Visible) -> Result<u64, StoreError> {
         let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
         let total = self.store.clicks(of.subject, today).await?.total;
@@ -137,9 +125,6 @@ impl LinkStats {
     }
 
     /// What is known about the clicks in the intervals of `calendar`.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn report(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<Report, ReadError> {
         let query = HistoryQuery::new(of.subjects.clone(), calendar, of.campaign.as_deref(), depth);
         let query = HistoryQuery { summed: of.summed.clone(), ..query };
@@ -155,9 +140,6 @@ impl LinkStats {
     }
 
     /// A day before which no clicks of these links are kept. `None` if nobody has ever clicked them.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn first_day(&self, of: &Selection) -> Result<Option<Day>, StoreError> {
         let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
         let first_of = async |subject| {
@@ -183,9 +165,6 @@ impl LinkStats {
     }
 
     /// The tag without the spaces around it, unless a stored tag with them has clicks.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn spelling<'a>(&self, by: &Permit<ReadLinks>, whose: Whose, tag: &'a str) -> Result<&'a str, ReadError> {
         let (given, trimmed) = (Visible::links(by, whose, Some(tag))?, Tag::trim(tag));
         Ok(if tag != trimmed && self.total(given).await? > 0 { tag } else { trimmed })
@@ -198,9 +177,6 @@ impl LinkStats {
     }
 
     /// The total clicks of each of these links. Links without clicks are left out.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn totals(&self, by: &Permit<ReadLinks>, links: &[Link]) -> Result<HashMap<Key, u64>, StoreError> {
         let keys: Vec<Key> = links.iter().filter(|link| by.caller.may_touch(link.owner)).map(|link| link.key).collect();
         self.store.totals(&keys).await

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use quick_cache::sync::Cache;
+use stint_model::domain::hosts::{HostSet, MAX_HOST_LENGTH, is_private, is_shortener};
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::target_url::TargetUrl;
 
 use super::own_host::OwnHost;
-use crate::domain::hosts::{HostSet, MAX_HOST_LENGTH, is_private, is_shortener};
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::target_url::TargetUrl;
 
 /// For how many hosts it is remembered whether they are blocked.
 const REMEMBERED_HOSTS: usize = 8192;
@@ -90,9 +90,6 @@ pub enum TargetRefusal {
 
 impl TargetPolicy {
     /// Checks a new target.
-    ///
-    /// # Errors
-    /// [`TargetRefusal`].
     pub fn check(&self, url: &TargetUrl) -> Result<(), TargetRefusal> {
         if !self.schemes.iter().any(|scheme| scheme.eq_ignore_ascii_case(url.scheme())) {
             return Err(TargetRefusal::Scheme(self.schemes.join(":, ") + ":"));

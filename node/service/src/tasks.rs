@@ -5,23 +5,23 @@ pub mod changes;
 use std::sync::Arc;
 use std::time::Duration;
 
+use stint_model::domain::link::LEAST_WEIGHT;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::change_feed::ChangeFeed;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_search::{IndexBatch, Indexed};
+use stint_model::ports::link_store::{LinkStore, StoreError};
+use stint_process::batch::portion::Portion;
+use stint_process::metrics::Registry;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::batch::portion::Portion;
-use crate::domain::link::LEAST_WEIGHT;
-use crate::domain::timestamp::UnixMs;
-use crate::metrics::Registry;
-use crate::ports::change_feed::ChangeFeed;
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
-use crate::ports::link_search::{IndexBatch, Indexed};
-use crate::ports::link_store::{LinkStore, StoreError};
-use crate::service::domains::ManageDomains;
-use crate::service::keys::ManageKeys;
-use crate::service::links::ManageLinks;
-use crate::service::lists::ListLinks;
-use crate::service::stats::SumUpClicks;
+use crate::domains::ManageDomains;
+use crate::keys::ManageKeys;
+use crate::links::ManageLinks;
+use crate::lists::ListLinks;
+use crate::stats::SumUpClicks;
 
 /// How often histogram samples are added to their buckets.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);

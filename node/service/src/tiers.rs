@@ -6,17 +6,17 @@
 use std::sync::Arc;
 
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::change_feed::FeedPosition;
+use stint_model::ports::shared_cache::SharedCache;
+use stint_process::link_cache::MemoryLinkCache;
 
 use super::changes::FeedProgress;
-use crate::cache::memory::MemoryLinkCache;
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::TargetUrl;
-use crate::ports::change_feed::FeedPosition;
-use crate::ports::shared_cache::SharedCache;
 
 /// Where a link was found. This is the label `tier` of `stint_redirects_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

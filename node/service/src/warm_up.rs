@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use stint_idgen::allocator::NamespaceName;
+use stint_model::ports::id_source::{IdError, NamespaceSource};
 
 use super::health::{Component, Condition};
-use crate::ports::id_source::{IdError, NamespaceSource};
 
 /// The pause before namespaces without IDs are checked again. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(50);

@@ -8,11 +8,10 @@ use std::sync::Arc;
 
 use stint_idgen::allocator::{Command, HolderId, LeaseId, NamespaceName, PoolAction, Refusal, Reply, WorkerLease};
 use stint_idgen::snowflake::{Epoch, WorkerId};
-
-use crate::domain::identity::{ForeignNamespace, Identity};
-use crate::ports::coordination::Allocator;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::id_source::{IdError, submit};
+use stint_model::domain::identity::{ForeignNamespace, Identity};
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::id_source::{IdError, submit};
 
 /// Leases, renews and releases worker IDs.
 #[derive(Debug)]

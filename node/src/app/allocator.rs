@@ -6,24 +6,24 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context;
-
-use super::coordination::{certificates, dialer, report_certificate_expiry, secret};
-use super::frontend::{Frontend, bind_admin};
-use super::{CLOSED_WITHIN, Runtime};
-use crate::config::Config;
-use crate::data_dir::DataDir;
-use crate::http::server::{self, bind};
-use crate::lifecycle::Tasks;
-use crate::metrics::{Registry, member_metrics, pool_metrics};
-use crate::ports::error_chain::Chain;
-use crate::ports::spawn::Spawn;
-use crate::service::health::{Allocators, Health};
-use crate::tasks;
 use stint_allocator::group::{GroupOptions, Storage};
 use stint_allocator::log_store::LogStore;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, MemberTask};
 use stint_allocator::server::RpcServer;
 use stint_allocator::transport::Connections;
+use stint_api::http::server::{self, bind};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::spawn::Spawn;
+use stint_process::config::Config;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{Registry, condition_metrics, member_metrics, pool_metrics};
+use stint_service::health::{Allocators, Health};
+use stint_service::tasks;
+
+use super::coordination::{certificates, dialer, report_certificate_expiry, secret};
+use super::frontend::{Frontend, bind_admin};
+use super::{CLOSED_WITHIN, Runtime};
+use crate::data_dir::DataDir;
 
 /// How long a leader that stops waits until another member leads.
 const TRANSFERRED_WITHIN: Duration = Duration::from_secs(2);
@@ -79,6 +79,8 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     background.start_endless("raft metrics", async move { measured.joined().await.report(&raft_metrics).await });
     let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
     background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
+    let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
+    background.start_endless("clock metrics", async move { measured.joined().await.report_condition(&gauges).await });
     let mut frontend = Frontend::new(config);
     let component = Arc::new(Allocators::new(Arc::clone(&member) as _));
     let health = Health::new(vec![component], Arc::clone(&runtime.clock));

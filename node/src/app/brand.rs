@@ -4,9 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-
-use crate::config::{Color, PagesConfig};
-use crate::http::brand::Brand;
+use stint_api::http::brand::Brand;
+use stint_process::config::{Color, PagesConfig};
 
 /// Reads the logo, if there is one.
 pub(super) fn brand(pages: &PagesConfig) -> anyhow::Result<Arc<Brand>> {

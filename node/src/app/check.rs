@@ -1,13 +1,14 @@
 //! The startup checks that need no running node. `stint config check` runs them, to report errors before a start.
 
+use stint_process::config::{Config, Role};
+use stint_storage::postgres::servers::Servers;
+
 use super::api::configured_keys;
 use super::brand::brand;
 use super::coordination::certificates;
 use super::frontend::resp_tls;
 use super::link_settings::LinkSettings;
 use super::serve::{database_servers, redis_server};
-use crate::config::{Config, Role};
-use crate::storage::postgres::servers::Servers;
 
 /// Reads addresses and files in the same way as a start in this role. Connects to nothing and writes nothing.
 ///

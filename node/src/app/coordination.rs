@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::ClusterConfig;
-use crate::metrics::{Registry, set_certificate_expiry};
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsFiles};
+use stint_process::config::ClusterConfig;
+use stint_process::metrics::{Registry, set_certificate_expiry};
 
 /// How long a command may take in total, over all allocators that it tries.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -35,7 +35,8 @@ pub(super) fn client_with(cluster: &ClusterConfig, tls: Option<Tls>) -> Arc<Remo
 
 /// The configured secret, in the form that calls contain.
 pub(super) fn secret(cluster: &ClusterConfig) -> Option<ClusterSecret> {
-    cluster.secret.as_ref().map(|secret| ClusterSecret::of(secret.expose()))
+    let secrets = cluster.secret.iter().chain(&cluster.previous_secret);
+    secrets.map(|secret| ClusterSecret::of(secret.expose())).reduce(ClusterSecret::replacing)
 }
 
 /// The configured certificates.

@@ -7,35 +7,33 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
+use stint_adapters::ids::raft::{RaftIds, links_spec};
+use stint_allocator::group::{Group, GroupOptions};
+use stint_allocator::metrics::MemberMetrics;
+use stint_api::http;
 use stint_idgen::CodeKey;
+use stint_model::domain::access::ApiKeyHash;
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::link_store::FenceStore;
+use stint_model::ports::spawn::Spawn;
+use stint_process::config::{Config, Role, Secret};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{IdMetrics, Registry, condition_metrics, member_metrics, pool_metrics};
+use stint_service::fence::{check_code_key, check_raft_lane};
+use stint_service::keys::ConfiguredKeys;
+use stint_service::tasks;
+use stint_service::tiers::Tiers;
+use stint_storage::sqlite::{READERS, SqliteStore};
 
 use self::health::{OwnServers, watch_health};
-use super::api::{
-    IdParts, LinkParts, check_public_host, configured_keys, http_settings, id_options, link_api, local_cache,
-    start_clicks,
-};
+use super::api::{IdParts, configured_keys, http_settings, id_options};
 use super::frontend::{Frontend, Ports};
 use super::limits::rate_limits;
 use super::link_settings::LinkSettings;
+use super::links::{LinkParts, check_public_host, link_api, local_cache, start_clicks};
 use super::{CLOSED_WITHIN, Runtime};
-use crate::config::{Config, Role, Secret};
 use crate::data_dir::{DataDir, SecretKey};
-use crate::domain::access::ApiKeyHash;
-use crate::ids::raft::{RaftIds, links_spec};
-use crate::lifecycle::Tasks;
-use crate::metrics::{IdMetrics, Registry, member_metrics, pool_metrics};
-use crate::ports::coordination::Allocator;
-use crate::ports::entropy::Entropy;
-use crate::ports::link_store::FenceStore;
-use crate::ports::spawn::Spawn;
-use crate::service::fence::{check_code_key, check_raft_lane};
-use crate::service::health::IdReadiness;
-use crate::service::keys::ConfiguredKeys;
-use crate::service::tiers::Tiers;
-use crate::storage::sqlite::{READERS, SqliteStore};
-use crate::{http, tasks};
-use stint_allocator::group::{Group, GroupOptions};
-use stint_allocator::metrics::MemberMetrics;
 
 /// A running `dev` node.
 #[derive(Debug)]
@@ -99,7 +97,7 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     };
     let links = LinkParts {
         code_key: &code_key,
-        database: Arc::clone(&store) as _,
+        stores: store.stores(),
         link_keys: ids,
         tiers: Tiers::local_only(local_cache(config, &runtime)),
         write_batches: 1,
@@ -111,7 +109,8 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
     };
     let api = Arc::new(link_api(id_parts, links, &runtime).await);
     check_public_host(&api)?;
-    let frontend = ports.open(http::router(Arc::clone(&api)), &api.common, &registry, &runtime)?;
+    let frontend =
+        ports.open(http::router(Arc::clone(&api), stint_pages::routes(&api)), &api.common, &registry, &runtime)?;
     start_housekeeping(&background, &registry, raft_metrics, &store, &group, &runtime);
     Ok(DevNode {
         address,
@@ -143,12 +142,6 @@ impl DevNode {
             self.store.close().await;
         });
         drained & finished & closed.await.is_ok()
-    }
-}
-
-impl IdReadiness for RaftIds {
-    fn readiness(&self) -> Result<(), String> {
-        Self::readiness(self)
     }
 }
 
@@ -248,6 +241,8 @@ fn start_housekeeping(
     background.start_endless("raft metrics", async move { measured.report(&raft_metrics).await });
     let (measured, pools) = (Arc::clone(group), pool_metrics(registry));
     background.start_endless("pool metrics", async move { measured.report_pools(&pools).await });
+    let (measured, gauges) = (Arc::clone(group), condition_metrics(registry));
+    background.start_endless("clock metrics", async move { measured.report_condition(&gauges).await });
     let group = Arc::clone(group);
     background.start_endless("allocator watch", async move {
         let reason = group.failed().await;

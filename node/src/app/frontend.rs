@@ -6,6 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use stint_api::admin::{self, Admin};
+use stint_api::http::Routes;
+use stint_api::http::server::{Server, ServerLimits, bind, listen};
+use stint_api::http::state::IdApi;
+use stint_api::resp::{Commands, RespServer, TransactionMemory};
+use stint_model::ports::spawn::Spawn;
+use stint_process::config::{Config, RespConfig};
+use stint_process::lifecycle::{Readiness, Tasks, raise_open_file_limit};
+use stint_process::metrics::{AdminMetrics, Registry, RespMetrics};
+use stint_service::health::Health;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
@@ -14,16 +24,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
-use crate::admin::{self, Admin};
-use crate::config::{Config, RespConfig};
-use crate::http::Routes;
-use crate::http::server::{Server, ServerLimits, bind, listen};
-use crate::http::state::IdApi;
-use crate::lifecycle::{Readiness, Tasks, raise_open_file_limit};
-use crate::metrics::{AdminMetrics, Registry, RespMetrics};
-use crate::ports::spawn::Spawn;
-use crate::resp::{Commands, RespServer, TransactionMemory};
-use crate::service::health::Health;
 
 /// How much longer than the deadline the servers may take, so that they can report what they cut off.
 const SLACK: Duration = Duration::from_millis(250);

@@ -3,16 +3,17 @@
 
 use std::sync::Arc;
 
+use stint_adapters::cache::redis::prefix_of;
+use stint_adapters::limits::{LocalLimiter, SharedLimiter};
+use stint_adapters::redis_server::RedisServer;
+use stint_api::http::limits::LimitedClients;
+use stint_model::domain::rate::{Policy, Rate};
+use stint_model::ports::rate_limiter::RateLimiter;
+use stint_process::config::{Config, RateLimit};
+use stint_process::metrics::{LimitMetrics, Registry};
+use stint_service::limits::{Limit, RateLimits};
+
 use super::Runtime;
-use crate::cache::redis::prefix_of;
-use crate::config::{Config, RateLimit};
-use crate::domain::rate::{Policy, Rate};
-use crate::http::limits::LimitedClients;
-use crate::limits::{LocalLimiter, SharedLimiter};
-use crate::metrics::{LimitMetrics, Registry};
-use crate::ports::rate_limiter::RateLimiter;
-use crate::redis_server::RedisServer;
-use crate::service::limits::{Limit, RateLimits};
 
 /// The rate limits of this node. `shared` is the Redis that all nodes of the deployment use.
 pub(super) fn rate_limits(

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use metrics::Gauge;
+use stint_adapters::clicks::Countries;
+use stint_model::domain::hosts::HostSet;
+use stint_process::config::Config;
+use stint_process::hosts_file::HostsFile;
+use stint_process::lifecycle::Tasks;
+use stint_service::own_host::OwnHost;
+use stint_service::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
 
 use super::sso::SsoSettings;
-use crate::clicks::Countries;
-use crate::config::Config;
-use crate::domain::hosts::HostSet;
-use crate::hosts_file::HostsFile;
-use crate::lifecycle::Tasks;
-use crate::service::own_host::OwnHost;
-use crate::service::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
 
 /// What the configuration says about links.
 pub(super) struct LinkSettings {

@@ -1,7 +1,7 @@
 //! `stint migrate`: brings the schema of the database up to date.
 
-use crate::config::{Config, DatabaseUrl};
-use crate::storage::postgres::{MigrateReport, migrate_primary};
+use stint_process::config::{Config, DatabaseUrl};
+use stint_storage::postgres::{MigrateReport, migrate_primary};
 
 /// Migrates the database. Any of the configured servers may be the primary.
 ///

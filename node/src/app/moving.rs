@@ -17,18 +17,18 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
 use stint_idgen::allocator::{Command, Reply};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::link_store::LaneMark;
+use stint_process::config::{Config, DatabaseUrl, IdSourceKind};
+use stint_storage::postgres::{Intake, Record};
+use stint_storage::transfer::{Source, Table};
 
 use self::copy::WorkingCopy;
 use self::secrets::Secrets;
 use super::{allocators_client, migrate_database};
-use crate::config::{Config, DatabaseUrl, IdSourceKind};
 use crate::data_dir::{Destination, MovingDir};
-use crate::ports::clock::Clock;
-use crate::ports::coordination::Allocator;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::link_store::LaneMark;
-use crate::storage::postgres::{Intake, Record};
-use crate::storage::transfer::{Source, Table};
 
 /// What a move needs.
 pub(crate) struct Move<'a> {
@@ -140,7 +140,7 @@ impl Move<'_> {
         let mut notes = Vec::new();
         if let Some(allocators) = &fleet.allocators {
             fleet.database.begin_step().await?;
-            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators).await?);
+            notes.extend(namespaces::transfer(&copy.namespaces, &copy.paused, &**allocators).await?);
             notes.extend(pools::transfer(&copy.pools, &**allocators, &*self.entropy).await?);
             fleet.database.commit().await?;
             (self.say)("moved the namespaces and the pools of worker IDs");

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::ids::snowflake::SnowflakeIds;
-use crate::ports::error_chain::Chain;
-use crate::ports::id_source::{IdError, SnowflakeError};
-use crate::service::health::{Component, Condition};
+use stint_adapters::ids::snowflake::SnowflakeIds;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::id_source::{IdError, SnowflakeError};
+use stint_service::health::{Component, Condition};
 
 /// The node's worker ID. A new node isn't ready without one, so that a rollout stops. Later it stays ready, because all
 /// nodes may lose theirs at once, and still have other IDs.

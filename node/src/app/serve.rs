@@ -12,6 +12,22 @@ mod tests;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use stint_adapters::ids::raft::RaftIds;
+use stint_adapters::ids::snowflake::SnowflakeIds;
+use stint_api::http;
+use stint_api::http::Routes;
+use stint_api::http::state::IdApi;
+use stint_cli::args::ServeArgs;
+use stint_model::ports::coordination::{Allocator, Availability};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::spawn::Spawn;
+use stint_process::config::{Config, IdSourceKind, Role};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::Registry;
+use stint_service::fence::skip_ahead;
+use stint_service::health::{Allocators, Health, IdReadiness};
+use stint_service::tasks;
+
 use self::ids::{start_namespaces, start_snowflakes};
 pub(super) use self::shortener::{database_servers, redis_server};
 use super::Runtime;
@@ -19,20 +35,6 @@ use super::api::{IdParts, configured_keys, http_settings, id_api};
 use super::coordination::{certificates, client_with, report_certificate_expiry};
 use super::frontend::{Frontend, Ports};
 use super::limits::rate_limits;
-use crate::cli::ServeArgs;
-use crate::config::{Config, IdSourceKind, Role};
-use crate::http::Routes;
-use crate::http::state::IdApi;
-use crate::ids::raft::RaftIds;
-use crate::ids::snowflake::SnowflakeIds;
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
-use crate::ports::coordination::{Allocator, Availability};
-use crate::ports::error_chain::Chain;
-use crate::ports::spawn::Spawn;
-use crate::service::fence::skip_ahead;
-use crate::service::health::{Allocators, Health, IdReadiness};
-use crate::{http, tasks};
 
 /// A running `serve` node.
 #[derive(Debug)]

@@ -4,14 +4,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
+use stint_adapters::oidc::{OidcProvider, ProviderClient, Registration};
+use stint_api::http::sso::{CALLBACK, Sso};
 use stint_idgen::CodeKey;
+use stint_model::domain::admission::Admission;
+use stint_process::config::SsoConfig;
+use stint_service::sso::SingleSignOn;
 
 use super::Runtime;
-use crate::config::SsoConfig;
-use crate::domain::admission::Admission;
-use crate::http::sso::{CALLBACK, Sso};
-use crate::oidc::{OidcProvider, ProviderClient, Registration};
-use crate::service::sso::SingleSignOn;
 
 /// What the configuration says about single sign-on.
 pub(super) struct SsoSettings {

@@ -9,9 +9,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use stint_model::ports::file_lock::FileLock;
 
 use super::{DataDir, DataDirError, failed, has_format};
-use crate::ports::file_lock::FileLock;
 
 /// The format of a directory that was moved. It is far above all real formats.
 pub(super) const MOVED_FORMAT: u32 = 1_000_000;

@@ -2,8 +2,9 @@
 
 use std::os::unix::fs::PermissionsExt;
 
+use stint_model::ports::entropy::OsEntropy;
+
 use super::*;
-use crate::ports::entropy::OsEntropy;
 
 fn names(path: &Path) -> Vec<String> {
     let mut names: Vec<_> =

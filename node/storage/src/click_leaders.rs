@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::statistics::leaders::Leaders;
+use stint_model::domain::statistics::subject::Subject;
+
 use super::click_sums::TallyRow;
-use crate::domain::access::OwnerId;
-use crate::domain::statistics::leaders::Leaders;
-use crate::domain::statistics::subject::Subject;
 
 /// A row of (subject, day, links).
 pub(super) type LeadersRow = (i64, i32, Vec<u8>);

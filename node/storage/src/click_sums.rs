@@ -6,12 +6,11 @@
 use std::collections::{BTreeMap, HashMap};
 
 use stint_idgen::Key;
-
-use crate::domain::statistics::period::Period;
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::Tally;
-use crate::ports::click_store::{ChunkId, ClickChunk};
-use crate::ports::link_store::StoreError;
+use stint_model::domain::statistics::period::Period;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::ports::click_store::{ChunkId, ClickChunk};
+use stint_model::ports::link_store::StoreError;
 
 /// How many chunk numbers of one process share a row.
 const SPAN: u64 = 64;
@@ -170,9 +169,10 @@ pub(super) fn totals(rows: Vec<(i64, i64)>) -> Result<HashMap<Key, u64>, StoreEr
 
 #[cfg(test)]
 mod tests {
+    use stint_model::domain::statistics::period::{Day, Quarter};
+    use stint_model::ports::click_store::Count;
+
     use super::*;
-    use crate::domain::statistics::period::{Day, Quarter};
-    use crate::ports::click_store::Count;
 
     fn link(number: i64) -> Subject {
         Subject::link(Key::new(number).unwrap())

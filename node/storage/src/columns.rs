@@ -1,9 +1,8 @@
 //! Converts the values of columns that are the same in both databases.
 
 use stint_idgen::Key;
-
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::StoreError;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::StoreError;
 
 /// Converts a stored key.
 pub(super) fn key(key: i64) -> Result<Key, StoreError> {

@@ -19,22 +19,22 @@ pub(super) mod searching;
 pub(super) mod summing;
 
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::{Link, LinkContent, VisitLimit};
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_search::LinkSearch;
+use stint_model::ports::link_store::{
+    CreateOutcome, Edit, EditRefusal, Editor, FenceStore, Idempotency, LinkStore, NewLink, StoreError,
+};
 
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::key_store::KeyStore;
-use crate::ports::link_search::LinkSearch;
-use crate::ports::link_store::{CreateOutcome, Edit, FenceStore, Idempotency, LinkStore, NewLink};
-use crate::ports::people_store::PeopleStore;
-use crate::ports::record_store::RecordStore;
-use crate::ports::short_domain_store::ShortDomainStore;
+use crate::Stores;
+use crate::portable::short_domains::Nodes;
 
 /// 2026-01-01T00:00:00Z in Unix milliseconds.
 const START: i64 = 1_767_225_600_000;
@@ -43,17 +43,27 @@ const START: i64 = 1_767_225_600_000;
 pub(super) const DELETE: Edit = Edit::Delete { reclaim_until: None };
 
 /// Everything that a database stores for Stint.
-pub(super) trait Store:
-    LinkStore + RecordStore + LinkSearch + FenceStore + ShortDomainStore + PeopleStore + KeyStore
-{
+#[async_trait::async_trait]
+pub(super) trait Store: LinkStore + LinkSearch + FenceStore {
+    fn stores(&self) -> Stores;
+
+    /// Edits a link, for tests in which it doesn't matter who does.
+    async fn edit(&self, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError> {
+        let owner = self.find(key).await?.map_or(OwnerId::ADMIN, |link| link.owner);
+        self.edit_as(Editor::unknown(owner, UnixMs::from_clock(0)), key, edit).await
+    }
 }
 
-impl<S: LinkStore + RecordStore + LinkSearch + FenceStore + ShortDomainStore + PeopleStore + KeyStore> Store for S {}
+impl<S: Nodes + LinkStore + LinkSearch + FenceStore + Clone> Store for S {
+    fn stores(&self) -> Stores {
+        Stores::of(self)
+    }
+}
 
 /// Creates a test for each case, with the stores that `$fresh` opens.
 macro_rules! conforms {
     ($fresh:path) => {
-        $crate::storage::conformance::conforms! { $fresh, creating:
+        $crate::conformance::conforms! { $fresh, creating:
             a_created_link_is_found_as_it_was_given
             an_empty_batch_does_nothing
             of_equal_urls_the_first_is_created_and_the_others_reuse_it
@@ -70,7 +80,7 @@ macro_rules! conforms {
             a_deleted_link_can_be_restored_as_deleted
             starting_clicks_count_once_and_only_for_a_link_that_is_created
         }
-        $crate::storage::conformance::conforms! { $fresh, repeating:
+        $crate::conformance::conforms! { $fresh, repeating:
             a_repeat_in_one_batch_is_answered_with_the_first_link
             a_repeat_in_a_later_batch_is_answered_with_the_link_as_it_is_now
             a_repeated_request_that_reused_a_link_is_not_reported_as_created
@@ -81,7 +91,7 @@ macro_rules! conforms {
             a_request_that_failed_may_be_repeated_with_another_key
             idempotency_keys_older_than_a_given_time_are_deleted
         }
-        $crate::storage::conformance::conforms! { $fresh, changing:
+        $crate::conformance::conforms! { $fresh, changing:
             each_field_can_be_changed_alone
             a_change_writes_every_field
             several_fields_change_in_one_version
@@ -95,20 +105,20 @@ macro_rules! conforms {
             a_tombstone_keeps_its_key_and_alias_taken
             a_deleted_link_is_neither_listed_nor_reused
         }
-        $crate::storage::conformance::conforms! { $fresh, recording:
+        $crate::conformance::conforms! { $fresh, recording:
             an_edit_for_another_version_or_owner_changes_nothing
             the_history_is_written_with_each_edit_and_erased_with_the_link
             a_link_comes_back_from_the_bin_with_everything
             the_bin_is_listed_in_pages_and_emptied_after_30_days
             a_hand_over_moves_everything_that_names_the_owner
         }
-        $crate::storage::conformance::conforms! { $fresh, counting:
+        $crate::conformance::conforms! { $fresh, counting:
             a_visit_is_counted_until_none_is_left
             concurrent_visits_are_counted_exactly
             visits_of_links_without_a_limit_are_not_counted
             a_raised_limit_lets_visitors_in_again
         }
-        $crate::storage::conformance::conforms! { $fresh, listing:
+        $crate::conformance::conforms! { $fresh, listing:
             links_are_listed_newest_first_whatever_the_page_size
             a_tag_lists_its_links_in_the_same_order
             without_an_owner_all_links_are_listed_newest_first
@@ -117,7 +127,7 @@ macro_rules! conforms {
             an_owner_sees_only_its_own_links
             every_list_and_search_can_be_limited_to_a_domain
         }
-        $crate::storage::conformance::conforms! { $fresh, searching:
+        $crate::conformance::conforms! { $fresh, searching:
             any_part_of_any_field_is_found_in_any_script
             a_text_with_common_and_rare_parts_must_match_as_a_whole
             a_batch_of_the_index_ends_at_its_cost_and_can_leave_out_the_first_entry
@@ -126,7 +136,7 @@ macro_rules! conforms {
             a_link_is_found_only_by_its_current_text
             a_link_is_indexed_again_whichever_field_has_changed
         }
-        $crate::storage::conformance::conforms! { $fresh, extremes:
+        $crate::conformance::conforms! { $fresh, extremes:
             the_smallest_and_largest_keys_are_kept
             the_earliest_and_latest_times_are_kept
             the_longest_url_is_kept_and_reused
@@ -134,14 +144,14 @@ macro_rules! conforms {
             the_largest_limit_is_kept
             aliases_that_look_like_numbers_are_kept
         }
-        $crate::storage::conformance::conforms! { $fresh, domains:
+        $crate::conformance::conforms! { $fresh, domains:
             a_domain_keeps_its_settings_and_each_change_has_a_new_version
             only_a_domain_without_names_is_removed_and_its_number_is_not_reused
             a_name_is_taken_on_its_domain_and_on_those_that_are_newer
             forms_and_parents_count_where_their_names_answer
             a_url_is_reused_only_on_the_same_domain
         }
-        $crate::storage::conformance::conforms! { $fresh, fences:
+        $crate::conformance::conforms! { $fresh, fences:
             the_first_code_key_wins
             a_lane_is_found_once_it_was_claimed
             the_first_source_of_a_lane_wins
@@ -149,14 +159,14 @@ macro_rules! conforms {
             only_the_source_of_a_lane_can_raise_its_mark
             a_lane_keeps_its_mark_when_its_source_is_replaced
         }
-        $crate::storage::conformance::conforms! { $fresh, keys:
+        $crate::conformance::conforms! { $fresh, keys:
             a_key_is_found_by_its_hash
             keys_of_one_owner_name_share_the_owner
             keys_are_listed_by_number_in_pages
             the_keys_for_tokens_are_found_by_number_and_by_last_use
             a_revoked_key_is_not_accepted_but_still_listed
         }
-        $crate::storage::conformance::conforms! { $fresh, people:
+        $crate::conformance::conforms! { $fresh, people:
             a_person_from_single_sign_on_stays_removed_until_let_back_in
             an_invitation_is_used_once_and_replaces_an_earlier_one
         }
@@ -167,7 +177,7 @@ macro_rules! conforms {
                 #[tokio::test]
                 async fn $case() {
                     let (store, _kept) = $fresh().await;
-                    $crate::storage::conformance::$group::$case(&store).await;
+                    $crate::conformance::$group::$case(&store).await;
                 }
             )*
         }
@@ -178,7 +188,7 @@ pub(super) use conforms;
 /// The same for stores that count clicks. They are separate because Postgres has a separate store for clicks.
 macro_rules! clicks_conform {
     ($fresh:path) => {
-        $crate::storage::conformance::conforms! { $fresh, clicks:
+        $crate::conformance::conforms! { $fresh, clicks:
             clicks_are_counted_by_link_and_day
             a_chunk_counts_once_however_often_it_comes
             each_process_has_its_own_chunk_numbers
@@ -193,7 +203,7 @@ macro_rules! clicks_conform {
             a_chunk_counts_either_whole_or_in_pieces
             all_nodes_get_the_same_salts_and_old_ones_are_deleted
         }
-        $crate::storage::conformance::conforms! { $fresh, summing:
+        $crate::conformance::conforms! { $fresh, summing:
             sums_change_no_number_whatever_happens_to_their_links
             sums_are_read_until_a_link_leaves_or_its_past_changes
             sums_grow_by_new_days_and_links_without_beginning_again
@@ -250,22 +260,26 @@ pub(super) fn new(number: i64) -> NewLink {
     }
 }
 
-impl NewLink {
-    /// The same link with a change to its content.
-    pub(super) fn with(mut self, change: impl FnOnce(&mut LinkContent)) -> Self {
+impl Content for NewLink {
+    fn with(mut self, change: impl FnOnce(&mut LinkContent)) -> Self {
         change(self.content.as_mut().unwrap());
         self
     }
+}
 
-    pub(super) fn leading_to(self, target: &str) -> Self {
+pub(super) trait Content: Sized {
+    /// The same link with a change to its content.
+    fn with(self, change: impl FnOnce(&mut LinkContent)) -> Self;
+
+    fn leading_to(self, target: &str) -> Self {
         self.with(|content| content.url = url(target))
     }
 
-    pub(super) fn tagged(self, texts: &[&str]) -> Self {
+    fn tagged(self, texts: &[&str]) -> Self {
         self.with(|content| content.tags = tags(texts))
     }
 
-    pub(super) fn limited_to(self, max: i64, visits: i64) -> Self {
+    fn limited_to(self, max: i64, visits: i64) -> Self {
         self.with(|content| content.limit = Some(VisitLimit { max, visits }))
     }
 }

@@ -1,4 +1,4 @@
-//! Implementations of the storage ports. Only this module knows which database is used.
+//! Implementations of the storage ports. Only this crate knows which database is used.
 
 mod click_leaders;
 mod click_sums;
@@ -15,8 +15,6 @@ mod portable;
 pub mod postgres;
 pub mod sqlite;
 mod summed;
-#[cfg(test)]
-#[path = "../tests/it/support/postgres.rs"]
-#[expect(dead_code, reason = "only the tests of whole nodes upgrade and move servers")]
-pub(crate) mod test_postgres;
-pub(crate) mod transfer;
+pub mod transfer;
+
+pub use self::portable::Stores;

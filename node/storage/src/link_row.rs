@@ -5,17 +5,18 @@
 
 use std::borrow::Cow;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::link::{Link, LinkContent, Naming, VisitLimit};
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::{Fields, Sparse};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{NewLink, StoreError};
+
 use super::columns::{key, moment};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, Naming, VisitLimit};
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::{Fields, Sparse};
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{NewLink, StoreError};
 
 /// The columns that no request sets. The statements name them themselves.
 pub(super) const BOOKKEEPING: [&str; 4] = ["key", "owner_id", "version", "created_at"];

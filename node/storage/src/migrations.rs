@@ -1,4 +1,4 @@
-//! The migrations of both databases, from `node/migrations/`.
+//! The migrations of both databases, from `node/storage/migrations/`.
 //!
 //! A database records the checksum of each migration's file, and is refused if the file has changed since. So that
 //! comments can still be corrected, a file can state its original checksum in its last line.

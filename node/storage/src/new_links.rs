@@ -6,16 +6,16 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use stint_idgen::Key;
-
-use super::click_sums::stored;
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::UrlHash;
-use crate::ports::link_store::{
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::UrlHash;
+use stint_model::ports::link_store::{
     AliasForm, CreateOutcome, EarlierRequest, EditRefusal, Idempotency, NewLink, Parent, Sharing, StoreError,
 };
+
+use super::click_sums::stored;
 
 /// Multiplying by an odd number loses no information. This one is 2^64 divided by the golden ratio, and spreads small
 /// numbers over all bits.

@@ -1,6 +1,6 @@
 //! The condition with which both databases select the links of a short domain.
 
-use crate::domain::on_domain::OnDomain;
+use stint_model::domain::on_domain::OnDomain;
 
 /// A domain with fewer links is read as a whole. With more, its links are likely to come up soon among those with a tag.
 pub(super) const FEW: i64 = if cfg!(test) { 4 } else { 50_000 };

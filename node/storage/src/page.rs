@@ -2,9 +2,8 @@
 //! number of rows doesn't limit memory.
 
 use futures_util::{Stream, StreamExt as _};
-
-use crate::domain::link::Link;
-use crate::ports::link_search::PAGE_BYTES;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_search::PAGE_BYTES;
 
 /// Converts rows until their links weigh [`PAGE_BYTES`]. Each result is a link and something that belongs to it.
 pub(super) async fn read_page<R, T>(

@@ -10,13 +10,59 @@ pub(super) mod records;
 mod shared_stats;
 pub(super) mod short_domains;
 
+use std::sync::Arc;
+
 use sqlx::FromRow;
 use sqlx::postgres::PgRow;
 use sqlx::query::QueryAs;
 use sqlx::sqlite::SqliteRow;
 use sqlx::{Database, Encode, Type};
+use stint_model::ports::abuse_store::AbuseStore;
+use stint_model::ports::audit_store::AuditStore;
+use stint_model::ports::key_store::KeyStore;
+use stint_model::ports::link_search::LinkSearch;
+use stint_model::ports::link_store::{LinkStore, StoreError};
+use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::record_store::RecordStore;
+use stint_model::ports::shared_stats::SharedStatsStore;
+use stint_model::ports::short_domain_store::ShortDomainStore;
 
-use crate::ports::link_store::StoreError;
+use self::short_domains::Nodes;
+
+/// Everything that a database stores, except clicks.
+#[derive(Clone, Debug)]
+pub struct Stores {
+    pub links: Arc<dyn LinkStore>,
+    pub search: Arc<dyn LinkSearch>,
+    pub records: Arc<dyn RecordStore>,
+    pub keys: Arc<dyn KeyStore>,
+    pub people: Arc<dyn PeopleStore>,
+    pub abuse: Arc<dyn AbuseStore>,
+    pub audit: Arc<dyn AuditStore>,
+    pub domains: Arc<dyn ShortDomainStore>,
+    pub shared_stats: Arc<dyn SharedStatsStore>,
+}
+
+impl Stores {
+    pub(crate) fn of<S: Nodes + LinkStore + LinkSearch + Clone>(database: &S) -> Self {
+        let portable = Arc::new(Portable(database.clone()));
+        Self {
+            links: Arc::new(database.clone()),
+            search: Arc::new(database.clone()),
+            records: portable.clone(),
+            keys: portable.clone(),
+            people: portable.clone(),
+            abuse: portable.clone(),
+            audit: portable.clone(),
+            domains: portable.clone(),
+            shared_stats: portable,
+        }
+    }
+}
+
+/// Implements ports with these statements, for either database.
+#[derive(Debug)]
+struct Portable<S>(S);
 
 /// The value of a parameter, such as `$1`.
 #[derive(Clone, Copy, Debug)]

@@ -12,6 +12,7 @@ mod create;
 mod fence;
 mod intake;
 mod links;
+mod migration;
 mod older_nodes;
 mod portable;
 mod refusal;
@@ -27,37 +28,35 @@ mod visits;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use sqlx::postgres::PgPool;
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
-
-pub(crate) use self::intake::{Intake, Record};
-pub use self::schema::{MigrateReport, SchemaError, check_schema, migrate, migrate_primary};
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::spawn::Spawn;
+use stint_process::batch::Batcher;
 
 use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back};
+pub use self::intake::{Intake, Record};
 use self::links::{read_aliases, read_links};
+pub use self::migration::{MigrateError, MigrateReport, migrate, migrate_primary};
+pub use self::schema::{SchemaError, check_schema};
 use self::servers::Servers;
-use crate::batch::Batcher;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::ports::link_store::StoreError;
-use crate::ports::spawn::Spawn;
+use crate::Stores;
 
 type PgTransaction = Transaction<'static, Postgres>;
 
 /// Links and keys in Postgres.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct PgStore {
     servers: Arc<Servers>,
     /// Reads links from the primary. All callers that wait share a statement.
     links: Batcher<Key, Option<Link>>,
     /// Reads the keys of aliases from the primary in the same way.
     aliases: Batcher<Alias, Option<Key>>,
-    /// Whether the last batch of new links had a known target. The next one then reads before it inserts.
-    has_reused: AtomicBool,
-    streak: create::Streak,
+    streak: Arc<create::Streak>,
 }
 
 impl PgStore {
@@ -70,7 +69,12 @@ impl PgStore {
         let (aliases, worker) =
             Batcher::new(spawn.stopping(), 1, move |aliases| read_aliases(Arc::clone(&reading), aliases));
         spawn.spawn("alias reader", Box::pin(worker));
-        Self { servers, links, aliases, has_reused: AtomicBool::new(false), streak: create::Streak::default() }
+        Self { servers, links, aliases, streak: Arc::default() }
+    }
+
+    /// The database behind each of its ports.
+    pub fn stores(&self) -> Stores {
+        Stores::of(self)
     }
 
     /// Makes a change on the primary, and repeats it if the connection breaks. So it must be safe to run twice.

@@ -22,9 +22,8 @@ use std::time::Duration;
 use sqlx::migrate::MigrateError;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous};
 use sqlx::{ConnectOptions, Connection, SqliteConnection};
+use stint_model::ports::link_store::StoreError;
 use tokio::sync::{Mutex, MutexGuard};
-
-use crate::ports::link_store::StoreError;
 
 /// The maximum number of connections for reading. They are opened when they are needed.
 pub const READERS: u32 = 8;
@@ -36,11 +35,11 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 const WRITER_PRAGMAS: [(&str, &str); 2] = [("cache_size", "-32768"), ("wal_autocheckpoint", "8192")];
 
 /// Links and keys in one SQLite file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct SqliteStore {
     /// The connection for writing. `None` after a failed write, until the next one.
-    writer: Mutex<Option<SqliteConnection>>,
-    write_failed: AtomicBool,
+    writer: Arc<Mutex<Option<SqliteConnection>>>,
+    write_failed: Arc<AtomicBool>,
     write_options: SqliteConnectOptions,
     readers: SqlitePool,
     /// Connections for searches, each of which sets a deadline on its connection.
@@ -89,6 +88,11 @@ pub enum OpenError {
 }
 
 impl SqliteStore {
+    /// The database behind each of its ports.
+    pub fn stores(&self) -> crate::Stores {
+        crate::Stores::of(self)
+    }
+
     /// Opens the file, creates it if it doesn't exist, and migrates its schema.
     ///
     /// # Errors
@@ -114,8 +118,8 @@ impl SqliteStore {
         let (readers, searchers) = (pool(), pool());
         let write_options = writing.create_if_missing(false);
         Ok(Self {
-            writer: Mutex::new(Some(writer)),
-            write_failed: AtomicBool::new(false),
+            writer: Arc::new(Mutex::new(Some(writer))),
+            write_failed: Arc::default(),
             write_options,
             readers,
             searchers,
@@ -123,10 +127,10 @@ impl SqliteStore {
     }
 
     /// Writes the write-ahead log back to the database, and closes the file.
-    pub async fn close(self: Arc<Self>) {
+    pub async fn close(&self) {
         self.readers.close().await;
         self.searchers.close().await;
-        if let Some(writer) = Arc::into_inner(self).and_then(|store| store.writer.into_inner()) {
+        if let Some(writer) = self.writer.try_lock().ok().and_then(|mut writer| writer.take()) {
             drop(writer.close().await);
         }
     }
@@ -142,18 +146,12 @@ impl SqliteStore {
     }
 
     /// Whether links can be read.
-    ///
-    /// # Errors
-    /// [`StoreError`]
     pub async fn check_reading(&self) -> Result<(), StoreError> {
         let read = sqlx::query("SELECT 1 FROM settings LIMIT 1").fetch_optional(&self.readers).await;
         read.map(drop).map_err(failed("read from the database"))
     }
 
     /// Whether the last write succeeded. If it failed, tries another one, to notice when a full disk has space again.
-    ///
-    /// # Errors
-    /// [`StoreError`]
     pub async fn check_writing(&self) -> Result<(), StoreError> {
         if !self.write_failed.load(Ordering::Acquire) {
             return Ok(());
@@ -205,7 +203,7 @@ macro_rules! begin {
     ($connection:expr, $operation:literal) => {
         sqlx::Connection::begin_with(&mut *$connection, "BEGIN IMMEDIATE")
             .await
-            .map_err($crate::storage::sqlite::failed($operation))?
+            .map_err($crate::sqlite::failed($operation))?
     };
 }
 use begin;

@@ -11,16 +11,16 @@ use std::collections::{HashMap, HashSet};
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::statistics::period::{Day, Period, Quarter, Window};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::History;
+use stint_model::domain::statistics::values::{Kind, Values};
+use stint_model::ports::click_store::{HistoryQuery, HistoryRow, Part, Within};
+use stint_model::ports::link_store::StoreError;
 
 pub(super) use self::adding::Step;
 use super::click_sums::{by_subject, numbers};
 use super::portable::{Value, number};
-use crate::domain::statistics::period::{Day, Period, Quarter, Window};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::History;
-use crate::domain::statistics::values::{Kind, Values};
-use crate::ports::click_store::{HistoryQuery, HistoryRow, Part, Within};
-use crate::ports::link_store::StoreError;
 
 /// Takes the rows of a query, one by one.
 pub(super) type Rows<'a> = dyn FnMut(HistoryRow<'_>) -> Result<(), StoreError> + Send + 'a;

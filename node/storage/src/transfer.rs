@@ -9,13 +9,13 @@ mod text;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::source::Source;
-pub(in crate::storage) use self::text::Digest;
+pub use self::source::Source;
+pub use self::text::Digest;
 use self::text::Kind;
 
 /// What it means if a table of the target has rows before the move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::storage) enum Rows {
+pub(crate) enum Rows {
     /// Somebody uses the database.
     Data,
     /// Nothing: nodes write them without any links, for example for a request of an unknown code.
@@ -23,7 +23,7 @@ pub(in crate::storage) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(in crate::storage) const COPIED: [(&str, Rows); 27] = [
+pub(crate) const COPIED: [(&str, Rows); 27] = [
     ("owners", Rows::Data),
     ("api_keys", Rows::Data),
     ("people", Rows::Data),
@@ -71,18 +71,18 @@ pub(crate) type Schema = BTreeMap<String, Vec<(String, String)>>;
 
 /// A table that was read once, and is ready to be copied.
 #[derive(Debug)]
-pub(crate) struct Table {
-    pub(crate) name: &'static str,
+pub struct Table {
+    pub name: &'static str,
     columns: Vec<(String, Kind)>,
     /// The rows that Postgres must have afterwards.
-    pub(in crate::storage) digest: Digest,
+    pub digest: Digest,
     /// For each column with text that Postgres can't store, in how many rows.
-    pub(crate) repaired: BTreeMap<String, u64>,
+    pub repaired: BTreeMap<String, u64>,
 }
 
 /// Why the tables can't be moved.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TransferError {
+pub enum TransferError {
     #[error("stint.db can't be read")]
     Source(#[source] sqlx::Error),
     #[error("a statement in the Postgres database failed")]
@@ -113,18 +113,18 @@ impl Table {
         Ok(Self { name, columns, digest: Digest::default(), repaired: BTreeMap::new() })
     }
 
-    pub(crate) const fn rows(&self) -> u64 {
+    pub const fn rows(&self) -> u64 {
         self.digest.rows
     }
 
     /// The names of the columns, for a statement.
-    pub(in crate::storage) fn column_list(&self) -> String {
+    pub(crate) fn column_list(&self) -> String {
         self.columns.iter().map(|(name, _)| format!("\"{name}\"")).collect::<Vec<_>>().join(", ")
     }
 }
 
 /// The rows of a table that its migration hasn't created, as the end of a query.
-pub(in crate::storage) fn own_rows(table: &str) -> String {
+pub(crate) fn own_rows(table: &str) -> String {
     if table == "owners" { "FROM owners WHERE id > 1".to_owned() } else { format!("FROM {table}") }
 }
 

@@ -3,7 +3,7 @@
 /// A file in which these networks, given by the first byte of their IPv4 addresses, belong to countries.
 ///
 /// The format: a binary tree with a node for each bit, 16 zeros, the data, and a description of the file.
-pub(crate) fn file(networks: &[(u8, &str)]) -> Vec<u8> {
+pub fn file(networks: &[(u8, &str)]) -> Vec<u8> {
     const BITS: usize = 8;
     let (mut nodes, mut data) = (vec![[None; 2]], Vec::new());
     for (network, country) in networks {
@@ -27,14 +27,14 @@ pub(crate) fn file(networks: &[(u8, &str)]) -> Vec<u8> {
     };
     let mut bytes: Vec<u8> = Vec::new();
     for child in nodes.iter().flatten() {
-        bytes.extend(&u32::try_from(record(*child)).unwrap().to_be_bytes()[1..]);
+        bytes.extend(&u32::try_from(record(*child)).expect("the file is small").to_be_bytes()[1..]);
     }
     bytes.extend([0; 16]);
     bytes.extend(data);
     bytes.extend(b"\xab\xcd\xefMaxMind.com");
     bytes.extend(map(9));
     // Numbers have a type of 2, 4 or 8 bytes. The last one needs a second byte for its type.
-    let nodes = u32::try_from(nodes.len()).unwrap().to_be_bytes();
+    let nodes = u32::try_from(nodes.len()).expect("the file is small").to_be_bytes();
     let fields: [(&str, Vec<u8>); 9] = [
         ("node_count", [&[6 << 5 | 4], &nodes[..]].concat()),
         ("record_size", vec![5 << 5 | 1, 24]),
@@ -55,7 +55,7 @@ pub(crate) fn file(networks: &[(u8, &str)]) -> Vec<u8> {
 fn text(text: &str) -> Vec<u8> {
     // Lengths from 29 on have a second byte.
     assert!(text.len() < 29);
-    [&[2 << 5 | u8::try_from(text.len()).unwrap()], text.as_bytes()].concat()
+    [&[2 << 5 | u8::try_from(text.len()).expect("the file is small")], text.as_bytes()].concat()
 }
 
 fn map(entries: u8) -> Vec<u8> {

@@ -1,4 +1,4 @@
-// Preloaded into the allocators of `allocators.rs`, to simulate a wall clock that jumps ahead and a slow disk.
+// Preloaded into a process, to simulate a wall clock that jumps ahead, and a disk that is slow or hangs.
 
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -12,8 +12,9 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
   return result;
 }
 
-// With $DISK_IS_SLOW, each write to the disk takes at least 150 ms.
+// With $DISK_IS_SLOW, each write to the disk takes at least 150 ms. None ends while $DISK_HANGS exists.
 int fdatasync(int file) {
+  while (access(getenv("DISK_HANGS"), F_OK) == 0) usleep(10000);
   if (getenv("DISK_IS_SLOW")) usleep(150000);
   return syscall(SYS_fdatasync, file);
 }

@@ -19,7 +19,7 @@ const MAX_IDLE: Duration = Duration::from_secs(10);
 
 /// A client of one server.
 #[derive(Clone, Debug)]
-pub(crate) struct Client {
+pub struct Client {
     http: Legacy<HttpConnector, Body>,
     base: String,
     key: Option<String>,
@@ -27,15 +27,15 @@ pub(crate) struct Client {
 
 /// An answer with its complete body.
 #[derive(Clone, Debug)]
-pub(crate) struct Response {
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Bytes,
+pub struct Response {
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    pub body: Bytes,
 }
 
 impl Client {
     /// A client for the server at `base` (such as `http://127.0.0.1:8080`), with or without an API key.
-    pub(crate) fn new(base: impl Into<String>, key: Option<&str>) -> Self {
+    pub fn new(base: impl Into<String>, key: Option<&str>) -> Self {
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         let http = Legacy::builder(TokioExecutor::new()).pool_idle_timeout(MAX_IDLE).build(connector);
@@ -43,52 +43,54 @@ impl Client {
     }
 
     /// A client for the same server with another key, or none.
-    pub(crate) fn with_key(&self, key: Option<&str>) -> Self {
+    #[must_use]
+    pub fn with_key(&self, key: Option<&str>) -> Self {
         Self { key: key.map(str::to_owned), ..self.clone() }
     }
 
     /// A client for the same server, with `path` before all paths.
-    pub(crate) fn below(&self, path: &str) -> Self {
+    #[must_use]
+    pub fn below(&self, path: &str) -> Self {
         Self { base: format!("{}{path}", self.base), ..self.clone() }
     }
 
     /// Sends a request without changes.
-    pub(crate) async fn send(&self, request: Request<Body>) -> Response {
+    pub async fn send(&self, request: Request<Body>) -> Response {
         self.try_send(request).await.expect("the server answers")
     }
 
     /// Sends a request. Returns `None` if the connection breaks.
-    pub(crate) async fn try_send(&self, request: Request<Body>) -> Option<Response> {
+    pub async fn try_send(&self, request: Request<Body>) -> Option<Response> {
         let (parts, body) = self.http.request(request).await.ok()?.into_parts();
         let body = body.collect().await.ok()?.to_bytes();
         Some(Response { status: parts.status, headers: parts.headers, body })
     }
 
     /// Whether the server answers with 200.
-    pub(crate) async fn try_get(&self, path: &str) -> bool {
+    pub async fn try_get(&self, path: &str) -> bool {
         let answer = self.try_send(self.request(Method::GET, path, &[], Body::empty())).await;
         answer.is_some_and(|answer| answer.status == 200)
     }
 
     /// The value of a metric, given its name with its labels. The client must be one of the admin port.
-    pub(crate) async fn sample<T: FromStr<Err: Debug>>(&self, name: &str) -> Option<T> {
+    pub async fn sample<T: FromStr<Err: Debug>>(&self, name: &str) -> Option<T> {
         let metrics = self.get("/metrics").await;
         let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.map(|value| value.parse().expect("a sample is a number"))
     }
 
     /// Sends a GET request. The caller reads the body of the answer.
-    pub(crate) async fn open(&self, path: &str) -> http::Response<Incoming> {
+    pub async fn open(&self, path: &str) -> http::Response<Incoming> {
         self.begin(self.request(Method::GET, path, &[], Body::empty())).await
     }
 
     /// The same for any request.
-    pub(crate) async fn begin(&self, request: Request<Body>) -> http::Response<Incoming> {
+    pub async fn begin(&self, request: Request<Body>) -> http::Response<Incoming> {
         self.http.request(request).await.expect("the server answers")
     }
 
     /// A request to this server, with the key if there is one.
-    pub(crate) fn request(&self, method: Method, path: &str, headers: &[(&str, &str)], body: Body) -> Request<Body> {
+    pub fn request(&self, method: Method, path: &str, headers: &[(&str, &str)], body: Body) -> Request<Body> {
         let mut request = Request::builder().method(method).uri(format!("{}{path}", self.base));
         if let Some(key) = &self.key {
             request = request.header("authorization", format!("Bearer {key}"));
@@ -99,36 +101,36 @@ impl Client {
         request.body(body).expect("the test's request is well-formed")
     }
 
-    pub(crate) async fn get(&self, path: &str) -> Response {
+    pub async fn get(&self, path: &str) -> Response {
         self.get_with(path, &[]).await
     }
 
-    pub(crate) async fn get_with(&self, path: &str, headers: &[(&str, &str)]) -> Response {
+    pub async fn get_with(&self, path: &str, headers: &[(&str, &str)]) -> Response {
         self.send(self.request(Method::GET, path, headers, Body::empty())).await
     }
 
-    pub(crate) async fn head(&self, path: &str) -> Response {
+    pub async fn head(&self, path: &str) -> Response {
         self.send(self.request(Method::HEAD, path, &[], Body::empty())).await
     }
 
-    pub(crate) async fn delete(&self, path: &str) -> Response {
+    pub async fn delete(&self, path: &str) -> Response {
         self.send(self.request(Method::DELETE, path, &[], Body::empty())).await
     }
 
-    pub(crate) async fn post(&self, path: &str, body: &Value) -> Response {
+    pub async fn post(&self, path: &str, body: &Value) -> Response {
         self.post_with(path, &[], body).await
     }
 
-    pub(crate) async fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &Value) -> Response {
+    pub async fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &Value) -> Response {
         let headers: Vec<_> = headers.iter().copied().chain([("content-type", "application/json")]).collect();
         self.send(self.request(Method::POST, path, &headers, Body::from(body.to_string()))).await
     }
 
-    pub(crate) async fn patch(&self, path: &str, body: &Value) -> Response {
+    pub async fn patch(&self, path: &str, body: &Value) -> Response {
         self.send_json(Method::PATCH, path, body).await
     }
 
-    pub(crate) async fn put(&self, path: &str, body: &Value) -> Response {
+    pub async fn put(&self, path: &str, body: &Value) -> Response {
         self.send_json(Method::PUT, path, body).await
     }
 
@@ -138,26 +140,26 @@ impl Client {
     }
 
     /// A client with a new API key for this owner, with these scopes. This client must have an admin's key.
-    pub(crate) async fn of_owner(&self, owner: &str, scopes: &[&str]) -> Self {
+    pub async fn of_owner(&self, owner: &str, scopes: &[&str]) -> Self {
         let created =
             self.post("/api/v1/keys", &json!({ "name": "test", "owner": owner, "scopes": scopes })).await.json();
         self.with_key(created["key"].as_str())
     }
 
     /// Requests a new link.
-    pub(crate) async fn try_create(&self, body: &Value) -> Response {
+    pub async fn try_create(&self, body: &Value) -> Response {
         self.post("/api/v1/links", body).await
     }
 
     /// Creates a link and returns its JSON.
-    pub(crate) async fn create(&self, body: &Value) -> Value {
+    pub async fn create(&self, body: &Value) -> Value {
         let response = self.try_create(body).await;
         assert!(response.status.is_success(), "{body} was answered with {response:?}");
         response.json()
     }
 
     /// The `Location` that a code redirects to.
-    pub(crate) async fn location(&self, code: &str) -> String {
+    pub async fn location(&self, code: &str) -> String {
         let response = self.get(&format!("/{code}")).await;
         assert_eq!(response.status, StatusCode::FOUND, "{code}: {response:?}");
         response.header("location").to_owned()
@@ -165,21 +167,21 @@ impl Client {
 }
 
 impl Response {
-    pub(crate) fn json(&self) -> Value {
+    pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    pub(crate) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         std::str::from_utf8(&self.body).expect("the body is text")
     }
 
-    pub(crate) fn header(&self, name: &str) -> &str {
+    pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |value| value.to_str().expect("the header is text"))
     }
 
     /// Checks that the answer is a complete problem of this kind, and returns its detail.
     #[track_caller]
-    pub(crate) fn problem(&self, status: u16, slug: &str) -> String {
+    pub fn problem(&self, status: u16, slug: &str) -> String {
         assert_eq!(self.status.as_u16(), status, "{slug} was expected: {self:?}");
         assert_eq!(self.header("content-type"), "application/problem+json", "{self:?}");
         let body = self.json();

@@ -10,19 +10,19 @@ use super::eventually;
 use super::process::quiet;
 
 /// A running nginx. It is stopped when this is dropped.
-pub(crate) struct Nginx {
+pub struct Nginx {
     _child: Child,
     _dir: TempDir,
 }
 
 impl Nginx {
     /// Starts nginx at `address`. It forwards requests below `prefix` to `node`, without the prefix.
-    pub(crate) async fn strip(address: &str, prefix: &str, node: &str) -> Self {
+    pub async fn strip(address: &str, prefix: &str, node: &str) -> Self {
         Self::start(address, &format!("location {prefix}/ {{ proxy_pass http://{node}/; }}")).await
     }
 
     /// Starts nginx at `address`. It serves the files in `root`.
-    pub(crate) async fn serve(address: &str, root: &Path) -> Self {
+    pub async fn serve(address: &str, root: &Path) -> Self {
         Self::start(address, &format!("root {};", root.display())).await
     }
 

@@ -13,10 +13,11 @@ use axum::http::Method;
 use serde_json::{Value, json};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
+use super::http::Client;
 use super::postgres::{as_postgres, bin};
-use super::{Client, DEADLINE, free_address};
+use super::{DEADLINE, free_address};
 
-const RECOMMENDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../compose/postgres/patroni.yml");
+const RECOMMENDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compose/postgres/patroni.yml");
 
 /// How long a step may take. The leader's lock alone needs 20 s to expire.
 const PATIENCE: Duration = DEADLINE.saturating_mul(5);
@@ -39,7 +40,7 @@ kill_program; "$pg_ctl" -D "$root/data" -m immediate stop > /dev/null; rm -rf "$
 "#;
 
 /// The cluster. Its members are named by their index.
-pub(crate) struct Patroni {
+pub struct Patroni {
     members: Vec<Member>,
     etcd: Supervisor,
 }
@@ -57,7 +58,7 @@ struct Supervisor {
 
 impl Patroni {
     /// Starts the cluster, and creates the role and the database as `docs/patroni.md` does.
-    pub(crate) async fn start() -> Self {
+    pub async fn start() -> Self {
         let address = free_address();
         let etcd = start_etcd(&address);
         let cluster = Self { members: (0..3).map(|index| Member::start(index, &address)).collect(), etcd };
@@ -68,13 +69,13 @@ impl Patroni {
     }
 
     /// A URL that names all members.
-    pub(crate) fn database_url(&self) -> String {
+    pub fn database_url(&self) -> String {
         let hosts: Vec<_> = self.members.iter().map(|member| member.postgres.as_str()).collect();
         format!("postgres://stint:third@{}/stint", hosts.join(","))
     }
 
     /// Waits until both replicas follow the leader, and Patroni may promote one of them. Returns the leader.
-    pub(crate) async fn complete(&self) -> usize {
+    pub async fn complete(&self) -> usize {
         let streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
         self.wait_for("a leader with two replicas", || async {
             let leader = self.member_that_answers("/primary").await?;
@@ -85,13 +86,13 @@ impl Patroni {
     }
 
     /// Waits until another member than `old` is the leader.
-    pub(crate) async fn replaced(&self, old: usize) {
+    pub async fn replaced(&self, old: usize) {
         let other = || async { self.member_that_answers("/primary").await.filter(|leader| *leader != old) };
         self.wait_for("another leader", other).await;
     }
 
     /// Asks for a switchover.
-    pub(crate) async fn switch_over(&self) {
+    pub async fn switch_over(&self) {
         let mut command = tokio::process::Command::new("patronictl");
         command.arg("-c").arg(&self.members[0].supervisor.root).args(["switchover", "--force"]);
         let output = timeout(PATIENCE, command.kill_on_drop(true).output()).await.expect("patronictl ends");
@@ -100,28 +101,28 @@ impl Patroni {
     }
 
     /// Pauses the processes with which the leader sends its log, so that the replicas receive nothing more.
-    pub(crate) fn hold_back_replication(&self, leader: usize) {
+    pub fn hold_back_replication(&self, leader: usize) {
         let senders = self.execute(leader, "postgres", "SELECT pid FROM pg_stat_replication");
         assert!(Command::new("kill").arg("-STOP").args(senders.lines()).status().expect("kill runs").success());
     }
 
     /// Kills a member's Patroni and Postgres with SIGKILL.
-    pub(crate) fn kill(&mut self, member: usize) {
+    pub fn kill(&mut self, member: usize) {
         self.members[member].supervisor.tell("kill");
     }
 
     /// Starts a killed member's Patroni again.
-    pub(crate) fn launch(&mut self, member: usize) {
+    pub fn launch(&mut self, member: usize) {
         self.members[member].supervisor.tell("start");
     }
 
     /// Executes a statement as the superuser. Returns the unaligned output of psql.
-    pub(crate) fn execute(&self, member: usize, database: &str, sql: &str) -> String {
+    pub fn execute(&self, member: usize, database: &str, sql: &str) -> String {
         self.members[member].execute(database, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
     /// Waits until `find` finds something. If it doesn't, shows the end of each log.
-    pub(crate) async fn wait_for<T, F: Future<Output = Option<T>>>(&self, what: &str, find: impl Fn() -> F) -> T {
+    pub async fn wait_for<T, F: Future<Output = Option<T>>>(&self, what: &str, find: impl Fn() -> F) -> T {
         let (started, mut polls) = (Instant::now(), interval(Duration::from_millis(200)));
         polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while started.elapsed() < PATIENCE {

@@ -7,12 +7,13 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
+use super::postgres::Postgres;
 use super::postgres::as_postgres;
 use super::process::quiet;
-use super::{Postgres, eventually, free_address};
+use super::{eventually, free_address};
 
 /// A running PgBouncer. It is stopped when this is dropped.
-pub(crate) struct PgBouncer {
+pub struct PgBouncer {
     address: String,
     _child: Child,
     _dir: TempDir,
@@ -20,12 +21,12 @@ pub(crate) struct PgBouncer {
 
 impl PgBouncer {
     /// Starts PgBouncer for `server`, with this pool mode.
-    pub(crate) async fn start(server: &Postgres, mode: &str) -> Self {
+    pub async fn start(server: &Postgres, mode: &str) -> Self {
         Self::start_with(server, mode, "").await
     }
 
     /// The same with more lines for its section `[pgbouncer]`.
-    pub(crate) async fn start_with(server: &Postgres, mode: &str, lines: &str) -> Self {
+    pub async fn start_with(server: &Postgres, mode: &str, lines: &str) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let (address, file) = (free_address(), dir.path().join("pgbouncer.ini"));
         let (host, port) = address.split_once(':').expect("an address has a port");
@@ -44,7 +45,7 @@ impl PgBouncer {
     }
 
     /// The URL of `database` through PgBouncer.
-    pub(crate) fn url(&self, database: &str) -> String {
+    pub fn url(&self, database: &str) -> String {
         format!("postgres://postgres@{}/{database}", self.address)
     }
 }

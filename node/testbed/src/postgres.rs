@@ -37,20 +37,20 @@ pid=$(head -n 1 "$root/data/postmaster.pid" 2> /dev/null) && kill -CONT "$pid" &
 
 /// One server, with its own directory and port.
 #[derive(Debug)]
-pub(crate) struct Postgres {
+pub struct Postgres {
     root: PathBuf,
     port: u16,
     supervisor: Option<Child>,
 }
 
 /// The URL of a new, empty database on the server that all tests of this binary share.
-pub(crate) fn fresh_database() -> String {
+pub fn fresh_database() -> String {
     new_database("template1")
 }
 
 /// The URL of a new database with a schema. `migrate` is called only once, with the URL of a template database. All
 /// others are copies of it. It must close all its connections to the template.
-pub(crate) fn migrated_database(migrate: impl FnOnce(&str)) -> String {
+pub fn migrated_database(migrate: impl FnOnce(&str)) -> String {
     static TEMPLATE: OnceLock<String> = OnceLock::new();
     let template = TEMPLATE.get_or_init(|| {
         let url = fresh_database();
@@ -68,21 +68,22 @@ fn new_database(template: &str) -> String {
 }
 
 /// The server that all tests of this binary share.
-pub(crate) fn shared() -> &'static Postgres {
+pub fn shared() -> &'static Postgres {
     static SHARED: OnceLock<Postgres> = OnceLock::new();
     SHARED.get_or_init(Postgres::start)
 }
 
 impl Postgres {
     /// Starts a new server.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         let server = Self::create();
         server.launch();
         server
     }
 
     /// Stops this server, and starts the result of `pg_upgrade`. This one can be launched again.
-    pub(crate) fn upgraded(&self) -> Self {
+    #[must_use]
+    pub fn upgraded(&self) -> Self {
         self.control(&["-m", "fast", "stop"]);
         let server = Self::create();
         let mut upgrade = as_postgres(&bin().join("pg_upgrade"));
@@ -95,7 +96,8 @@ impl Postgres {
     }
 
     /// Starts a new server that subscribes to a database of this one, which needs `wal_level = logical`.
-    pub(crate) fn subscriber(&self, database: &str) -> Self {
+    #[must_use]
+    pub fn subscriber(&self, database: &str) -> Self {
         let server = Self::start();
         let dump = Command::new(bin().join("pg_dump")).args(["--schema-only", &self.url(database)]).output();
         let dump = String::from_utf8(dump.expect("PostgreSQL is installed: `make tools`").stdout).expect("it is text");
@@ -141,7 +143,8 @@ impl Postgres {
     }
 
     /// Starts a streaming replica of this server.
-    pub(crate) fn replica(&self) -> Self {
+    #[must_use]
+    pub fn replica(&self) -> Self {
         let server = Self::prepare();
         let output = as_postgres(&bin().join("pg_basebackup"))
             .args(["-R", "-X", "stream", "-c", "fast", "--no-sync", "-d"])
@@ -155,7 +158,7 @@ impl Postgres {
     }
 
     /// Makes commits on this server wait for these replicas. With an empty list, they wait for none.
-    pub(crate) fn wait_for(&self, replicas: &[&Self]) {
+    pub fn wait_for(&self, replicas: &[&Self]) {
         let names: Vec<_> = replicas.iter().map(|replica| format!("r{}", replica.port)).collect();
         let names = if names.is_empty() { String::new() } else { format!("ANY 1 ({})", names.join(",")) };
         self.execute(&format!("ALTER SYSTEM SET synchronous_standby_names = '{names}'"));
@@ -163,33 +166,33 @@ impl Postgres {
     }
 
     /// Adds settings, which take effect at the next start.
-    pub(crate) fn configure(&self, settings: &str) {
+    pub fn configure(&self, settings: &str) {
         let file = std::fs::OpenOptions::new().append(true).open(self.data().join("postgresql.conf"));
         file.expect("initdb made it").write_all(settings.as_bytes()).expect("the directory is writable");
     }
 
     /// The URL of a database on this server. The database `postgres` always exists.
-    pub(crate) fn url(&self, database: &str) -> String {
+    pub fn url(&self, database: &str) -> String {
         format!("postgres://postgres@127.0.0.1:{}/{database}", self.port)
     }
 
     /// Its port.
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port
     }
 
     /// Its data directory.
-    pub(crate) fn data(&self) -> PathBuf {
+    pub fn data(&self) -> PathBuf {
         self.root.join("data")
     }
 
     /// Executes a statement in the database `postgres`. Returns the unaligned output of psql.
-    pub(crate) fn execute(&self, sql: &str) -> String {
+    pub fn execute(&self, sql: &str) -> String {
         self.execute_on("postgres", sql)
     }
 
     /// Executes a statement in this database.
-    pub(crate) fn execute_on(&self, database: &str, sql: &str) -> String {
+    pub fn execute_on(&self, database: &str, sql: &str) -> String {
         let output = Command::new(bin().join("psql"))
             .args(["-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.url(database)])
             .output();
@@ -200,12 +203,12 @@ impl Postgres {
 
     /// The server's log. Each line contains the name of its database. With `log_statement = 'all'`, the log has every
     /// statement.
-    pub(crate) fn log(&self) -> String {
+    pub fn log(&self) -> String {
         std::fs::read_to_string(self.root.join("log")).unwrap_or_default()
     }
 
     /// Starts a stopped server again.
-    pub(crate) fn launch(&self) {
+    pub fn launch(&self) {
         let mut start = as_postgres(&bin().join("pg_ctl"));
         start.args(["-w", "-t", "60", "-s", "-l"]).arg(self.root.join("log")).arg("-D").arg(self.data());
         start.arg("-o").arg(format!("-p {}", self.port)).arg("start");
@@ -215,22 +218,22 @@ impl Postgres {
     }
 
     /// Stops it like a crash: immediately, without a checkpoint or clean disconnects.
-    pub(crate) fn crash(&self) {
+    pub fn crash(&self) {
         self.control(&["-m", "immediate", "stop"]);
     }
 
     /// Promotes a replica, which starts a new timeline.
-    pub(crate) fn promote(&self) {
+    pub fn promote(&self) {
         self.control(&["promote"]);
     }
 
     /// Pauses all its processes.
-    pub(crate) fn pause(&self) {
+    pub fn pause(&self) {
         self.signal(Signal::STOP, "STOP");
     }
 
     /// Continues its processes.
-    pub(crate) fn resume(&self) {
+    pub fn resume(&self) {
         self.signal(Signal::CONT, "CONT");
     }
 
@@ -302,7 +305,7 @@ fn is_root() -> bool {
 
 /// The directory of PostgreSQL's programs on Debian. On other systems, they are in the `PATH`. `STINT_TEST_POSTGRES`
 /// names another directory.
-pub(super) fn bin() -> PathBuf {
+pub fn bin() -> PathBuf {
     if let Some(directory) = std::env::var_os("STINT_TEST_POSTGRES") {
         return directory.into();
     }

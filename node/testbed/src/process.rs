@@ -1,4 +1,4 @@
-//! One process of the real program. It is killed by its process ID, never by name, and always ends with the run.
+//! A server as a child process. It is killed by its process ID, never by name, and always ends with the run.
 
 use std::fs::OpenOptions;
 use std::path::Path;
@@ -17,19 +17,14 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 /// A running process.
 #[derive(Debug)]
-pub(crate) struct Process {
+pub struct Process {
     child: Child,
     name: String,
 }
 
 impl Process {
     /// Starts `words` with only the variables in `environment`. Its output is appended to `log`.
-    pub(crate) fn start(
-        name: &str,
-        words: &[String],
-        environment: &[(String, String)],
-        log: &Path,
-    ) -> anyhow::Result<Self> {
+    pub fn start(name: &str, words: &[String], environment: &[(String, String)], log: &Path) -> anyhow::Result<Self> {
         let log = OpenOptions::new().create(true).append(true).open(log).context("the log can't be opened")?;
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).env_clear().envs(environment.iter().cloned()).env("PATH", PATH).kill_on_drop(true);
@@ -39,34 +34,49 @@ impl Process {
     }
 
     /// Sends a signal.
-    pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+    pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         let pid = self.child.id().with_context(|| format!("{} has ended already", self.name))?;
         let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).context("the process ID is invalid")?;
         kill_process(pid, signal).with_context(|| format!("{} can't be signalled", self.name))
     }
 
     /// Waits until it ends.
-    pub(crate) async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
+    pub async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
         let ended = tokio::time::timeout(ENDED_WITHIN, self.child.wait()).await;
         Ok(ended.with_context(|| format!("{} did not end within {} s", self.name, ENDED_WITHIN.as_secs()))??)
     }
 
     /// Kills it (SIGKILL).
-    pub(crate) async fn kill(mut self) -> anyhow::Result<()> {
+    pub async fn kill(mut self) -> anyhow::Result<()> {
         self.signal(Signal::KILL)?;
         self.ended().await.map(drop)
     }
 
     /// Stops it with SIGTERM, and checks that it ends successfully.
-    pub(crate) async fn terminate(mut self) -> anyhow::Result<()> {
+    pub async fn terminate(mut self) -> anyhow::Result<()> {
         self.signal(Signal::TERM)?;
         let status = self.ended().await?;
         anyhow::ensure!(status.success(), "{} did not stop cleanly: {status}", self.name);
         Ok(())
     }
 
+    /// The CPU time that it has used, in seconds.
+    pub fn cpu_seconds(&self) -> anyhow::Result<f64> {
+        let pid = self.child.id().with_context(|| format!("{} has ended already", self.name))?;
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+        // User and system time in ticks of 10 ms are the fields 14 and 15 in proc(5). The second field is the name.
+        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+        Ok(fields.skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / 100.0)
+    }
+
     /// Whether it ended by itself.
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().is_ok_and(|status| status.is_some())
     }
+}
+
+/// Starts another project's server without output. It is killed when the returned handle is dropped.
+pub fn quiet(command: &mut Command) -> Child {
+    let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
+    command.spawn().expect("it is installed: `make tools`")
 }

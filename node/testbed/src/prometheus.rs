@@ -8,30 +8,31 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
+use super::http::Client;
 use super::process::quiet;
-use super::{Client, eventually, free_address};
+use super::{eventually, free_address};
 
 /// A running Prometheus.
-pub(crate) struct Prometheus {
+pub struct Prometheus {
     client: Client,
     _child: Child,
     _dir: TempDir,
 }
 
 /// A running exporter.
-pub(crate) struct Exporter {
-    pub(crate) address: String,
+pub struct Exporter {
+    pub address: String,
     _child: Child,
 }
 
 impl Exporter {
     /// `prometheus-postgres-exporter`
-    pub(crate) async fn of_postgres(url: &str) -> Self {
+    pub async fn of_postgres(url: &str) -> Self {
         Self::start("prometheus-postgres-exporter", &[], &[("DATA_SOURCE_NAME", url)]).await
     }
 
     /// `prometheus-redis-exporter`
-    pub(crate) async fn of_redis(url: &str) -> Self {
+    pub async fn of_redis(url: &str) -> Self {
         Self::start("prometheus-redis-exporter", &["--redis.addr", url], &[]).await
     }
 
@@ -50,14 +51,14 @@ impl Exporter {
 impl Prometheus {
     /// Starts it with these jobs, given as `(job, addresses)`, and one for itself. It scrapes every second. It uses the
     /// rules of `dashboards/rules`, but alerts fire after one second instead of their usual delay.
-    pub(crate) async fn start(jobs: &[(&str, Vec<String>)]) -> Self {
+    pub async fn start(jobs: &[(&str, Vec<String>)]) -> Self {
         Self::start_with(jobs, "groups: []").await
     }
 
     /// The same with more rules, given as the contents of another file.
-    pub(crate) async fn start_with(jobs: &[(&str, Vec<String>)], more_rules: &str) -> Self {
+    pub async fn start_with(jobs: &[(&str, Vec<String>)], more_rules: &str) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let rules = Path::new(env!("CARGO_MANIFEST_DIR")).join("../dashboards/rules");
+        let rules = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../dashboards/rules");
         for name in ["recording.yml", "alerts.yml"] {
             let rule = std::fs::read_to_string(rules.join(name)).expect("the rules are part of the repository");
             std::fs::write(dir.path().join(name), impatient(&rule)).expect("the rules can be written");
@@ -82,7 +83,7 @@ impl Prometheus {
     }
 
     /// The current values of a query.
-    pub(crate) async fn query(&self, query: &str) -> Result<Vec<f64>, String> {
+    pub async fn query(&self, query: &str) -> Result<Vec<f64>, String> {
         let path = format!("/api/v1/query?query={}", utf8_percent_encode(query, NON_ALPHANUMERIC));
         let answer = self.client.get(&path).await.json();
         if answer["status"] != "success" {
@@ -97,7 +98,7 @@ impl Prometheus {
     }
 
     /// The names and severities of the alerts that are firing.
-    pub(crate) async fn firing(&self) -> Vec<(String, String)> {
+    pub async fn firing(&self) -> Vec<(String, String)> {
         let answer = self.client.get("/api/v1/alerts").await.json();
         let alerts = answer["data"]["alerts"].as_array().cloned().unwrap_or_default();
         let firing = alerts.iter().filter(|alert| alert["state"] == "firing");

@@ -33,7 +33,7 @@ const STARTED_WITHIN: Duration = Duration::from_secs(20);
 
 /// One server, with its own directory and port.
 #[derive(Debug)]
-pub(crate) struct Redis {
+pub struct Redis {
     root: PathBuf,
     port: u16,
     tls_port: u16,
@@ -48,18 +48,18 @@ struct Supervisor {
 
 impl Redis {
     /// Starts a new server that saves nothing by itself.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Self::start_with("")
     }
 
     /// The same with additional settings, in which `ROOT` and `TLS_PORT` are replaced.
-    pub(crate) fn start_with(settings: &str) -> Self {
+    pub fn start_with(settings: &str) -> Self {
         Self::launch_program(&[], settings)
     }
 
     /// Starts a Sentinel that monitors `primary` as `main`. It declares the primary down after half a second, without
     /// other Sentinels.
-    pub(crate) fn sentinel(primary: &Self) -> Self {
+    pub fn sentinel(primary: &Self) -> Self {
         let settings = format!(
             "sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 500\n\
              sentinel failover-timeout main 2000\n",
@@ -69,7 +69,7 @@ impl Redis {
     }
 
     /// Starts a server in cluster mode that has all hash slots. Serverless caches of AWS look like this.
-    pub(crate) fn cluster() -> Self {
+    pub fn cluster() -> Self {
         // The default port of the cluster bus is 10,000 higher, which may be above the last one.
         let server = Self::start_with(&format!("cluster-enabled yes\ncluster-port {}\n", free_port()));
         assert_eq!(server.ask(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]), "OK");
@@ -82,7 +82,8 @@ impl Redis {
     }
 
     /// Starts a replica of this server and waits until it is in sync.
-    pub(crate) fn replica(&self) -> Self {
+    #[must_use]
+    pub fn replica(&self) -> Self {
         let replica = Self::start_with(&format!("replicaof 127.0.0.1 {}\nrepl-diskless-sync-delay 0\n", self.port));
         let deadline = Instant::now() + STARTED_WITHIN;
         while !replica.ask(&["INFO", "replication"]).contains("master_link_status:up") {
@@ -93,71 +94,71 @@ impl Redis {
     }
 
     /// Its URL.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("redis://127.0.0.1:{}", self.port)
     }
 
     /// Its port.
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.port
     }
 
     /// Its TLS port, if `tls-port TLS_PORT` is configured.
-    pub(crate) const fn tls_port(&self) -> u16 {
+    pub const fn tls_port(&self) -> u16 {
         self.tls_port
     }
 
     /// A file in its directory.
-    pub(crate) fn file(&self, name: &str) -> PathBuf {
+    pub fn file(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }
 
     /// Stops it like a crash, without saving.
-    pub(crate) fn kill(&self) {
+    pub fn kill(&self) {
         self.tell("kill");
     }
 
     /// Starts it again after [`Redis::kill`], with the data of its last dump.
-    pub(crate) fn launch(&self) {
+    pub fn launch(&self) {
         self.tell("start");
         self.wait_until_it_answers();
     }
 
     /// Pauses it: it accepts connections but doesn't answer.
-    pub(crate) fn pause(&self) {
+    pub fn pause(&self) {
         self.tell("pause");
     }
 
     /// Continues it.
-    pub(crate) fn resume(&self) {
+    pub fn resume(&self) {
         self.tell("resume");
     }
 
     /// Deletes all its data.
-    pub(crate) fn flush(&self) {
+    pub fn flush(&self) {
         assert_eq!(self.ask(&["FLUSHALL"]), "OK");
     }
 
     /// Saves a dump.
-    pub(crate) fn save(&self) {
+    pub fn save(&self) {
         assert_eq!(self.ask(&["SAVE"]), "OK");
     }
 
     /// Returns its dump, for [`Redis::restore`].
-    pub(crate) fn keep_dump(&self) -> Vec<u8> {
+    pub fn keep_dump(&self) -> Vec<u8> {
         self.save();
         std::fs::read(self.file("dump.rdb")).expect("it was saved")
     }
 
     /// Kills it, and starts it again with an older dump.
-    pub(crate) fn restore(&self, dump: &[u8]) {
+    pub fn restore(&self, dump: &[u8]) {
         self.kill();
         std::fs::write(self.file("dump.rdb"), dump).expect("the directory is writable");
         self.launch();
     }
 
     /// Executes a command and returns the output of redis-cli.
-    pub(crate) fn ask(&self, command: &[&str]) -> String {
+    pub fn ask(&self, command: &[&str]) -> String {
         let output = self.cli().args(command).output().expect("redis-cli is installed: `make tools`");
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// A proxy that listens on its own port and forwards to a server.
-pub(crate) struct TcpProxy {
+pub struct TcpProxy {
     address: SocketAddr,
     /// Changes with each cut. Odd while connections are cut.
     cuts: Arc<watch::Sender<u64>>,
@@ -29,7 +29,7 @@ pub(crate) struct TcpProxy {
 
 impl TcpProxy {
     /// A proxy for the server on this port of loopback.
-    pub(crate) async fn to(port: u16) -> Self {
+    pub async fn to(port: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has free ports");
         let address = listener.local_addr().expect("it listens");
         let (cuts, delay_ms) = (Arc::new(watch::Sender::new(0)), Arc::new(AtomicU64::new(0)));
@@ -56,32 +56,32 @@ impl TcpProxy {
     }
 
     /// The port of the proxy.
-    pub(crate) const fn port(&self) -> u16 {
+    pub const fn port(&self) -> u16 {
         self.address.port()
     }
 
     /// Closes every connection, and each new one.
-    pub(crate) fn cut(&self) {
+    pub fn cut(&self) {
         self.cuts.send_modify(|cuts| *cuts |= 1);
     }
 
     /// Allows connections again.
-    pub(crate) fn restore(&self) {
+    pub fn restore(&self) {
         self.cuts.send_modify(|cuts| *cuts = (*cuts + 1) & !1);
     }
 
     /// Sends new connections to the server on this port. The open ones stay.
-    pub(crate) fn move_to(&self, port: u16) {
+    pub fn move_to(&self, port: u16) {
         self.target.store(port, Ordering::Relaxed);
     }
 
     /// Drops everything on the connections that the server sees from these ports, but leaves them open.
-    pub(crate) fn silence(&self, ports: impl IntoIterator<Item = u16>) {
+    pub fn silence(&self, ports: impl IntoIterator<Item = u16>) {
         self.silent.lock().extend(ports);
     }
 
     /// Delays everything that is sent to the server, to simulate a slow one.
-    pub(crate) fn slow_down(&self, delay: Duration) {
+    pub fn slow_down(&self, delay: Duration) {
         self.delay_ms.store(u64::try_from(delay.as_millis()).expect("it is short"), Ordering::Relaxed);
     }
 }

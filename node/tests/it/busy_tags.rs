@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use stint::domain::statistics::period::{Day, Period};
-use stint::domain::statistics::subject::Subject;
-use stint::domain::statistics::tally::Tally;
-use stint::domain::timestamp::UnixMs;
-use stint::ports::click_store::{ChunkId, ClickChunk, ClickStore as _, Count};
-use stint::ports::clock::{Clock as _, SystemClock};
-use stint::storage::postgres::clicks::PgClickStore;
-use stint::storage::postgres::servers::Servers;
+use stint_model::domain::statistics::period::{Day, Period};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore as _, Count};
+use stint_model::ports::clock::{Clock as _, SystemClock};
+use stint_storage::postgres::clicks::PgClickStore;
+use stint_storage::postgres::servers::Servers;
 
 use crate::support::fleet::Fleet;
 use crate::support::{Browser, Client, eventually};

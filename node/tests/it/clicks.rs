@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
-use stint::domain::identity::Identity;
-use stint::domain::permit::{Permit, Whose};
-use stint::ports::clock::SystemClock;
-use stint::service::long_reads::LongReads;
-use stint::service::stats::{LinkStats, Visible};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::permit::{Permit, Whose};
+use stint_model::ports::clock::SystemClock;
+use stint_service::long_reads::LongReads;
+use stint_service::stats::{LinkStats, Visible};
 
 use self::node::{Database, fresh_database};
 use crate::support::{Client, TestNode, eventually, in_parallel};

@@ -1,12 +1,15 @@
 //! The allocators as real processes: founding a cluster, losing members or the quorum, changing members, and
 //! restarting.
 
+mod clocks;
 mod disk;
 mod health;
 mod identity;
 mod lost;
 mod members;
+mod older_data;
 mod rpc;
+mod settings;
 mod tls;
 
 use std::collections::HashSet;

@@ -164,7 +164,7 @@ async fn load(nodes: Vec<Client>) {
             here.post("/api/v1/links", &body).await;
             there.get("/nowhere1").await;
             there.post("/api/v1/ids", &orders).await;
-            there.post("/api/v1/ids", &json!({ "namespace": "few", "count": 11 })).await;
+            there.post("/api/v1/ids", &json!({ "namespace": "few", "count": 10 })).await;
             there.post("/api/v1/links", &json!({ "url": "not a URL" })).await;
         }
         pace.tick().await;

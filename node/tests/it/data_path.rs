@@ -11,6 +11,7 @@ mod privileges;
 mod redis_services;
 mod refusals;
 mod shared_cache;
+mod shared_redis;
 mod slow;
 mod sources;
 mod stuck;

@@ -8,8 +8,8 @@ use crate::support::TestNode;
 #[test]
 fn the_generated_documents_are_up_to_date() {
     let documents = [
-        ("openapi.json", stint::http::document()),
-        ("metrics.md", stint::metrics::document().unwrap()),
+        ("openapi.json", stint_api::http::document()),
+        ("metrics.md", stint_process::metrics::document().unwrap()),
         ("commands.md", commands::page()),
     ];
     for (name, text) in documents {
@@ -26,7 +26,7 @@ fn the_generated_documents_are_up_to_date() {
 async fn the_served_document_is_3_1_and_names_both_key_headers() {
     let node = TestNode::start().await;
     let served = node.visitor().get("/openapi.json").await;
-    assert_eq!(served.text(), stint::http::document());
+    assert_eq!(served.text(), stint_api::http::document());
     let document = served.json();
     assert!(document["openapi"].as_str().unwrap().starts_with("3.1"));
     let schemes = &document["components"]["securitySchemes"];
@@ -57,7 +57,7 @@ async fn swagger_ui_is_served_with_all_it_needs() {
 #[tokio::test]
 async fn every_problem_has_a_page() {
     let node = TestNode::start().await;
-    for kind in stint::http::error::ProblemKind::ALL {
+    for kind in stint_api::http::error::ProblemKind::ALL {
         let page = node.visitor().get(&format!("/docs/problems/{}", kind.slug())).await;
         assert_eq!(page.status, 200, "{kind:?}");
         assert!(html_escape::decode_html_entities(page.text()).contains(kind.title()), "{kind:?}");

@@ -9,7 +9,7 @@ mod tables;
 use std::io::{Cursor, Write};
 
 use serde_json::{Value, json};
-use stint::import::{Options, Preview, Reader, preview};
+use stint_import::{Options, Preview, Reader, preview};
 use zip::write::SimpleFileOptions;
 
 /// The options of a key that can keep everything.

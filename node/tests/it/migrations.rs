@@ -1,8 +1,8 @@
 //! Migrations keep the data of earlier versions.
 
 use sqlx::{Connection as _, PgConnection, SqliteConnection};
-use stint::domain::alias::Alias;
-use stint::storage::migrations;
+use stint_model::domain::alias::Alias;
+use stint_storage::migrations;
 
 /// The last schema without statistics by owner.
 const EARLIER: i64 = 2;

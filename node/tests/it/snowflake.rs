@@ -11,14 +11,16 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use stint::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
-use stint::lifecycle::Tasks;
-use stint::metrics::{Registry, SnowflakeMetrics};
-use stint::ports::clock::{Clock, SystemClock};
-use stint::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
-use stint::ports::entropy::OsEntropy;
-use stint::ports::id_source::{IdError, SnowflakeError, SnowflakeSource as _};
+use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, Stamped, State};
+use stint_model::ports::clock::{Clock, SystemClock};
+use stint_model::ports::coordination::{
+    Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
+};
+use stint_model::ports::entropy::OsEntropy;
+use stint_model::ports::id_source::{IdError, SnowflakeError, SnowflakeSource as _};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{Registry, SnowflakeMetrics};
 use tokio::task::JoinSet;
 
 use crate::support::{DEADLINE, eventually};

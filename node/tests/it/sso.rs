@@ -4,9 +4,9 @@
 mod site;
 
 use serde_json::{Value, json};
+use site::{Return, SECRET, Site, person};
 
 use crate::support::{Browser, Chromium, eventually, in_parallel};
-use site::{Return, SECRET, Site, person};
 
 const INVALID: &str = "This sign-in is no longer valid";
 const UNCONFIRMED: &str = "We couldn’t confirm who you are";

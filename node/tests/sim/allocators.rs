@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use stint::ports::coordination::Allocator;
 use stint_allocator::group::GroupOptions;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::server::RpcServer;
 use stint_allocator::transport::Connections;
+use stint_model::ports::coordination::Allocator;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::SimClock;

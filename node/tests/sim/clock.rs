@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use stint::ports::clock::Clock;
+use stint_model::ports::clock::Clock;
 
 /// 2026-01-01T00:00:00Z, when every run begins.
-const BEGIN_UNIX_MS: i64 = 1_767_225_600_000;
+pub(crate) const BEGIN_UNIX_MS: i64 = 1_767_225_600_000;
 
 /// Clocks that follow the simulation's time. They continue while the host is down.
 #[derive(Debug)]

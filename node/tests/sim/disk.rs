@@ -43,6 +43,8 @@ struct Contents {
     slow: bool,
     /// Whether it is a copy of another disk and was not marked as the original yet.
     is_copy: bool,
+    /// Whether it was ever one.
+    was_copied: bool,
     random: Random,
     history: History,
 }
@@ -90,7 +92,8 @@ impl Platter {
         let identity = Identity { node_id, incarnation, cluster: None };
         let (durable, pending) = (Stored::default(), VecDeque::new());
         let history = history.clone();
-        let contents = Contents { identity, durable, pending, slow: false, is_copy: false, random, history };
+        let contents =
+            Contents { identity, durable, pending, slow: false, is_copy: false, was_copied: false, random, history };
         Self(Arc::new(Mutex::new(contents)))
     }
 
@@ -103,16 +106,26 @@ impl Platter {
             pending: VecDeque::new(),
             slow: false,
             is_copy: true,
+            was_copied: true,
             random: contents.random.fork(),
             history: contents.history.clone(),
         })))
     }
 
-    fn is_copy(&self) -> bool {
+    pub(crate) fn is_copy(&self) -> bool {
         self.contents().is_copy
     }
 
-    fn mark_as_original(&self) {
+    fn mark_as_copy(&self) {
+        let mut contents = self.contents();
+        contents.is_copy = true;
+        if !contents.was_copied {
+            let what = format!("member {} distrusts a disk that has lost nothing", contents.identity.node_id);
+            contents.history.violate("no_false_loss", what);
+        }
+    }
+
+    pub(crate) fn mark_as_original(&self) {
         self.contents().is_copy = false;
     }
 

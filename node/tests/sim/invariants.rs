@@ -8,6 +8,7 @@ pub(crate) mod progress_after_healing;
 mod ranges_disjoint;
 pub(crate) mod replicas_agree;
 mod retries_idempotent;
+pub(crate) mod time_follows_majority;
 mod worker_windows_disjoint;
 
 use std::time::Duration;

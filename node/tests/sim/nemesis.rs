@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint::ports::coordination::MemberChange;
+use stint_model::ports::coordination::MemberChange;
 use turmoil::Sim;
 
 use self::member_changes::MemberChanges;
@@ -91,6 +91,9 @@ impl Nemesis {
         if world.plan.restores && self.random.chance(20) {
             return self.back_up_or_restore(world, sim);
         }
+        if world.plan.losses && self.random.chance(30) {
+            return self.back_up_or_restore_one(world, sim);
+        }
         if world.plan.is_crowded() && self.random.chance(25) {
             let holder = self.random.pick(&world.holders);
             return restart(world, holder);
@@ -106,7 +109,7 @@ impl Nemesis {
             73..=80 => self.transfer(world),
             81..=92 => self.kill_client(world, sim),
             // The backup has the old members, so their membership must not change.
-            _ if world.plan.restores => {}
+            _ if world.plan.restores || world.plan.losses => {}
             _ => self.member_changes.begin(world, sim),
         }
     }
@@ -288,6 +291,7 @@ fn set_slow(world: &World, host: usize, slow: bool) {
 }
 
 fn clocks(world: &World) -> Vec<Arc<crate::clock::SimClock>> {
-    let allocators = world.allocators.iter().map(|host| Arc::clone(&host.clock));
+    let always_wrong = usize::from(world.plan.wrong_clock_ms.is_some());
+    let allocators = world.allocators.iter().skip(always_wrong).map(|host| Arc::clone(&host.clock));
     allocators.chain(world.holders.iter().map(|host| Arc::clone(&host.clock))).collect()
 }

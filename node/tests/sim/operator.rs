@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use stint::ports::coordination::{Allocator, MemberChange};
 use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE};
 use stint_idgen::snowflake::WORKERS;
+use stint_model::ports::coordination::{Allocator, MemberChange};
 use tokio::time::{sleep, timeout};
 
 use crate::history::{Event, History};

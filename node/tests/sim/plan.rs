@@ -11,6 +11,7 @@ use crate::random::Random;
 
 /// The plan for one run.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the faults are independent")]
 pub(crate) struct Plan {
     /// The cluster's first members, and their addresses.
     pub(crate) founders: BTreeMap<u64, String>,
@@ -35,6 +36,10 @@ pub(crate) struct Plan {
     pub(crate) power_cuts: bool,
     /// Whether the allocators are restored from a backup, maybe more than once.
     pub(crate) restores: bool,
+    /// Whether single members start from older copies of their disks.
+    pub(crate) losses: bool,
+    /// By how many milliseconds the clock of the first allocator is wrong from start to end. Nobody may notice that.
+    pub(crate) wrong_clock_ms: Option<i64>,
 }
 
 impl Plan {
@@ -65,9 +70,12 @@ impl Plan {
             workers_left,
             power_cuts: random.chance(20),
             restores: random.chance(25),
+            losses: random.chance(40),
+            wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
         };
         // After a restore, a worker ID's next time window begins immediately on the allocators' clocks.
         plan.restores &= !plan.wild_clocks;
+        plan.losses &= !plan.restores;
         plan
     }
 

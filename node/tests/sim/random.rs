@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint::ports::entropy::Entropy;
+use stint_model::ports::entropy::Entropy;
 
 const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 

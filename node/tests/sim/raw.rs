@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use parking_lot::Mutex;
-use stint::ports::coordination::Allocator;
 use stint_allocator::remote::RemoteAllocator;
 use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{Command, Grant, HolderId, Reply, WorkerLease};
+use stint_model::ports::coordination::Allocator;
 use tokio::time::sleep;
 
 use crate::history::{Event, History};

@@ -14,7 +14,7 @@ use crate::disk::Platter;
 use crate::history::{Event, History, Violation};
 use crate::holders::{HolderHost, IDS, SNOWFLAKES};
 use crate::invariants::progress_after_healing::{self, Progress};
-use crate::invariants::replicas_agree;
+use crate::invariants::{replicas_agree, time_follows_majority};
 use crate::nemesis::Nemesis;
 use crate::operator::Operator;
 use crate::plan::Plan;
@@ -84,6 +84,9 @@ impl World {
         let allocators: Vec<_> = (plan.allocators.iter())
             .map(|name| AllocatorHost::new(name, clock(random), &plan, &history, random.fork()))
             .collect();
+        if let Some(offset_ms) = plan.wrong_clock_ms {
+            allocators[0].clock.step_to(offset_ms);
+        }
         for (host, node_id) in allocators.iter().zip(plan.founders.keys().copied()) {
             let platter = Platter::empty(node_id, random.fork(), &history);
             host.set_up(Some(Setup { node_id, platter, bootstrap: true, may_give_up: false }));
@@ -136,6 +139,12 @@ impl World {
         self.until(sim, AGREED_WITHIN, "all members have applied the same entries", |_, looked| {
             looked && self.agree(&voters)
         })?;
+        if let Some(platter) = nemesis.roll_back_a_follower(self, sim) {
+            self.until(sim, AGREED_WITHIN, "the follower's loss is noticed", |_, _| platter.is_copy())?;
+            self.until(sim, AGREED_WITHIN, "the follower has caught up", |_, looked| {
+                looked && !platter.is_copy() && self.agree(&voters)
+            })?;
+        }
         self.history.end();
         self.history.violation().map_or(Ok(()), Err)
     }
@@ -154,7 +163,7 @@ impl World {
             self.history.set_now(sim.elapsed());
             let looks = step.is_multiple_of(STEPS_PER_LOOK);
             if looks {
-                self.look(step.is_multiple_of(10 * STEPS_PER_LOOK));
+                self.look(sim.elapsed(), step.is_multiple_of(10 * STEPS_PER_LOOK));
             }
             if let Some(violation) = self.history.violation() {
                 return Err(violation);
@@ -170,8 +179,11 @@ impl World {
     }
 
     /// Observes every member.
-    fn look(&self, with_state: bool) {
+    fn look(&self, now: Duration, with_state: bool) {
         for found in self.allocators.iter().filter_map(|host| host.observe(with_state)) {
+            if !self.plan.wild_clocks {
+                time_follows_majority::check(&self.history, now, &found);
+            }
             self.history.record(&Event::Found(found));
         }
     }

@@ -5,7 +5,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Violation;
-use crate::source::{Source, crate_of};
+
+/// A Rust file.
+pub(crate) struct Source {
+    /// The path from the repository's root.
+    path: String,
+    text: String,
+}
+
+impl Source {
+    pub(crate) fn new(path: &str, text: &str) -> Self {
+        Self { path: path.to_owned(), text: text.to_owned() }
+    }
+}
 
 /// In other projects, files with more than 1,000 lines were always the hardest to read.
 const MAX_LINES: usize = 500;
@@ -32,7 +44,7 @@ const LEFT_BEHIND: [&str; 2] = ["stint-data", "target"];
 
 /// The files of tests that may sleep: in a loop until a condition holds, with a deadline, or for the length of a fault.
 const MAY_SLEEP: [&str; 3] =
-    ["node/examples/chaos/pace.rs", "node/tests/it/support.rs", "idgen/allocator/src/log_store/tests.rs"];
+    ["node/examples/chaos/pace.rs", "node/testbed/src/lib.rs", "idgen/allocator/src/log_store/tests.rs"];
 
 /// Here, sleeping takes no real time, because the clock is simulated.
 const SIMULATED: &str = "node/tests/sim/";
@@ -61,22 +73,21 @@ pub(crate) fn shape(source: &Source) -> Vec<Violation> {
 /// failed. Tests don't sleep for a fixed time.
 pub(crate) fn forbidden(source: &Source) -> Vec<Violation> {
     let mut violations = Vec::new();
-    for (line, code) in (1..).zip(source.code.lines()) {
+    let may_sleep = MAY_SLEEP.contains(&source.path.as_str()) || source.path.starts_with(SIMULATED);
+    let for_tests = ["conformance", "examples", "testbed", "testing", "tests"];
+    let mut is_test = source.path.split(['/', '.']).any(|part| for_tests.contains(&part));
+    for (line, text) in (1..).zip(source.text.lines()) {
+        let code = text.split("//").next().and_then(|code| code.split('"').next()).unwrap_or_default();
+        is_test |= code == "mod tests {";
+        if is_test && !may_sleep && is_sleep(code) {
+            let rule = "tests must not sleep for a fixed time; wait for a condition with `eventually`";
+            violations.push(Violation::new(&source.path, line, rule));
+        }
         for text in ["todo!", "unimplemented!", "#[ignore", "#[should_panic"] {
             if code.contains(text) {
                 violations.push(Violation::new(&source.path, line, format!("`{text}` is forbidden")));
             }
         }
-    }
-    let sleeps = source.all_names().filter(|name| source.is_in_test(name) && is_sleep(&name.path));
-    if !MAY_SLEEP.contains(&source.path.as_str()) && !source.path.starts_with(SIMULATED) {
-        violations.extend(sleeps.map(|name| {
-            Violation::new(
-                &source.path,
-                name.line,
-                "tests must not sleep for a fixed time; wait for a condition with `eventually`",
-            )
-        }));
     }
     violations
 }
@@ -84,16 +95,21 @@ pub(crate) fn forbidden(source: &Source) -> Vec<Violation> {
 /// A crate embeds no files from outside its folder. Its package would lack them, and an edit of the docs would compile it.
 pub(crate) fn embedded(source: &Source) -> Vec<Violation> {
     // The number of folders between the crate's and the file.
-    let depth = source.path.matches('/').count() - crate_of(&source.path).matches('/').count() - 1;
+    let depth = source
+        .path
+        .split('/')
+        .skip_while(|part| !["src", "tests", "examples", "benches"].contains(part))
+        .skip(1)
+        .count();
     let outside = "../".repeat(depth + 1);
     let starts = ["include_str", "include_bytes"].map(|name| format!("{name}!(\"{outside}"));
     let lines = (1..).zip(source.text.lines()).filter(|(_, line)| starts.iter().any(|start| line.contains(start)));
     lines.map(|(line, _)| Violation::new(&source.path, line, "this embeds a file from outside the crate")).collect()
 }
 
-fn is_sleep(path: &[String]) -> bool {
-    let ends_with = |end: &[&str]| path.len() >= end.len() && path[path.len() - end.len()..] == *end;
-    ends_with(&["time", "sleep"]) || ends_with(&["thread", "sleep"])
+fn is_sleep(code: &str) -> bool {
+    let mut words = code.split(|it: char| !it.is_alphanumeric() && it != '_');
+    words.any(|word| word == "time" || word == "thread") && words.any(|word| word == "sleep")
 }
 
 /// The top level contains exactly the listed entries, and hidden files.
@@ -152,13 +168,13 @@ mod tests {
     #[test]
     fn a_file_that_is_embedded_from_outside_the_crate_is_reported() {
         let text = "include_str!(\"../../static/a.css\");\ninclude_str!(\"../../../docs/a.md\");";
-        let violations = embedded(&Source::parse("node/src/http/a.rs", text));
+        let violations = embedded(&Source::new("node/src/http/a.rs", text));
         assert_eq!(violations.iter().map(|violation| violation.line).collect::<Vec<_>>(), [2]);
     }
 
     /// The lines with violations in a file with this text.
     fn lines(rule: impl Fn(&Source) -> Vec<Violation>, path: &str, text: &str) -> Vec<usize> {
-        rule(&Source::parse(path, text)).into_iter().map(|violation| violation.line).collect()
+        rule(&Source::new(path, text)).into_iter().map(|violation| violation.line).collect()
     }
 
     #[test]

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::ports::change_feed::FeedPosition;
-use crate::ports::shared_cache::SharedCache;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::ports::change_feed::FeedPosition;
+use stint_model::ports::shared_cache::SharedCache;
 
 /// A shared cache that is always empty.
 #[derive(Clone, Copy, Debug)]

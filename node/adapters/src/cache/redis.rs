@@ -19,10 +19,20 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::{FutureExt as _, join};
+pub use hints::listen;
 use parking_lot::Mutex;
 use redis::RedisError;
 use redis::aio::MultiplexedConnection;
 use stint_idgen::Key;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::ports::change_feed::FeedPosition;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::shared_cache::SharedCache;
+use stint_process::batch::Batcher;
+use stint_process::link_cache::MemoryLinkCache;
+use stint_process::metrics::{CacheMetrics, CacheReads};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -31,18 +41,7 @@ use self::scripts::Scripts;
 use self::trust::{Epoch, Session, Trust, TrustScope};
 use self::value::{Stamp, Value};
 use self::writes::{Waiting, Write};
-use crate::batch::Batcher;
-use crate::cache::memory::MemoryLinkCache;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::metrics::{CacheMetrics, CacheReads};
-use crate::ports::change_feed::FeedPosition;
-use crate::ports::clock::Clock;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::shared_cache::SharedCache;
-use crate::redis_server::{PAUSE_AFTER_REFUSAL, RedisServer, Refusal};
-
-pub use hints::listen;
+use crate::redis_server::{KeySpace, PAUSE_AFTER_REFUSAL, RedisServer, Refusal};
 
 /// How long a floor is kept: much longer than a value may wait to be written, or a replica may lag.
 const FLOOR_KEPT: Duration = Duration::from_mins(10);
@@ -115,7 +114,8 @@ impl RedisLinkCache {
         let reading = Arc::clone(&shared);
         let (reads, reader) = Batcher::new(stop.clone(), CONCURRENT_READS, move |names: Vec<Vec<u8>>| {
             let shared = Arc::clone(&reading);
-            async move { Ok(shared.fetch(&names).await.unwrap_or_else(|| vec![None; names.len()])) }
+            let count = names.len();
+            async move { Ok(shared.fetch(names).await.unwrap_or_else(|| vec![None; count])) }
         });
         let writer = writes::write(Arc::clone(&shared), waiting, stop);
         (Self { shared, reads, queue }, join(reader, writer).map(drop))
@@ -161,7 +161,7 @@ impl RedisLinkCache {
 
 impl Shared {
     /// Reads the values with one command. `None` if that fails, or if the node doesn't trust Redis.
-    async fn fetch(&self, names: &[Vec<u8>]) -> Option<Vec<Fetched>> {
+    async fn fetch(&self, names: Vec<Vec<u8>>) -> Option<Vec<Fetched>> {
         let scope = self.trust.scope()?;
         let Ok((mut connection, generation)) = self.server.connection_with_generation().await else {
             // The next connection has another generation, so nothing in the current session can be trusted any more.
@@ -173,7 +173,10 @@ impl Shared {
             return None;
         }
         let mut command = redis::cmd("MGET");
-        let asked = command.arg(names).arg(self.names.epoch()).query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
+        for name in names.into_iter().chain([self.names.epoch()]) {
+            command.arg(scope.session.space.key(name));
+        }
+        let asked = command.query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
         let answer = timeout(self.server.timeouts().redirect, asked).await;
         let answer = answer.unwrap_or_else(|_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()));
         let mut values = answer.inspect_err(|error| self.failed(scope.session, error)).ok()?;
@@ -189,15 +192,16 @@ impl Shared {
     async fn record_changes(&self, timeline: u32, changes: &[(Key, i64)]) -> bool {
         let Ok((mut connection, generation)) = self.server.connection_with_generation().await else { return false };
         let session = self.trust.session().filter(|session| session.generation == generation);
+        let Ok(space) = self.server.key_space().await else { return false };
         for chunk in changes.chunks(CHANGES_PER_CALL) {
-            match self.record_chunk(&mut connection, timeline, chunk).await {
+            match self.record_chunk(&mut connection, space, timeline, chunk).await {
                 Ok(epoch) if session.is_some_and(|session| epoch.as_deref() == Some(&session.epoch)) => {}
                 Ok(_) => {
                     session.inspect(|session| self.lose(*session));
                     return false;
                 }
                 Err(error) => {
-                    self.failed(session.unwrap_or(Session { generation, epoch: Epoch::default() }), &error);
+                    self.failed(session.unwrap_or(Session { generation, epoch: Epoch::default(), space }), &error);
                     return false;
                 }
             }
@@ -208,14 +212,15 @@ impl Shared {
     async fn record_chunk(
         &self,
         connection: &mut MultiplexedConnection,
+        space: KeySpace,
         timeline: u32,
         changes: &[(Key, i64)],
     ) -> Result<Option<Vec<u8>>, RedisError> {
         let mut call = self.scripts.note.prepare_invoke();
-        call.key(self.names.epoch()).arg(FLOOR_KEPT.as_secs());
+        call.key(space.key(self.names.epoch())).arg(FLOOR_KEPT.as_secs());
         for (key, version) in changes {
             let name = self.names.link(*key);
-            call.arg(value::encode_floor(&name, timeline, *version)).key(name);
+            call.arg(value::encode_floor(&name, timeline, *version)).key(space.key(name));
         }
         call.invoke_async(connection).await
     }
@@ -223,34 +228,40 @@ impl Shared {
     /// Reads the epoch of Redis's memory, or sets one if there is none.
     async fn read_session(&self) -> Result<Session, RedisError> {
         let (mut connection, generation) = self.server.connection_with_generation().await?;
+        let space = self.server.claim_key_space().await.inspect_err(|error| self.note_error(error))?;
+        let key = space.key(self.names.epoch());
         let fresh: Epoch = random_128(&*self.entropy);
         let mut pipeline = redis::pipe();
-        pipeline.cmd("SET").arg(self.names.epoch()).arg(&fresh[..]).arg("NX").ignore();
+        pipeline.cmd("SET").arg(&key).arg(&fresh[..]).arg("NX").ignore();
         // Like every lookup, this names two keys in different hash slots. So cluster mode shows when the node starts.
-        pipeline.cmd("MGET").arg(self.names.epoch()).arg(self.names.unused());
+        pipeline.cmd("MGET").arg(&key).arg(space.key(self.names.unused()));
         match pipeline.query_async::<(Vec<Option<Vec<u8>>>,)>(&mut connection).await {
             Ok((values,)) => {
                 if let Some(Ok(epoch)) = values.into_iter().next().flatten().map(Epoch::try_from) {
-                    return Ok(Session { generation, epoch });
+                    return Ok(Session { generation, epoch, space });
                 }
                 // Another program's value. It is deleted here, and the next call sets a new epoch.
-                redis::cmd("DEL").arg(self.names.epoch()).exec_async(&mut connection).await?;
+                redis::cmd("DEL").arg(&key).exec_async(&mut connection).await?;
                 Err((redis::ErrorKind::Parse, "the epoch in Redis is invalid").into())
             }
             Err(error) => {
-                self.failed(Session { generation, epoch: Epoch::default() }, &error);
+                self.failed(Session { generation, epoch: Epoch::default(), space }, &error);
                 Err(error)
             }
         }
     }
 
     fn failed(&self, session: Session, error: &RedisError) {
-        self.metrics.errors.increment(1);
+        self.note_error(error);
         self.server.report_failure_of(session.generation, error);
+        self.lose(session);
+    }
+
+    fn note_error(&self, error: &RedisError) {
+        self.metrics.errors.increment(1);
         if Refusal::of(error).is_some() {
             *self.next_replay.lock() = Instant::now() + PAUSE_AFTER_REFUSAL;
         }
-        self.lose(session);
     }
 
     fn lose(&self, session: Session) {

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use quick_cache::DefaultHashBuilder;
 
-pub(crate) use self::kind::AgentKind;
+pub use self::kind::AgentKind;
 
 /// Only this many bytes of a `User-Agent` are read. Real ones are shorter.
 const MAX_LENGTH: usize = 512;
@@ -69,11 +69,11 @@ const TABLETS: [&str; 4] = ["iPad", "Tablet", "Kindle", "Silk/"];
 
 /// What a client says about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Agent {
+pub struct Agent {
     pub(super) browser: Option<&'static str>,
-    pub(crate) system: Option<&'static str>,
-    pub(crate) device: Option<&'static str>,
-    pub(crate) kind: AgentKind,
+    pub system: Option<&'static str>,
+    pub device: Option<&'static str>,
+    pub kind: AgentKind,
 }
 
 /// The clients that were recognized before. Each click looks here, so it has the fast, seeded hash of the caches.
@@ -97,7 +97,7 @@ impl Agents {
 
 impl Agent {
     /// Recognizes a client by its `User-Agent`.
-    pub(crate) fn parse(text: &[u8]) -> Self {
+    pub fn parse(text: &[u8]) -> Self {
         let text = &*String::from_utf8_lossy(&text[..text.len().min(MAX_LENGTH)]);
         let contains = |part: &&str| text.contains(*part);
         let name =

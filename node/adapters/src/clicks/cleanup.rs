@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
+use stint_model::domain::statistics::period::{Day, QUARTERS_KEPT};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::ClickStore;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::StoreError;
+use stint_process::batch::portion::Portion;
 use tokio::time::{Instant, sleep};
-
-use crate::batch::portion::Portion;
-use crate::domain::statistics::period::{Day, QUARTERS_KEPT};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::ClickStore;
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
-use crate::ports::link_store::StoreError;
 
 /// How long the numbers of counted chunks are kept: a day longer than entries of the stream are counted. See
 /// `consumer::STALE_AFTER_MS`.

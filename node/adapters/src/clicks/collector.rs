@@ -10,13 +10,12 @@ use std::sync::Arc;
 use metrics::Counter;
 use parking_lot::Mutex;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::timestamp::UnixMs;
 use thread_local::ThreadLocal;
 use tokio::sync::Notify;
-
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::short_domain::DomainId;
-use crate::domain::timestamp::UnixMs;
 
 /// How many visits a thread may collect until they are taken. Further ones are dropped. No thread answers as many
 /// requests in that time.

@@ -11,6 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use redis::RedisError;
+use stint_model::ports::click_store::{ClickChunk, ClickStore};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_process::batch::portion::Portion;
+use stint_process::metrics::ClickMetrics;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -19,11 +24,6 @@ use super::entry::{Unreadable, decode};
 use super::pieces::{MAX_COST, cost_of_chunk, mark, pieces};
 use super::redis_stream::{ClickStream, Entry};
 use super::writer::{WriteError, Writer};
-use crate::batch::portion::Portion;
-use crate::metrics::ClickMetrics;
-use crate::ports::click_store::{ClickChunk, ClickStore};
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
 
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(500);

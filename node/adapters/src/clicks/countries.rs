@@ -2,9 +2,6 @@
 //! a minute.
 
 #[cfg(test)]
-#[path = "../../tests/it/support/countries.rs"]
-pub(super) mod test_file;
-#[cfg(test)]
 mod tests;
 
 use std::net::IpAddr;
@@ -14,8 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use maxminddb::{Reader, path};
 use parking_lot::RwLock;
-
-use crate::ports::error_chain::Chain;
+use stint_model::ports::error_chain::Chain;
 
 /// How often the file is checked for changes.
 const CHECKED_EVERY: Duration = Duration::from_mins(1);
@@ -59,9 +55,6 @@ pub enum CountriesError {
 
 impl Countries {
     /// Reads the file.
-    ///
-    /// # Errors
-    /// [`CountriesError`]
     pub fn open(path: &Path) -> Result<Self, CountriesError> {
         Ok(Self { path: path.to_owned(), networks: RwLock::new(Networks::read(path)?) })
     }

@@ -14,6 +14,13 @@ use std::sync::Arc;
 
 use metrics::Counter;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::statistics::period::{Period, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::domain::statistics::values::Kind;
+use stint_model::ports::click_store::{Count, KnowsDomains};
 
 use super::agent::{Agent, AgentKind, Agents};
 use super::collector::{Clicked, Collected, Collector, Profile};
@@ -21,13 +28,6 @@ use super::countries::Countries;
 use super::origin::{campaign, language, referrer};
 use super::pieces::cost;
 use super::salts::Salts;
-use crate::domain::access::OwnerId;
-use crate::domain::short_domain::DomainId;
-use crate::domain::statistics::period::{Period, Quarter};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::Tally;
-use crate::domain::statistics::values::Kind;
-use crate::ports::click_store::{Count, KnowsDomains};
 
 /// The memory for visitors, referrers and other details, in bytes. Above this, clicks count without them.
 const MAX_DETAILS: usize = 32 << 20;

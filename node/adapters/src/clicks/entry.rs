@@ -4,13 +4,12 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
-
-use crate::domain::statistics::period::{Day, Period, Quarter};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::Tally;
-use crate::domain::statistics::values::Values;
-use crate::domain::statistics::visitors::Visitors;
-use crate::ports::click_store::{ChunkId, ClickChunk, Count};
+use stint_model::domain::statistics::period::{Day, Period, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::domain::statistics::values::Values;
+use stint_model::domain::statistics::visitors::Visitors;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, Count};
 
 /// The version of the format that is written.
 const VERSION: u8 = 2;
@@ -92,8 +91,9 @@ fn count_of_day((key, day, clicks): WireDay) -> Option<Count> {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::domain::statistics::values::Kind;
+
     use super::*;
-    use crate::domain::statistics::values::Kind;
 
     fn chunk(counts: &[(Subject, i32, u64, u64)]) -> ClickChunk {
         let count = |(subject, quarter, people, bots): &(Subject, i32, u64, u64)| {

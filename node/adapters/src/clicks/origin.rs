@@ -1,9 +1,8 @@
 //! Reads where a visitor comes from: the host of `Referer`, the first language of `Accept-Language`, and the UTM
 //! parameters of the short URL and the target.
 
+use stint_model::domain::statistics::values::Kind;
 use url::form_urlencoded;
-
-use crate::domain::statistics::values::Kind;
 
 const UTM: [(&str, Kind); 5] = [
     ("utm_source", Kind::UtmSource),

@@ -4,9 +4,8 @@
 //! version the rest. If they divided it differently, clicks would count twice.
 
 use sha2::{Digest as _, Sha256};
-
-use crate::domain::statistics::tally::Tally;
-use crate::ports::click_store::{ChunkId, ClickChunk, Count};
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, Count};
 
 /// The most that a chunk may cost. That is at most 227 counts.
 pub(super) const MAX_COST: usize = 32 << 10;
@@ -54,11 +53,11 @@ pub(super) fn pieces(chunk: ClickChunk) -> Vec<ClickChunk> {
 #[cfg(test)]
 mod tests {
     use stint_idgen::Key;
+    use stint_model::domain::statistics::period::{Period, Quarter};
+    use stint_model::domain::statistics::subject::Subject;
+    use stint_model::domain::statistics::values::Kind;
 
     use super::*;
-    use crate::domain::statistics::period::{Period, Quarter};
-    use crate::domain::statistics::subject::Subject;
-    use crate::domain::statistics::values::Kind;
 
     #[test]
     fn a_chunk_always_has_the_same_pieces() {

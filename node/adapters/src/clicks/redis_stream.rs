@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use crate::redis_server::{RedisServer, Refusal};
 
-/// The name of the stream.
+/// The name of the first deployment's stream.
 const STREAM: &str = "stint:clicks";
 /// The stream for the last entries that could not be counted, so that people can inspect them.
 const ASIDE: &str = "stint:clicks:aside";
@@ -98,6 +98,7 @@ impl ClickStream {
 
     /// Adds one entry for each of `chunks`.
     pub(super) async fn add(&self, chunks: &[Vec<u8>]) -> Result<(), AddError> {
+        let stream = self.server.claim_key_space().await?.key(STREAM);
         let length = self.length().await?;
         if length >= MAX_ENTRIES {
             return Err(AddError::Full(length));
@@ -105,7 +106,7 @@ impl ClickStream {
         let mut connection = self.server.connection().await?;
         let mut adding = redis::pipe();
         for chunk in chunks {
-            let add = adding.cmd("XADD").arg(STREAM).arg("MAXLEN").arg("~").arg(TRIMMED_AT);
+            let add = adding.cmd("XADD").arg(&stream).arg("MAXLEN").arg("~").arg(TRIMMED_AT);
             add.arg("*").arg(FIELD).arg(chunk.as_slice()).ignore();
         }
         self.send(&mut connection, &adding).await?;
@@ -115,11 +116,12 @@ impl ClickStream {
 
     /// Blocks `connection` until the stream has an entry, or for `time`. Returns whether it has one.
     pub(super) async fn has_entry_within(
+        &self,
         connection: &mut MultiplexedConnection,
         time: Duration,
     ) -> Result<bool, RedisError> {
         let mut read = redis::cmd("XREAD");
-        read.arg("COUNT").arg(1).arg("BLOCK").arg(millis(time)).arg("STREAMS").arg(STREAM).arg("0");
+        read.arg("COUNT").arg(1).arg("BLOCK").arg(millis(time)).arg("STREAMS").arg(self.key(STREAM).await?).arg("0");
         let reply: Option<StreamReadReply> = read.query_async(connection).await?;
         Ok(reply.is_some_and(|reply| reply.keys.iter().any(|key| !key.ids.is_empty())))
     }
@@ -127,20 +129,21 @@ impl ClickStream {
     /// How many entries are not settled, whether a process holds them or not.
     pub(super) async fn length(&self) -> Result<usize, RedisError> {
         let mut connection = self.server.connection().await?;
-        self.report_error(redis::cmd("XLEN").arg(STREAM).query_async(&mut connection).await)
+        self.report_error(redis::cmd("XLEN").arg(self.key(STREAM).await?).query_async(&mut connection).await)
     }
 
     /// Creates the group, unless it exists. It reads from the beginning of the stream.
     pub(super) async fn create_group(&self) -> Result<(), RedisError> {
         let mut connection = self.server.connection().await?;
+        let stream = self.key(STREAM).await?;
         let mut create = redis::cmd("XGROUP");
-        create.arg("CREATE").arg(STREAM).arg(GROUP).arg("0").arg("MKSTREAM");
+        create.arg("CREATE").arg(&stream).arg(GROUP).arg("0").arg("MKSTREAM");
         match create.query_async::<()>(&mut connection).await {
             Err(error) if error.code() == Some("BUSYGROUP") => Ok(()),
             // A full Redis refuses this even if the group exists. Its entries must still be counted, to make room.
             Err(error) if Refusal::of(&error) == Some(Refusal::Full) => {
                 let mut consumers = redis::cmd("XINFO");
-                consumers.arg("CONSUMERS").arg(STREAM).arg(GROUP);
+                consumers.arg("CONSUMERS").arg(&stream).arg(GROUP);
                 self.report_error(consumers.exec_async(&mut connection).await.map_err(|_| error))
             }
             answer => self.report_error(answer),
@@ -152,8 +155,9 @@ impl ClickStream {
     /// With `held_after`, it reads the entries after this ID that this process already holds.
     pub(super) async fn read(&self, count: usize, held_after: Option<&str>) -> Result<Vec<Entry>, RedisError> {
         let mut connection = self.server.connection().await?;
+        let stream = self.server.claim_key_space().await?.key(STREAM);
         let mut read = redis::cmd("XREADGROUP");
-        read.arg("GROUP").arg(GROUP).arg(&self.consumer).arg("COUNT").arg(count).arg("STREAMS").arg(STREAM);
+        read.arg("GROUP").arg(GROUP).arg(&self.consumer).arg("COUNT").arg(count).arg("STREAMS").arg(stream);
         read.arg(held_after.unwrap_or(">"));
         let reply: Option<StreamReadReply> = self.report_error(read.query_async(&mut connection).await)?;
         Ok(reply.into_iter().flat_map(|reply| reply.keys).flat_map(|key| key.ids).map(Entry::from).collect())
@@ -168,8 +172,9 @@ impl ClickStream {
         count: usize,
     ) -> Result<(String, Vec<Entry>), RedisError> {
         let mut connection = self.server.connection().await?;
+        let stream = self.server.claim_key_space().await?.key(STREAM);
         let mut claim = redis::cmd("XAUTOCLAIM");
-        claim.arg(STREAM).arg(GROUP).arg(&self.consumer).arg(millis(idle)).arg(cursor).arg("COUNT").arg(count);
+        claim.arg(stream).arg(GROUP).arg(&self.consumer).arg(millis(idle)).arg(cursor).arg("COUNT").arg(count);
         let reply: StreamAutoClaimReply = self.report_error(claim.query_async(&mut connection).await)?;
         Ok((reply.next_stream_id, reply.claimed.into_iter().map(Entry::from).collect()))
     }
@@ -180,13 +185,14 @@ impl ClickStream {
             return Ok(());
         }
         let mut connection = self.server.connection().await?;
+        let space = self.server.key_space().await?;
         let mut settling = redis::pipe();
         for bytes in aside.iter().filter_map(|entry| entry.bytes.as_deref()) {
-            let add = settling.cmd("XADD").arg(ASIDE).arg("MAXLEN").arg(MAX_ASIDE);
+            let add = settling.cmd("XADD").arg(space.key(ASIDE)).arg("MAXLEN").arg(MAX_ASIDE);
             add.arg("*").arg(FIELD).arg(bytes).ignore();
         }
-        settling.cmd("XACK").arg(STREAM).arg(GROUP).arg(settled).ignore();
-        settling.cmd("XDEL").arg(STREAM).arg(settled).ignore();
+        settling.cmd("XACK").arg(space.key(STREAM)).arg(GROUP).arg(settled).ignore();
+        settling.cmd("XDEL").arg(space.key(STREAM)).arg(settled).ignore();
         self.send(&mut connection, &settling).await
     }
 
@@ -194,9 +200,13 @@ impl ClickStream {
     pub(super) async fn forget_consumers(&self, idle: Duration) -> Result<usize, RedisError> {
         let mut connection = self.server.connection().await?;
         let script = Script::new(FORGET_CONSUMERS);
-        let mut call = script.key(STREAM);
+        let mut call = script.key(self.key(STREAM).await?);
         call.arg(GROUP).arg(millis(idle));
         self.report_error(call.invoke_async(&mut connection).await)
+    }
+
+    async fn key(&self, name: &str) -> Result<Vec<u8>, RedisError> {
+        Ok(self.server.key_space().await?.key(name))
     }
 
     async fn send(&self, connection: &mut MultiplexedConnection, pipeline: &Pipeline) -> Result<(), RedisError> {

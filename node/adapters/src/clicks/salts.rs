@@ -8,16 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use siphasher::sip::SipHasher24;
+use stint_model::domain::rate::Client;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{ClickStore, Salt};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::error_chain::Chain;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-
-use crate::domain::rate::Client;
-use crate::domain::statistics::period::Day;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ClickStore, Salt};
-use crate::ports::clock::Clock;
-use crate::ports::entropy::{Entropy, random_128};
-use crate::ports::error_chain::Chain;
 
 /// How often the salts are read. That of the next day is known long before the day begins.
 const READ_EVERY: Duration = Duration::from_hours(1);
@@ -97,8 +96,9 @@ impl Salts {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::ports::entropy::OsEntropy;
+
     use super::*;
-    use crate::ports::entropy::OsEntropy;
 
     #[test]
     fn a_visitor_has_the_same_hash_on_all_nodes_and_another_one_on_the_next_day() {

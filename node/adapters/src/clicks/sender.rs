@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use stint_model::ports::click_store::{ChunkId, ClickChunk};
+use stint_model::ports::error_chain::Chain;
+use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -18,9 +21,6 @@ use super::entry::encode;
 use super::pieces::{MAX_COST, divide};
 use super::redis_stream::ClickStream;
 use super::writer::Writer;
-use crate::metrics::ClickMetrics;
-use crate::ports::click_store::{ChunkId, ClickChunk};
-use crate::ports::error_chain::Chain;
 
 /// How long Redis isn't tried again after it failed.
 const STREAM_PAUSE: Duration = Duration::from_secs(1);

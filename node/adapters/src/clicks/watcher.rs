@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use redis::RedisError;
 use redis::aio::MultiplexedConnection;
+use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 
 use super::redis_stream::ClickStream;
-use crate::metrics::ClickMetrics;
 use crate::redis_server::{PAUSE_AFTER_REFUSAL, Refusal};
 
 /// How often a stream that has entries is checked. A node wakes its own consumer when it adds entries, so only those of
@@ -82,7 +82,7 @@ impl Watcher {
             Some((connection, opened_in)) if opened_in == generation => connection,
             _ => self.stream.server().open_blocking(BLOCKED_FOR).await?,
         };
-        while !ClickStream::has_entry_within(&mut connection, BLOCKED_FOR).await? {
+        while !self.stream.has_entry_within(&mut connection, BLOCKED_FOR).await? {
             // In case a proxy answers without waiting.
             sleep(BETWEEN_READS).await;
         }

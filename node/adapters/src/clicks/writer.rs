@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::Counter;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::StoreError;
+use stint_process::batch::portion::Portion;
 use tokio::time::{Instant, timeout};
 
 use super::pieces::{MAX_COST, cost_of_chunk};
-use crate::batch::portion::Portion;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore};
-use crate::ports::clock::Clock;
-use crate::ports::link_store::StoreError;
 
 /// The cost of a transaction. Other clicks wait for it, and in SQLite all other writes do.
 const PORTION: Portion = Portion::new(4 * MAX_COST, 32 * MAX_COST, Duration::from_millis(200));

@@ -14,20 +14,19 @@ use std::time::Duration;
 use async_trait::async_trait;
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::{IdRange, Key, Lane, Pool};
+use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::{IdMetrics, Registry};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::postgres_blocks::PostgresBlocks;
 use super::redis_blocks::RedisBlocks;
-use super::supply::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
-use crate::metrics::{IdMetrics, Registry};
-use crate::ports::block_store::{BlockStore, POSTGRES_SOURCE, REDIS_SOURCE};
-use crate::ports::clock::Clock;
-use crate::ports::id_source::{IdError, KeySource};
-use crate::ports::spawn::Spawn;
-use crate::redis_server::RedisServer;
-
 pub use super::supply::BlockOptions;
+use super::supply::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
+use crate::redis_server::RedisServer;
 
 /// How long one attempt to get a block may take. A block that arrives later is never used.
 const TAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,7 +64,7 @@ struct LaneSource {
 
 impl LaneKeys {
     /// Blocks that Redis counts, under a name that contains `deployment`. `store` has the lane's mark. The lane should
-    /// already be claimed ([`crate::service::fence::claim_block_lane`]). Otherwise, the first block claims it.
+    /// already be claimed (`stint_service::fence::claim_block_lane`). Otherwise, the first block claims it.
     pub fn redis(server: RedisServer, store: Arc<dyn BlockStore>, deployment: &str, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, REDIS_SOURCE);
         let source = RedisBlocks::new(server, store, deployment, metrics.clone());

@@ -11,11 +11,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use stint_idgen::Key;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_process::lifecycle::Tasks;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval};
-
-use crate::lifecycle::Tasks;
-use crate::ports::id_source::{IdError, KeySource};
 
 /// How long anything may take before a test gives up.
 const DEADLINE: Duration = Duration::from_secs(90);

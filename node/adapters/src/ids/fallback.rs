@@ -14,14 +14,13 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stint_idgen::Key;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::FallbackMetrics;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-
-use crate::metrics::FallbackMetrics;
-use crate::ports::error_chain::Chain;
-use crate::ports::id_source::{IdError, KeySource};
-use crate::ports::spawn::Spawn;
 
 /// How often a failed source is tested by drawing a key. That key is not used.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use stint_idgen::{IdRange, Lane};
+use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE};
 
 use super::supply::{BlockSource, Ended, NoBlock};
-use crate::ports::block_store::{BlockStore, POSTGRES_SOURCE};
 
 /// Gets blocks from the lane of Postgres.
 #[derive(Debug)]

@@ -6,6 +6,7 @@
 
 mod direct;
 mod holder;
+mod stock;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -14,22 +15,23 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use direct::{DirectIds, MAX_SHARED, OrderedIds};
+use holder::Holder;
 use metrics::Counter;
 use parking_lot::RwLock;
-use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
 use stint_idgen::{IdRange, Key, Lane, Pool};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::{Allocator, CoordinationError};
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
+use stint_model::ports::link_store::FenceStore;
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::IdMetrics;
+use stock::Stock;
 
 use super::breaker::Breaker;
 use super::supply::{BlockOptions, Supply, TimelineWatch};
-use crate::metrics::IdMetrics;
-use crate::ports::clock::Clock;
-use crate::ports::coordination::{Allocator, CoordinationError};
-use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
-use crate::ports::link_store::FenceStore;
-use crate::ports::spawn::Spawn;
-use direct::{DirectIds, MAX_SHARED, OrderedIds};
-use holder::Holder;
 
 /// Up to this many consecutive IDs come from reserved blocks. More would too often reach the end of a block.
 const MAX_CONSECUTIVE_FROM_BLOCKS: u64 = 1_000;
@@ -77,7 +79,7 @@ pub struct RaftIds {
 /// The IDs of one namespace.
 #[derive(Debug)]
 struct NamespacePool {
-    /// How counters are converted to IDs. The parts of the spec that can change don't affect this.
+    /// How counters are converted to IDs. It has no limit, because the namespace's limit can rise.
     spec: NamespaceSpec,
     source: Source,
     /// For the requests that are too large for `source`.
@@ -89,13 +91,13 @@ struct NamespacePool {
 /// Where a draw gets its IDs.
 #[derive(Debug)]
 enum Source {
-    Blocks(Arc<Supply>),
+    Blocks(Arc<Supply>, Arc<Stock>),
     Ordered(OrderedIds),
 }
 
 impl RaftIds {
     /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
-    /// exist, and the lane must have been checked ([`crate::service::fence`]). Without `fence`, there are no link keys.
+    /// exist, and the lane must have been checked (`stint_service::fence`). Without `fence`, there are no link keys.
     pub fn start(
         allocator: Arc<dyn Allocator>,
         fence: Option<Arc<dyn FenceStore>>,
@@ -115,7 +117,7 @@ impl RaftIds {
             spawn,
             breaker: Breaker::default(),
         });
-        let links = context.fence.is_some().then(|| start_supply(NamespaceName::links(), links_spec(), &context));
+        let links = context.fence.is_some().then(|| start_supply(NamespaceName::links(), None, &context));
         Self { context, links, others: RwLock::default() }
     }
 
@@ -140,19 +142,18 @@ impl RaftIds {
         if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
         }
-        let status = self.context.ask(self.context.allocator.status()).await?;
-        let Some(known) = status.namespaces.into_iter().find(|known| known.name == *namespace) else {
-            return Err(IdError::Refused(Refusal::UnknownNamespace(namespace.clone())));
-        };
+        let report = self.context.ask(self.context.allocator.namespace(namespace)).await?;
+        let known = report.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(namespace.clone())))?.status;
         let mut others = self.others.write();
-        let pool = others.entry(known.name).or_insert_with(|| {
+        let pool = others.entry(namespace.clone()).or_insert_with(|| {
             let source = if known.ordered {
                 Source::Ordered(OrderedIds::start(namespace.clone(), &self.context))
             } else {
-                Source::Blocks(start_supply(namespace.clone(), known.spec, &self.context))
+                let stock = Arc::new(Stock::new(known.clone()));
+                Source::Blocks(start_supply(namespace.clone(), Some(Arc::clone(&stock)), &self.context), stock)
             };
             Arc::new(NamespacePool {
-                spec: known.spec,
+                spec: NamespaceSpec { limit: u64::MAX, ..known.spec },
                 source,
                 direct: DirectIds::new(namespace.clone(), &self.context),
                 issued: OnceLock::new(),
@@ -199,18 +200,32 @@ impl NamespacePool {
     /// The reserved IDs. An ordered namespace has none.
     const fn supply(&self) -> Option<&Arc<Supply>> {
         match &self.source {
-            Source::Blocks(supply) => Some(supply),
+            Source::Blocks(supply, _) => Some(supply),
             Source::Ordered(_) => None,
         }
     }
 
     async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
         let ranges = match &self.source {
-            Source::Blocks(supply) => supply.draw_exactly(count).await?,
+            Source::Blocks(supply, stock) if count > 1 && !stock.blocks_can_serve(count) => {
+                Box::pin(self.draw_large(supply, stock, count)).await?
+            }
+            Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
             Source::Ordered(ordered) if count <= MAX_SHARED => vec![ordered.take(count).await?],
             Source::Ordered(_) => vec![self.direct.take(count).await?],
         };
         Ok(IdRun::join_all(ranges.into_iter().map(|range| self.run(range))))
+    }
+
+    /// Draws more IDs than blocks seem able to serve. The allocators then give all of them at once, or none.
+    async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
+        if count > supply.remaining() {
+            stock.refresh(&*self.direct.context.allocator).await;
+            if !stock.blocks_can_serve(count) {
+                return Ok(vec![self.direct.take(count).await?]);
+            }
+        }
+        supply.draw_exactly(count).await
     }
 
     async fn draw_consecutive(&self, count: u64) -> Result<IdRun, IdError> {
@@ -236,8 +251,8 @@ impl NamespacePool {
     }
 }
 
-fn start_supply(namespace: NamespaceName, spec: NamespaceSpec, context: &Arc<Context>) -> Arc<Supply> {
-    let holder = Holder::new(namespace.clone(), spec.max_block.min(MAX_IDS_AT_ONCE), Arc::clone(context));
+fn start_supply(namespace: NamespaceName, stock: Option<Arc<Stock>>, context: &Arc<Context>) -> Arc<Supply> {
+    let holder = Holder::new(namespace.clone(), stock, Arc::clone(context));
     let options = context.options.blocks(&namespace);
     Supply::start(
         namespace,
@@ -249,6 +264,12 @@ fn start_supply(namespace: NamespaceName, spec: NamespaceSpec, context: &Arc<Con
         Arc::clone(&context.clock),
         &*context.spawn,
     )
+}
+
+impl IdReadiness for RaftIds {
+    fn readiness(&self) -> Result<(), String> {
+        Self::readiness(self)
+    }
 }
 
 #[async_trait]
@@ -316,11 +337,15 @@ impl NamespaceSource for RaftIds {
     ) -> Result<NamespaceSpec, IdError> {
         let command = Command::UpdateNamespace { name: name.clone(), quota, max_block };
         let (spec, _) = self.context.submit_namespace(command).await?;
+        self.reopen(name);
+        Ok(spec)
+    }
+
+    fn reopen(&self, name: &NamespaceName) {
         if let Some(pool) = self.others.read().get(name)
             && let Some(supply) = pool.supply()
         {
             supply.reopen();
         }
-        Ok(spec)
     }
 }

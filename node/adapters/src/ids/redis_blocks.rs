@@ -14,13 +14,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use redis::{ErrorKind, RedisError, Script, ServerErrorKind};
 use stint_idgen::{IdRange, Lane};
+use stint_model::ports::block_store::{BlockStore, REDIS_SOURCE};
+use stint_process::metrics::IdMetrics;
+pub use timeline::RedisTimeline;
 
 use super::supply::{BlockSource, Ended, NoBlock};
-use crate::metrics::IdMetrics;
-use crate::ports::block_store::{BlockStore, REDIS_SOURCE};
 use crate::redis_server::RedisServer;
-
-pub use timeline::RedisTimeline;
 
 /// How many blocks in a row the database may refuse before there is a pause. A refusal happens when another node has
 /// recorded a higher block first, or when Redis has lost its count.
@@ -58,6 +57,10 @@ impl RedisBlocks {
         Self { server, store, counter, correct_counter: Script::new(CORRECT_COUNTER), metrics, mark: None }
     }
 
+    async fn key(&self) -> Result<Vec<u8>, NoBlock> {
+        Ok(self.server.key_space().await.map_err(redis_failed)?.key(self.counter.as_str()))
+    }
+
     /// Reads the lane's mark. Claims the lane if no source has claimed it.
     async fn read_mark(&mut self) -> Result<u64, NoBlock> {
         let known = self.store.claim_lane(Lane::Redis, REDIS_SOURCE).await?;
@@ -73,7 +76,7 @@ impl RedisBlocks {
     async fn count(&self, want: u64) -> Result<Option<IdRange>, NoBlock> {
         let mut connection = self.server.connection().await.map_err(redis_failed)?;
         let answer: Result<i64, RedisError> =
-            redis::cmd("INCRBY").arg(&self.counter).arg(want).query_async(&mut connection).await;
+            redis::cmd("INCRBY").arg(self.key().await?).arg(want).query_async(&mut connection).await;
         match answer {
             Ok(end) => {
                 let end = u64::try_from(end).ok().filter(|end| *end <= Lane::CAPACITY);
@@ -90,7 +93,7 @@ impl RedisBlocks {
     /// Raises the counter in Redis to the mark if it is behind. Returns whether it was changed.
     async fn correct_counter(&self, mark: u64) -> Result<bool, NoBlock> {
         let mut connection = self.server.connection().await.map_err(redis_failed)?;
-        let mut script = self.correct_counter.key(&self.counter);
+        let mut script = self.correct_counter.key(self.key().await?);
         script.arg(mark.to_string()).arg(Lane::CAPACITY.to_string());
         match script.invoke_async::<i64>(&mut connection).await {
             Ok(changed) => Ok(changed != 0),

@@ -16,23 +16,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+pub use generator::{CrateGenerators, Generator, GeneratorFactory, RolledBack};
+use maker::{Maker, NotMade};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, Refusal};
 use stint_idgen::snowflake::MAX_PER_MS;
 use stint_idgen::{Key, WorkerWindow};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::id_source::{IdError, KeySource, SnowflakeError, SnowflakeSource};
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::SnowflakeMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::breaker::Breaker;
-use crate::metrics::SnowflakeMetrics;
-use crate::ports::clock::Clock;
-use crate::ports::coordination::Allocator;
-use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource, SnowflakeError, SnowflakeSource};
-use crate::ports::spawn::Spawn;
-use maker::{Maker, NotMade};
-
-pub use generator::{CrateGenerators, Generator, GeneratorFactory, RolledBack};
 
 /// If the clock is behind the last ID by at most this much, a draw waits until it has caught up. NTP's corrections are
 /// smaller. After a larger jump, an immediate error is better than a queue of requests.

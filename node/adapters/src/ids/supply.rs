@@ -6,6 +6,7 @@
 mod leftovers;
 mod refill;
 mod timeline_watch;
+mod waiting;
 
 use std::fmt::Debug;
 use std::pin::pin;
@@ -14,22 +15,22 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{NamespaceName, Refusal};
-use stint_idgen::{BlockUse, IdRange, Pool};
-use tokio::sync::{Notify, watch};
-use tokio::time::timeout;
-
-use super::breaker::Breaker;
-use crate::metrics::IdMetrics;
-use crate::ports::clock::Clock;
-use crate::ports::coordination::CoordinationError;
-use crate::ports::id_source::IdError;
-use crate::ports::link_store::StoreError;
-use crate::ports::spawn::Spawn;
 use leftovers::Leftovers;
 use refill::Refill;
-
+use stint_idgen::allocator::{NamespaceName, Refusal};
+use stint_idgen::{BlockUse, IdRange, Pool};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::id_source::IdError;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::IdMetrics;
 pub(super) use timeline_watch::TimelineWatch;
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+use waiting::WaitingDraws;
+
+use super::breaker::Breaker;
 
 /// How large blocks are, and how long to wait for them.
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +54,13 @@ pub(super) trait BlockSource: Send + Debug + 'static {
     /// after [`NoBlock::Ended`].
     async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock>;
 
-    /// The largest block that the source grants, however many IDs are requested.
-    fn max_block(&self) -> u64 {
+    /// Whether the source has no more IDs, after it has answered a request for `wanted` IDs with this block.
+    fn is_last(&self, block: IdRange, wanted: u64) -> bool {
+        block.len() < wanted
+    }
+
+    /// The largest block to request while no draw waits for more.
+    async fn max_advance(&mut self) -> u64 {
         u64::MAX
     }
 
@@ -104,8 +110,8 @@ pub(super) struct Supply {
     refill: Notify,
     /// Whether the refill task was already woken.
     asked: AtomicBool,
-    /// The largest draw that is waiting. The next block has at least this many IDs.
-    wanted: AtomicU64,
+    /// The next block has at least what these lack.
+    waiting: WaitingDraws,
     /// Counts blocks. Wakes callers that wait for one.
     arrivals: watch::Sender<Arrivals>,
     /// Ends the refill task's pause after a refusal, because the source may have IDs again.
@@ -128,9 +134,9 @@ struct Arrivals {
 }
 
 impl Ended {
-    /// Whether a later request can succeed, because quotas can be raised.
+    /// Whether a later request can succeed, because an operator can raise a quota or a limit, and end a pause.
     const fn is_temporary(&self) -> bool {
-        matches!(self, Self::Refused(Refusal::QuotaReached { .. } | Refusal::Exhausted(_)))
+        matches!(self, Self::Refused(Refusal::QuotaReached { .. } | Refusal::Exhausted(_) | Refusal::Paused(_)))
     }
 }
 
@@ -165,7 +171,7 @@ impl Supply {
             metrics,
             refill: Notify::new(),
             asked: AtomicBool::new(true),
-            wanted: AtomicU64::new(0),
+            waiting: WaitingDraws::default(),
             arrivals: watch::Sender::default(),
             reopened: Notify::new(),
             is_source_empty: AtomicBool::new(false),
@@ -186,7 +192,7 @@ impl Supply {
     }
 
     /// How many IDs can be drawn without the source.
-    fn remaining(&self) -> u64 {
+    pub(super) fn remaining(&self) -> u64 {
         self.pool.remaining() + self.leftovers.len()
     }
 
@@ -220,10 +226,9 @@ impl Supply {
             return Ok(drawn);
         }
         self.metrics.stalls.increment(1);
-        self.wanted.fetch_max(wanted, Ordering::Relaxed);
         let patience = self.options.patience;
         let may_wait = self.breaker.admits(patience);
-        let mut waiting = pin!(self.wait(draw));
+        let mut waiting = pin!(self.wait(wanted, draw));
         loop {
             let held_back = self.held_back.load(Ordering::Relaxed);
             if let Ok(drawn) = timeout(if may_wait { patience } else { Duration::ZERO }, &mut waiting).await {
@@ -259,11 +264,12 @@ impl Supply {
         self.breaker.reset();
     }
 
-    async fn wait<T>(&self, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
+    async fn wait<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
         let mut arrivals = self.arrivals.subscribe();
+        let mut waiting = self.waiting.add(wanted);
         loop {
             let ended = arrivals.borrow_and_update().ended.clone();
-            if let Some(drawn) = draw(&self.pool) {
+            if let Some(drawn) = waiting.attempt(|| draw(&self.pool)) {
                 return Ok(drawn);
             }
             if let Some(ended) = ended {

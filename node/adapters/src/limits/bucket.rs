@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::domain::rate::Rate;
-use crate::ports::rate_limiter::Taken;
+use stint_model::domain::rate::Rate;
+use stint_model::ports::rate_limiter::Taken;
 
 /// An allowance, ready to be counted.
 #[derive(Clone, Copy, Debug)]

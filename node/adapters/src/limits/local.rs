@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use quick_cache::sync::Cache;
+use stint_model::domain::rate::{Client, Rate};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 
 use super::bucket::{Bucket, Mode};
-use crate::domain::rate::{Client, Rate};
-use crate::ports::clock::Clock;
-use crate::ports::rate_limiter::{RateLimiter, Taken};
 
 /// How many clients are remembered, at about 100 bytes each. Beyond that, the least active ones are forgotten, and have
 /// their whole allowance again.

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use redis::{RedisError, Script};
+use stint_model::domain::rate::{Client, Policy, Rate};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::rate_limiter::{RateLimiter, Taken};
 use tokio::time::timeout;
 
 use super::LocalLimiter;
 use super::bucket::Mode;
-use crate::domain::rate::{Client, Policy, Rate};
-use crate::ports::error_chain::Chain;
-use crate::ports::rate_limiter::{RateLimiter, Taken};
 use crate::redis_server::RedisServer;
 
 /// The same calculation as in `bucket`, in microseconds. `KEYS`: the client. `ARGV`: the time until one action is back,
@@ -94,9 +94,13 @@ impl SharedLimiter {
 
     async fn ask(&self, client: Client, wanted: u32, mode: Mode) -> Result<Taken, RedisError> {
         let (mut connection, generation) = self.server.connection_with_generation().await?;
-        let mut call = self.script.key(format!("{}{client}", self.prefix));
-        call.arg(self.interval_us).arg(self.count).arg(wanted).arg(i32::from(mode == Mode::Owe));
-        let asked = timeout(self.server.timeouts().redirect, call.invoke_async(&mut connection)).await;
+        let asking = async {
+            let key = self.server.key_space().await?.key(format!("{}{client}", self.prefix));
+            let mut call = self.script.key(key);
+            call.arg(self.interval_us).arg(self.count).arg(wanted).arg(i32::from(mode == Mode::Owe));
+            call.invoke_async(&mut connection).await
+        };
+        let asked = timeout(self.server.timeouts().redirect, asking).await;
         let late = || Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into());
         let answer: Result<(u32, u32, u64), RedisError> = asked.unwrap_or_else(|_| late());
         let (granted, left, next_us) = answer.inspect_err(|error| self.server.report_failure_of(generation, error))?;

@@ -17,13 +17,12 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::de::DeserializeOwned;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::identity_provider::ProviderError;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::{Host, Url};
-
-use crate::ports::error_chain::Chain;
-use crate::ports::identity_provider::ProviderError;
 
 /// The time limit of one request. Two of them fit into the default of `http.request_timeout`.
 pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(4);

@@ -11,11 +11,11 @@ use futures_util::future::{BoxFuture, Shared};
 use openidconnect::core::CoreJsonWebKeySet;
 use parking_lot::Mutex;
 use serde::Deserialize;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::identity_provider::ProviderError;
 use url::Url;
 
 use super::client::{ANSWERED_WITHIN, ProviderClient};
-use crate::ports::clock::Clock;
-use crate::ports::identity_provider::ProviderError;
 
 /// How long the answers are used. After this time, a key that the provider has withdrawn is no longer trusted.
 const KEPT_FOR: Duration = Duration::from_mins(10);

@@ -13,9 +13,8 @@ use redis::{
     AsyncConnectionConfig, Client, ConnectionAddr, ErrorKind, IntoConnectionInfo, RedisConnectionInfo, RedisError,
     TlsCertificates, Value,
 };
+use stint_process::config::RedisUrl;
 use tokio::time::timeout;
-
-use crate::config::RedisUrl;
 
 /// How long one Sentinel may take to answer before the next one is asked.
 const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);

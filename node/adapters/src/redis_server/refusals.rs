@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::RedisError;
+use stint_model::ports::error_chain::Chain;
 use tokio::time::Instant;
-
-use crate::ports::error_chain::Chain;
 
 /// How long a background task waits before it repeats a refused command. Some services charge for each command.
 pub(crate) const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(10);

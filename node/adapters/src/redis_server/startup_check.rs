@@ -2,9 +2,9 @@
 //! Stint needs.
 
 use redis::{ErrorKind, RedisError};
+use stint_model::ports::error_chain::Chain;
 
 use super::RedisServer;
-use crate::ports::error_chain::Chain;
 
 /// The result of the first check.
 #[derive(Clone, Debug)]

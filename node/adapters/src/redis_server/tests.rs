@@ -1,8 +1,9 @@
 //! Connections to real Redis servers: passwords, TLS, Sentinels, and servers that stop, hang and recover.
 
-use super::real::Redis;
+use stint_process::lifecycle::Tasks;
+use stint_testbed::redis::Redis;
+
 use super::*;
-use crate::lifecycle::Tasks;
 
 /// Longer than anything here takes on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);

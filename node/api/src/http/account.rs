@@ -11,9 +11,8 @@ use std::task::{Context, Poll, ready};
 use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
-
-use crate::domain::access::OwnerId;
-use crate::shares::{Busy, Party, Share, Shares};
+use stint_model::domain::access::OwnerId;
+use stint_process::shares::{Busy, Party, Share, Shares};
 
 /// A body of this weight is free. That is about 4 KiB of JSON.
 const FREE_WEIGHT: usize = 16 << 10;
@@ -59,12 +58,12 @@ pub(super) fn identify(owner: OwnerId) {
 }
 
 /// The sender of the current request. Only its handler can call this.
-pub(super) fn party() -> Party {
+pub fn party() -> Party {
     ACCOUNT.with(|account| account.party.get())
 }
 
 /// Charges the sender for the body of the current request, which now has this [`weight`].
-pub(super) fn charge_body(memory: &Shares, weight: usize) -> Result<(), Busy> {
+pub fn charge_body(memory: &Shares, weight: usize) -> Result<(), Busy> {
     if weight <= FREE_WEIGHT {
         return Ok(());
     }
@@ -123,9 +122,9 @@ impl HttpBody for Pieces {
 #[cfg(test)]
 mod tests {
     use http_body_util::BodyExt as _;
+    use stint_process::shares::Sizes;
 
     use super::*;
-    use crate::shares::Sizes;
 
     const OWNER: Party = Party::Owner(OwnerId::ADMIN);
 

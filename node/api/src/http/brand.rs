@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
-
-use crate::domain::color::DarkColor;
-use crate::domain::short_domain::{Logo, ShortDomain};
+use stint_model::domain::color::DarkColor;
+use stint_model::domain::short_domain::{Logo, ShortDomain};
 
 const CSS: &str = "text/css; charset=utf-8";
 
-/// The files in `node/static`: their names, media types and contents.
+/// The files in `node/api/static`: their names, media types and contents.
 const FILES: [(&str, &str, &str); 3] = [
     ("icon.svg", "image/svg+xml", include_str!("../../static/icon.svg")),
     ("stint.css", CSS, include_str!("../../static/stint.css")),
@@ -25,7 +24,7 @@ pub struct Brand {
     /// A hash of all files. Pages add it to the addresses of files, so that browsers can keep them.
     pub version: String,
     /// The site's colour, if it has one that suits QR codes.
-    pub(super) color: Option<DarkColor>,
+    pub color: Option<DarkColor>,
     files: Vec<StaticFile>,
 }
 
@@ -73,7 +72,7 @@ impl Brand {
     }
 
     /// Whether there is a file with this name.
-    pub(super) fn has_file(&self, name: &str) -> bool {
+    pub fn has_file(&self, name: &str) -> bool {
         self.file(name).is_some()
     }
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use stint_process::shares::{Busy, Shares, Sizes};
+
 use super::account;
-use crate::shares::{Busy, Shares, Sizes};
 
 const MIB: u32 = 1 << 20;
 /// How long an answer waits for its turn to be computed.
@@ -15,9 +16,9 @@ const MIN_BYTES_PER_SECOND: u128 = 1024;
 #[derive(Debug)]
 pub struct Capacity {
     /// Bytes for large bodies and large answers.
-    pub(super) memory: Shares,
+    pub memory: Shares,
     /// Bulk requests, and downloads of a whole list.
-    pub(super) bulk_requests: Shares,
+    pub bulk_requests: Shares,
     /// Bytes for the rows of bulk requests, until their links are stored.
     pub(super) bulk_rows: Shares,
     /// Responses that stay open. Each keeps one of the node's connections.
@@ -40,10 +41,7 @@ impl Capacity {
     }
 
     /// The same for reading an uploaded file.
-    pub(super) async fn read_file<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Busy> {
+    pub async fn read_file<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Busy> {
         self.reading.compute(account::party(), PATIENCE, work).await
     }
 }

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use stint_idgen::{CodeKey, Key};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::link_search::ClickPosition;
+use stint_model::ports::link_store::ListPosition;
 
 use super::sealer::Sealer;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::entropy::Entropy;
-use crate::ports::link_search::ClickPosition;
-use crate::ports::link_store::ListPosition;
 
 /// Encrypts and decrypts cursors. Each kind of list has its own key, so a cursor isn't accepted for the other one.
 #[derive(Debug)]
@@ -28,23 +28,23 @@ impl Cursors {
     }
 
     /// The cursor for a position in a list.
-    pub(super) fn seal(&self, position: ListPosition) -> String {
+    pub fn seal(&self, position: ListPosition) -> String {
         seal(&self.by_time, [position.created_at.get(), position.key.get()])
     }
 
     /// The position in a cursor; `None` if the cursor was changed or comes from another deployment or kind of list.
-    pub(super) fn open(&self, cursor: &str) -> Option<ListPosition> {
+    pub fn open(&self, cursor: &str) -> Option<ListPosition> {
         let [created_at, key] = open(&self.by_time, cursor)?;
         Some(ListPosition { created_at: UnixMs::new(created_at).ok()?, key: Key::new(key)? })
     }
 
     /// The cursor for a position in a list by clicks.
-    pub(super) fn seal_clicks(&self, position: ClickPosition) -> String {
+    pub fn seal_clicks(&self, position: ClickPosition) -> String {
         seal(&self.by_clicks, [position.clicks, position.key.get()])
     }
 
     /// The position in a cursor of a list by clicks.
-    pub(super) fn open_clicks(&self, cursor: &str) -> Option<ClickPosition> {
+    pub fn open_clicks(&self, cursor: &str) -> Option<ClickPosition> {
         let [clicks, key] = open(&self.by_clicks, cursor)?;
         Some(ClickPosition { clicks, key: Key::new(key)? })
     }
@@ -62,8 +62,9 @@ fn open(sealer: &Sealer, cursor: &str) -> Option<[i64; 2]> {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::ports::entropy::OsEntropy;
+
     use super::*;
-    use crate::ports::entropy::OsEntropy;
 
     fn cursors(key: u8) -> Cursors {
         Cursors::new(&CodeKey::from_bytes([key; 16]), Arc::new(OsEntropy))

@@ -13,11 +13,10 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::limits::add_excess_headers;
-
 pub use crate::problem::{Problem, ProblemKind};
 
 /// The media type of problems.
-pub const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
+pub(crate) const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
 
 /// How the API of another shortener writes a problem. Its handler adds this to the response. If it returns `None`, the
 /// problem keeps Stint's own words.

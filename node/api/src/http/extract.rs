@@ -13,9 +13,17 @@ use axum::http::{HeaderMap, HeaderName, header};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::access::{ApiKeyHash, Caller, Scope};
+use stint_model::domain::identity::{Credential, Identity};
+use stint_model::domain::permit::{Permit, Right};
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::create::Author;
+use stint_service::creator::{Creator, Interruption};
+use stint_service::keys::Checked;
+use stint_service::limits::Allowance;
 
-pub(super) use self::body::{
-    JsonBody, content_type, parse_object, read_body, read_json, read_upload, wrong_content_type,
+pub use self::body::{
+    JsonBody, content_type, parse_fields, parse_object, read_body, read_json, read_upload, wrong_content_type,
 };
 pub(super) use self::on_domain::OnDomain;
 use super::account;
@@ -23,33 +31,22 @@ use super::error::{Problem, ProblemKind};
 use super::limits::Sender;
 use super::sessions::{Ticket, is_from_own_page};
 use super::state::{Api, IdApi};
-use crate::domain::access::{ApiKeyHash, Caller, Scope};
-use crate::domain::identity::{Credential, Identity};
-use crate::domain::permit::{Permit, Right};
-use crate::domain::rate::{Client, Policy};
-use crate::domain::timestamp::UnixMs;
-use crate::service::create::Author;
-use crate::service::keys::Checked;
-use crate::service::limits::{Allowance, Excess};
 
 const API_KEY: HeaderName = HeaderName::from_static("x-api-key");
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Parses the name of a namespace in `field` of a request.
-pub(super) fn namespace_name(field: &str, text: String) -> Result<NamespaceName, Problem> {
+pub fn namespace_name(field: &str, text: String) -> Result<NamespaceName, Problem> {
     NamespaceName::try_from(text).map_err(|error| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
 }
 
 /// Parses the text in `field` of a request.
-pub(super) fn parse_field<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T, Problem> {
+pub fn parse_field<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T, Problem> {
     text.parse().map_err(|error: T::Err| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
 }
 
 /// The same for a field that can be missing.
-pub(super) fn parse_optional<T: FromStr<Err: Display>>(
-    field: &str,
-    text: Option<String>,
-) -> Result<Option<T>, Problem> {
+pub fn parse_optional<T: FromStr<Err: Display>>(field: &str, text: Option<String>) -> Result<Option<T>, Problem> {
     text.map(|text| parse_field(field, &text)).transpose()
 }
 
@@ -62,7 +59,7 @@ pub(super) fn page_size(limit: Option<usize>) -> Result<usize, Problem> {
 }
 
 /// Query parameters.
-pub(super) struct Query<T>(pub(super) T);
+pub struct Query<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
     type Rejection = Problem;
@@ -79,7 +76,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
 
 /// The name of a link in a path. A link can also have the name of a fixed route (`…/bulk`): then it is the last
 /// segment. If the name isn't UTF-8, there is no such link. With `?domain=HOST`, it is the code of the link's key.
-pub(super) struct Name(pub(super) String);
+pub struct Name(pub String);
 
 impl FromRequestParts<Arc<Api>> for Name {
     type Rejection = Problem;
@@ -105,7 +102,7 @@ impl Name {
 }
 
 /// A caller with a valid API key. A browser in which somebody has signed in needs no key.
-pub(super) struct Authenticated {
+pub struct Authenticated {
     identity: Arc<Identity>,
     credential: Credential,
 }
@@ -171,9 +168,8 @@ impl<A: AsRef<IdApi> + Send + Sync> OptionalFromRequestParts<Arc<A>> for Authent
 }
 
 /// The error for an API key that doesn't work.
-pub(super) fn unknown_key() -> Problem {
-    let detail = "the API key is unknown, expired or revoked; check it, or ask for a new one";
-    Problem::new(ProblemKind::Unauthorized, detail).guessed()
+pub fn unknown_key() -> Problem {
+    Interruption::KeyEnded.into()
 }
 
 /// Finds the session of the browser that sent the request, and who signed in. Other sites must not change anything on
@@ -211,86 +207,26 @@ fn is_about_one_link(parts: &Parts) -> bool {
 
 /// Who may create links: a caller with the right scope, or anyone if this is allowed. It is known before the body is
 /// read.
-#[derive(Clone)]
-pub(super) struct Creator {
-    /// The owner of the new links.
-    pub(super) author: Author,
-    /// The rate limit that applies, if any, and the client that it counts for.
-    limited: Option<(Policy, Client)>,
-    credential: Option<Credential>,
-}
-
-impl Creator {
-    /// The author with this API key.
-    pub(super) fn with_key(api: &Api, author: Author, key: ApiKeyHash) -> Self {
-        Self::new(api, author, Credential::key(key))
-    }
-
-    fn new(api: &Api, author: Author, credential: Credential) -> Self {
-        let is_limited = api.clients.limits.is_set(Policy::Create) && !author.is_admin();
-        let limited = is_limited.then(|| (Policy::Create, Client::of(&credential)));
-        Self { author, limited, credential: Some(credential) }
-    }
-
-    /// Checks that the API key or the session still works. A long request does this again and again.
-    pub(super) async fn check_again(&self, api: &Api) -> Result<(), Problem> {
-        let Some(credential) = &self.credential else { return Ok(()) };
-        let checked = api.callers.check(credential).await?;
-        if matches!(credential, Credential::Key { .. }) {
-            return checked.map(drop).ok_or_else(unknown_key);
+pub async fn creator(parts: &mut Parts, api: &Arc<Api>) -> Result<Creator, Problem> {
+    let limits = &api.clients.limits;
+    match <Authenticated as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await? {
+        Some(Authenticated { identity, credential }) => {
+            Ok(Creator::new(limits, Author::writing(&Permit::new(identity)?), credential))
         }
-        // Unlike the scopes of a key, a role can change.
-        let needed = if self.author.is_admin() { Scope::Admin } else { Scope::LinksWrite };
-        let ended = || Problem::new(ProblemKind::Unauthorized, "your session has ended, or your role has changed");
-        checked.filter(|checked| checked.identity.caller.scopes.allow(needed)).map(drop).ok_or_else(ended)
-    }
-
-    /// Whether there is a rate limit.
-    pub(super) const fn is_limited(&self) -> bool {
-        self.limited.is_some()
-    }
-
-    /// Takes up to `wanted` links from the client's allowance. `None` if there is no limit.
-    pub(super) async fn take(&self, api: &Api, wanted: u32) -> Option<Allowance> {
-        let (policy, client) = self.limited?;
-        api.clients.limits.take(policy, client, wanted).await
-    }
-
-    /// Takes one link from the client's allowance.
-    pub(super) async fn take_one(&self, api: &Api) -> Result<Option<Allowance>, Excess> {
-        match self.limited {
-            Some((policy, client)) => api.clients.limits.take_one(policy, client).await,
-            None => Ok(None),
+        None if api.settings.anonymous_create => {
+            Ok(Creator::anonymous(limits, parts.extensions.get::<Sender>().map(|sender| sender.0)))
         }
-    }
-}
-
-impl FromRequestParts<Arc<Api>> for Creator {
-    type Rejection = Problem;
-
-    async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
-        match <Authenticated as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await? {
-            Some(Authenticated { identity, credential }) => {
-                Ok(Self::new(api, Author::writing(&Permit::new(identity)?), credential))
-            }
-            None if api.settings.anonymous_create => {
-                let is_limited = api.clients.limits.is_set(Policy::Anonymous);
-                let sender = parts.extensions.get::<Sender>().filter(|_| is_limited);
-                let limited = sender.map(|sender| (Policy::Anonymous, sender.0));
-                Ok(Self { author: Author::ANONYMOUS, limited, credential: None })
-            }
-            None => Err(Problem::new(
-                ProblemKind::Unauthorized,
-                "you need an API key to create links: send Authorization: Bearer KEY, or X-Api-Key: KEY",
-            )),
-        }
+        None => Err(Problem::new(
+            ProblemKind::Unauthorized,
+            "you need an API key to create links: send Authorization: Bearer KEY, or X-Api-Key: KEY",
+        )),
     }
 }
 
 /// Who may create one link. The link is taken from the client's allowance before the body is read.
-pub(super) struct SingleLinkCreator {
+pub struct SingleLinkCreator {
     /// The owner of the new link.
-    pub(super) author: Author,
+    pub author: Author,
     /// What is left of the allowance, if there is a limit.
     pub(super) allowance: Option<Allowance>,
 }
@@ -299,8 +235,8 @@ impl FromRequestParts<Arc<Api>> for SingleLinkCreator {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
-        let creator = Creator::from_request_parts(parts, api).await?;
-        let allowance = creator.take_one(api).await?;
+        let creator = creator(parts, api).await?;
+        let allowance = creator.take_one(&api.clients.limits).await?;
         Ok(Self { author: creator.author, allowance })
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use axum::extract::ConnectInfo;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Uri, header};
+use stint_model::domain::short_domain::ShortDomain;
 
 use super::state::IdApi;
-use crate::domain::short_domain::ShortDomain;
 
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 
@@ -23,7 +23,7 @@ pub(super) fn requested<'a>(api: &IdApi, uri: &'a Uri, headers: &'a HeaderMap, p
 }
 
 /// The further domain that a request was sent to.
-pub(super) fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
+pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
     let known = api.known_domains.as_ref().filter(|known| known.newest().is_some())?;
     let peer = request.extensions().get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
     known.of_request(requested(api, request.uri(), request.headers(), peer))

@@ -9,6 +9,14 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use stint_model::domain::alias::is_reserved;
+use stint_model::domain::rate::Client;
+use stint_model::domain::short_domain::ShortDomain;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::trace::TraceContext;
+use stint_process::metrics;
+use stint_process::shares::Party;
+use stint_process::telemetry::traces::RequestSpan;
 
 use super::account;
 use super::error::{PROBLEM_JSON, Problem, ProblemKind, Wording};
@@ -19,14 +27,6 @@ use super::limits::Sender;
 use super::routes::compat::yourls;
 use super::state::{IdApi, RequestId};
 use super::visitors::{wants_html, wants_json};
-use crate::domain::alias::is_reserved;
-use crate::domain::rate::Client;
-use crate::domain::short_domain::ShortDomain;
-use crate::domain::target_url::TargetUrl;
-use crate::metrics;
-use crate::ports::trace::TraceContext;
-use crate::shares::Party;
-use crate::telemetry::traces::RequestSpan;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The longest request ID that is accepted from a client or proxy.

@@ -9,10 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use ipnet::IpNet;
-
-use crate::domain::rate::{Client, Policy, Rate};
-use crate::metrics::LimitMetrics;
-use crate::service::limits::{Allowance, Excess, RateLimits, whole_seconds};
+use stint_model::domain::rate::{Client, Policy, Rate};
+use stint_process::metrics::LimitMetrics;
+use stint_service::limits::{Allowance, Excess, RateLimits, whole_seconds};
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
@@ -31,7 +30,7 @@ pub struct LimitedClients {
 
 /// The client that sent a request, identified by its address. Handlers get it only if a limit needs it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sender(pub(super) Client);
+pub struct Sender(pub Client);
 
 impl LimitedClients {
     /// Applies these limits. Clients behind `trusted_proxies` are identified by the addresses that the proxies report.
@@ -126,10 +125,11 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use stint_model::ports::clock::ManualClock;
+    use stint_model::ports::rate_limiter::Taken;
+    use stint_process::metrics::Registry;
+
     use super::*;
-    use crate::metrics::Registry;
-    use crate::ports::clock::ManualClock;
-    use crate::ports::rate_limiter::Taken;
 
     fn clients(trusted: &[&str]) -> LimitedClients {
         let limits = RateLimits::new(Vec::new(), Arc::new(ManualClock::default()));

@@ -18,13 +18,12 @@ use super::error::{Problem, ProblemKind};
 use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
-use super::routes::short_domains;
 use super::routes::{
-    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, pools, reports, stats, workers,
+    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, pools, problems, reports,
+    short_domains, static_files, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
-use super::ui;
 
 /// The documented routes of every node.
 fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
@@ -43,6 +42,7 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(cluster::add_member))
         .routes(routes!(cluster::remove_member))
         .routes(routes!(cluster::transfer_leader))
+        .routes(routes!(cluster::reset_time))
         .routes(routes!(health::health))
 }
 
@@ -90,7 +90,7 @@ fn document_under(base: &str) -> String {
 }
 
 /// The public port of a node with links.
-pub fn router(api: Arc<Api>) -> Routes {
+pub fn router(api: Arc<Api>, pages: Router<Arc<Api>>) -> Routes {
     let common = Arc::clone(&api.common);
     let (documented, _) = link_routes().split_for_parts();
     let following = get(follow::follow).post(follow::unlock).fallback(method_not_allowed);
@@ -104,7 +104,7 @@ pub fn router(api: Arc<Api>) -> Routes {
             following.layer(middleware::from_fn_with_state(Arc::clone(&common), refuse_reserved)),
         )
         .merge(compat::routes())
-        .merge(ui::routes().route_layer(middleware::from_fn_with_state(Arc::clone(&api), ui::other_hosts::divert)))
+        .merge(pages)
         .with_state(Arc::clone(&api));
     Routes { links: Some(api), ..complete(routes, common) }
 }
@@ -121,9 +121,9 @@ fn complete(own: Router<Arc<IdApi>>, api: Arc<IdApi>) -> Routes {
     let document = Bytes::from(document_under(api.settings.base_path()));
     let router = own
         .merge(id_routes())
-        .route("/static/{file}", get(ui::static_files::file))
+        .route("/static/{file}", get(static_files::file))
         .route("/openapi.json", get(async move || openapi(document)))
-        .route("/docs/problems/{slug}", get(ui::problems::problem))
+        .route("/docs/problems/{slug}", get(problems::problem))
         .route("/docs", get(docs::moved))
         .route("/docs/", get(docs::file))
         .route("/docs/{*path}", get(docs::file))

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use stint_idgen::CodeKey;
-
-use crate::ports::entropy::Entropy;
+use stint_model::ports::entropy::Entropy;
 
 /// Encrypts and decrypts texts for one purpose.
 pub(super) struct Sealer {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
+use rustix::net::{self, AddressFamily, SocketType};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -71,7 +71,12 @@ pub struct ListenError {
 pub fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
     let take = || {
         let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-        let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
+        #[cfg(not(target_vendor = "apple"))]
+        let socket = net::socket_with(family, SocketType::STREAM, net::SocketFlags::CLOEXEC, None)?;
+        // macOS has no flags for new sockets. Only tests start child processes, which would inherit this one.
+        #[cfg(target_vendor = "apple")]
+        let socket = net::socket(family, SocketType::STREAM, None)?;
+        rustix::io::ioctl_fionbio(&socket, true)?;
         // With this option, another socket can take the port until this one listens. A port that the system chooses
         // doesn't need it yet, and other programs ask for such ports all the time.
         net::sockopt::set_socket_reuseaddr(&socket, address.port() != 0)?;

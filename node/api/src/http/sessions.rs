@@ -8,17 +8,17 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use stint_idgen::CodeKey;
+use stint_model::domain::access::{ApiKeyHash, OwnerId};
+use stint_model::domain::identity::Credential;
+use stint_model::domain::label::Title;
+use stint_model::domain::person::{PersonId, Stamp, Team};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::entropy::Entropy;
 
 use super::sealer::Sealer;
-use crate::domain::access::{ApiKeyHash, OwnerId};
-use crate::domain::identity::Credential;
-use crate::domain::label::Title;
-use crate::domain::person::{PersonId, Stamp, Team};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::entropy::Entropy;
 
 /// The name of the cookie.
-pub(super) const COOKIE: &str = "stint_session";
+pub const COOKIE: &str = "stint_session";
 
 /// Begins and recognises sessions.
 #[derive(Debug)]
@@ -33,9 +33,9 @@ pub struct Sessions {
 
 /// What the cookie of a session says. A node of this deployment wrote it, but the credential may no longer work.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ticket {
+pub struct Ticket {
     /// With what the visitor signed in.
-    pub(super) credential: Credential,
+    pub credential: Credential,
     /// When the session ends.
     pub(super) end: UnixMs,
     /// The secret that all forms of this session contain: a hash of the cookie, which other sites can't know.
@@ -60,7 +60,7 @@ impl Sessions {
     }
 
     /// The cookie's value for a session. Nodes of earlier releases show `name` as the name of the key.
-    pub(super) fn begin(&self, credential: &Credential, name: &str, end: UnixMs) -> String {
+    pub fn begin(&self, credential: &Credential, name: &str, end: UnixMs) -> String {
         let (holder, team) = match credential {
             Credential::Key { hash, team: None } => {
                 return self.of_keys.seal(to_bytes(&(end.get().unsigned_abs(), hash.0, name)));
@@ -72,7 +72,7 @@ impl Sessions {
     }
 
     /// The session to which a request belongs, if any.
-    pub(super) fn find(&self, headers: &HeaderMap, now: UnixMs) -> Option<Ticket> {
+    pub fn find(&self, headers: &HeaderMap, now: UnixMs) -> Option<Ticket> {
         cookies(headers, COOKIE).find_map(|value| {
             let (credential, end) = self.open(value).filter(|(_, end)| now < *end)?;
             Some(Ticket { credential, end, csrf: csrf_of(value) })
@@ -127,8 +127,9 @@ pub(super) fn is_from_own_page(headers: &HeaderMap, public_url: &str) -> Option<
 
 #[cfg(test)]
 mod tests {
+    use stint_model::ports::entropy::OsEntropy;
+
     use super::*;
-    use crate::ports::entropy::OsEntropy;
 
     fn sessions() -> Sessions {
         Sessions::new(&CodeKey::from_bytes([1; 16]), Arc::new(OsEntropy))

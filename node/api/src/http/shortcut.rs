@@ -13,6 +13,9 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use hyper::body::{Body as _, Incoming};
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::alias::is_reserved;
+use stint_model::domain::permit::{Permit, UseIds};
+use stint_model::domain::rate::Client;
 use tower::ServiceExt as _;
 
 use super::account;
@@ -21,9 +24,6 @@ use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route}
 use super::routes::compat::yourls;
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
-use crate::domain::alias::is_reserved;
-use crate::domain::permit::{Permit, UseIds};
-use crate::domain::rate::Client;
 
 /// Everything that a port answers.
 #[derive(Debug)]

@@ -3,16 +3,16 @@
 //!
 //! In many countries, Excel separates cells by semicolons. It then begins a new cell even at a semicolon within a text.
 
-use crate::import::formula::{begins_formula, needs_quote};
+use stint_import::formula::{begins_formula, needs_quote};
 
 /// Puts a quote before what a spreadsheet would take for a formula.
-pub(super) fn safe(cell: &str) -> String {
+pub fn safe(cell: &str) -> String {
     let quote = if needs_quote(cell) { "'" } else { "" };
     format!("{quote}{}", replace_separators(cell, ";'", needs_quote))
 }
 
 /// The same for a URL, which a quote would change. An encoded semicolon leads to the same page.
-pub(super) fn safe_url(url: &str) -> String {
+pub fn safe_url(url: &str) -> String {
     replace_separators(url, "%3B", begins_formula)
 }
 

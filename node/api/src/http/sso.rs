@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use axum::http::{HeaderMap, HeaderValue, header};
 use stint_idgen::CodeKey;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::identity_provider::Attempt;
+use stint_service::sso::SingleSignOn;
 
 use super::sealer::Sealer;
-use crate::ports::entropy::Entropy;
-use crate::ports::identity_provider::Attempt;
-use crate::service::sso::SingleSignOn;
 
 /// Where a sign-in begins.
-pub(super) const START: &str = "/ui/sso";
+pub const START: &str = "/ui/sso";
 /// Where the provider sends the browser back to.
 pub const CALLBACK: &str = "/ui/sso/callback";
 const COOKIE: &str = "stint_sso";
@@ -25,13 +25,13 @@ const MAX_NEXT: usize = 1024;
 /// Single sign-on for browsers.
 #[derive(Debug)]
 pub struct Sso {
-    pub(super) service: SingleSignOn,
-    pub(super) cookies: AttemptCookies,
+    pub service: SingleSignOn,
+    pub cookies: AttemptCookies,
 }
 
 /// Writes and reads the cookies.
 #[derive(Debug)]
-pub(super) struct AttemptCookies(Sealer);
+pub struct AttemptCookies(Sealer);
 
 impl Sso {
     /// Single sign-on for the deployment with this code key.
@@ -42,7 +42,7 @@ impl Sso {
 
 impl AttemptCookies {
     /// The header that makes the browser keep an attempt, and the page to open after it.
-    pub(super) fn keep(&self, site: Site<'_>, attempt: &Attempt, next: &str, now_ms: u64) -> HeaderValue {
+    pub fn keep(&self, site: Site<'_>, attempt: &Attempt, next: &str, now_ms: u64) -> HeaderValue {
         let next = if next.len() > MAX_NEXT { "" } else { next };
         let end = now_ms.saturating_add(LIFETIME.as_secs() * 1000);
         let content = postcard::to_allocvec(&(end, attempt, next)).expect("numbers and text can always be written");
@@ -50,7 +50,7 @@ impl AttemptCookies {
     }
 
     /// The browser's attempt and the page to open, unless it is too old.
-    pub(super) fn find(&self, headers: &HeaderMap, now_ms: u64) -> Option<(Attempt, String)> {
+    pub fn find(&self, headers: &HeaderMap, now_ms: u64) -> Option<(Attempt, String)> {
         let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
         cookies.flat_map(|cookies| cookies.split(';')).find_map(|cookie| {
             let content = self.0.open(cookie.trim().strip_prefix(COOKIE)?.strip_prefix('=')?)?;
@@ -62,15 +62,15 @@ impl AttemptCookies {
 
 /// Where the cookie is valid.
 #[derive(Clone, Copy)]
-pub(super) struct Site<'a> {
+pub struct Site<'a> {
     /// The path of the public URL.
-    pub(super) base: &'a str,
-    pub(super) is_https: bool,
+    pub base: &'a str,
+    pub is_https: bool,
 }
 
 impl Site<'_> {
     /// The header that makes the browser forget its attempt.
-    pub(super) fn forget(self) -> HeaderValue {
+    pub fn forget(self) -> HeaderValue {
         self.cookie("", Duration::ZERO)
     }
 
@@ -84,8 +84,9 @@ impl Site<'_> {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::ports::entropy::OsEntropy;
+
     use super::*;
-    use crate::ports::entropy::OsEntropy;
 
     #[test]
     fn another_node_reads_an_attempt_for_a_quarter_of_an_hour() {

@@ -7,7 +7,40 @@ use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{CONTROLS, utf8_percent_encode};
+use stint_adapters::clicks::{Collector, Countries};
 use stint_idgen::{Key, KeyCodec};
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::entropy::Entropy;
+use stint_process::metrics::{HttpMetrics, LinkMetrics};
+use stint_process::telemetry::traces::Traces;
+use stint_service::allocators::OperateAllocators;
+use stint_service::audit::AuditLog;
+use stint_service::cluster::InspectCluster;
+use stint_service::create::CreateLinks;
+use stint_service::decode_ids::DecodeIds;
+use stint_service::domains::ManageDomains;
+use stint_service::health::Health;
+use stint_service::issue_ids::IssueIds;
+use stint_service::keys::tokens::Tokens;
+use stint_service::keys::{IdentifyCallers, ManageKeys};
+use stint_service::links::ManageLinks;
+use stint_service::lists::ReadLists;
+use stint_service::manage_short_domains::ManageShortDomains;
+use stint_service::namespaces::ManageNamespaces;
+use stint_service::passwords::Passwords;
+use stint_service::people::ManagePeople;
+use stint_service::pools::ManagePools;
+use stint_service::reports::ManageReports;
+use stint_service::resolve::ResolveLinks;
+use stint_service::shared_stats::ShareStats;
+use stint_service::short_domains::{KnownDomains, ShortDomains};
+use stint_service::stats::{LinkStats, RankLinks};
+use stint_service::targets::TargetPolicy;
+use stint_service::workers::LeaseWorkers;
 use tokio_util::sync::CancellationToken;
 
 use super::brand::Brand;
@@ -17,39 +50,7 @@ use super::limits::LimitedClients;
 use super::manual::Manual;
 use super::sessions::Sessions;
 use super::sso::Sso;
-use crate::clicks::{Collector, Countries};
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::TargetUrl;
-use crate::metrics::{HttpMetrics, LinkMetrics};
-use crate::ports::clock::Clock;
 use crate::problem::Failures;
-use crate::service::allocators::OperateAllocators;
-use crate::service::audit::AuditLog;
-use crate::service::cluster::InspectCluster;
-use crate::service::create::CreateLinks;
-use crate::service::decode_ids::DecodeIds;
-use crate::service::domains::ManageDomains;
-use crate::service::health::Health;
-use crate::service::issue_ids::IssueIds;
-use crate::service::keys::tokens::Tokens;
-use crate::service::keys::{IdentifyCallers, ManageKeys};
-use crate::service::links::ManageLinks;
-use crate::service::lists::ReadLists;
-use crate::service::manage_short_domains::ManageShortDomains;
-use crate::service::namespaces::ManageNamespaces;
-use crate::service::passwords::Passwords;
-use crate::service::people::ManagePeople;
-use crate::service::pools::ManagePools;
-use crate::service::reports::ManageReports;
-use crate::service::resolve::ResolveLinks;
-use crate::service::shared_stats::ShareStats;
-use crate::service::short_domains::{KnownDomains, ShortDomains};
-use crate::service::stats::{LinkStats, RankLinks};
-use crate::service::targets::TargetPolicy;
-use crate::service::workers::LeaseWorkers;
-use crate::telemetry::traces::Traces;
 
 /// Stands for a domain that this node couldn't read yet. On any real one, the code could belong to another link.
 const UNKNOWN_DOMAIN: &str = "https://unknown.invalid";
@@ -120,6 +121,7 @@ pub struct Api {
     pub passwords: Passwords,
     /// Finds the countries of visitors, for rules.
     pub countries: Option<Arc<Countries>>,
+    pub entropy: Arc<dyn Entropy>,
     /// Blocked and allowed domains.
     pub domains: Arc<ManageDomains>,
     /// The domains of short URLs.
@@ -276,7 +278,7 @@ impl Api {
     }
 
     /// The short URL of a code in ASCII, for headers and QR codes.
-    pub fn encoded_short_url(&self, domain: Option<DomainId>, code: &str) -> String {
+    pub(crate) fn encoded_short_url(&self, domain: Option<DomainId>, code: &str) -> String {
         let code = utf8_percent_encode(code, CONTROLS);
         let Some(id) = domain else { return format!("{}/{code}", self.settings.public_url) };
         format!("{}/{code}", self.short_domains.by_id(id).as_ref().map_or(UNKNOWN_DOMAIN, |domain| &domain.url))

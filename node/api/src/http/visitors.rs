@@ -4,9 +4,9 @@
 use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderValue, header};
+use stint_adapters::clicks::{Agent, Profile};
 
 use super::state::IdApi;
-use crate::clicks::{Agent, Profile};
 
 /// How many bytes of a referrer a form keeps. The statistics keep fewer.
 const MAX_ORIGIN: usize = 100;

@@ -30,7 +30,7 @@ macro_rules! problems {
             }
 
             /// What a reader should know about the problem.
-            pub const fn explanation(self) -> &'static str {
+            pub(crate) const fn explanation(self) -> &'static str {
                 match self { $(Self::$variant => concat!($($doc,)+),)+ }
             }
         }
@@ -95,6 +95,8 @@ problems! {
     TooManyPools: "too-many-pools", CONFLICT, "There are too many pools";
     /// The namespace has no IDs left. Numbering doesn't start again.
     IdsExhausted: "ids-exhausted", CONFLICT, "No IDs are left";
+    /// The namespace waits for an operator after a restore.
+    NamespacePaused: "namespace-paused", CONFLICT, "The namespace is paused";
     /// Nodes have received as many IDs as the namespace's quota allows. An admin can raise the quota.
     QuotaReached: "quota-reached", CONFLICT, "The namespace's quota is reached";
     /// This change to the allocators' members isn't possible. `detail` says why, and what to do. Nothing was changed.

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::trace::TraceContext;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::{Problem, ProblemKind};
-use crate::ports::error_chain::Chain;
-use crate::ports::trace::TraceContext;
 
 /// How often the number of failed requests is logged.
 const INTERVAL: Duration = Duration::from_secs(10);

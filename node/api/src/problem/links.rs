@@ -1,8 +1,10 @@
 //! Turns the errors about existing links into problems.
 
+use stint_model::domain::history::{Action, Entry};
+use stint_service::creator::Interruption;
+use stint_service::links::{HandOverRefusal, LinkError};
+
 use super::{Problem, ProblemKind};
-use crate::domain::history::{Action, Entry};
-use crate::service::links::{HandOverRefusal, LinkError};
 
 /// How many changes a problem names. The history has the others.
 const NAMED_CHANGES: usize = 3;
@@ -28,6 +30,8 @@ impl From<LinkError> for Problem {
                  again; to disable your own links, use the status 410",
             ),
             LinkError::Stale(since) => stale(&since),
+            LinkError::Contended => Self::new(ProblemKind::LinkChanged, error.to_string()),
+            LinkError::Tags(error) => Self::field(ProblemKind::InvalidField, "tags", error.to_string()),
             LinkError::NotInBin => Self::new(ProblemKind::NotInBin, error.to_string()),
             LinkError::Withheld => Self::new(ProblemKind::Forbidden, error.to_string()),
             LinkError::TargetBlocked => Self::new(ProblemKind::TargetRefused, error.to_string()),
@@ -38,6 +42,17 @@ impl From<LinkError> for Problem {
             LinkError::Refused(error) => error.into(),
             LinkError::Store(error) => error.into(),
             LinkError::Edit(error) => error.into(),
+        }
+    }
+}
+
+impl From<Interruption> for Problem {
+    fn from(cause: Interruption) -> Self {
+        match cause {
+            Interruption::KeyEnded => Self::new(ProblemKind::Unauthorized, cause.to_string()).guessed(),
+            Interruption::SessionEnded => Self::new(ProblemKind::Unauthorized, cause.to_string()),
+            Interruption::EarlierOutage => Self::new(ProblemKind::Unavailable, cause.to_string()),
+            Interruption::Store(error) => error.into(),
         }
     }
 }

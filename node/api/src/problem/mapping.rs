@@ -1,26 +1,26 @@
 //! Turns the errors of the use cases into problems.
 
 use stint_idgen::allocator::{NamespaceSpec, Refusal};
+use stint_model::domain::alias::AliasError;
+use stint_model::domain::identity::ForeignNamespace;
+use stint_model::domain::permit::Denied;
+use stint_model::domain::rate::Policy;
+use stint_model::domain::target_url::TargetUrlError;
+use stint_model::ports::coordination::{CoordinationError, MemberError};
+use stint_model::ports::id_source::IdError;
+use stint_model::ports::link_store::StoreError;
+use stint_process::batch::BatchError;
+use stint_process::shares::Busy;
+use stint_service::create::CreateError;
+use stint_service::decode_ids::DecodeError;
+use stint_service::issue_ids::{IssueError, MAX_COUNT_IN_RANGES};
+use stint_service::keys::tokens::TokenError;
+use stint_service::limits::Excess;
+use stint_service::long_reads::ReadError;
+use stint_service::namespaces::{INT53_LIMIT, NamespaceError};
+use stint_service::targets::TargetRefusal;
 
 use super::{Problem, ProblemKind};
-use crate::batch::BatchError;
-use crate::domain::alias::AliasError;
-use crate::domain::identity::ForeignNamespace;
-use crate::domain::permit::Denied;
-use crate::domain::rate::Policy;
-use crate::domain::target_url::TargetUrlError;
-use crate::ports::coordination::{CoordinationError, MemberError};
-use crate::ports::id_source::IdError;
-use crate::ports::link_store::StoreError;
-use crate::service::create::CreateError;
-use crate::service::decode_ids::DecodeError;
-use crate::service::issue_ids::{IssueError, MAX_COUNT_IN_RANGES};
-use crate::service::keys::tokens::TokenError;
-use crate::service::limits::Excess;
-use crate::service::long_reads::ReadError;
-use crate::service::namespaces::{INT53_LIMIT, NamespaceError};
-use crate::service::targets::TargetRefusal;
-use crate::shares::Busy;
 
 impl From<TargetUrlError> for Problem {
     fn from(error: TargetUrlError) -> Self {
@@ -98,14 +98,13 @@ impl From<IdError> for Problem {
             IdError::Refused(Refusal::QuotaReached { namespace, quota }) => Self::new(
                 ProblemKind::QuotaReached,
                 format!(
-                    "this node has too few IDs, and nodes have received all {quota} IDs in the quota of `{namespace}`; \
-                     raise it with \
+                    "too few of the {quota} IDs in the quota of `{namespace}` are left for this node; raise it with \
                      PATCH /api/v1/namespaces/{namespace}"
                 ),
             ),
             IdError::Refused(Refusal::Exhausted(_)) | IdError::Exhausted => Self::new(
                 ProblemKind::IdsExhausted,
-                "the namespace has too few IDs left; request fewer, or create another one",
+                "the namespace has too few IDs left; request fewer, raise its `max`, or create another one",
             ),
             IdError::Refused(Refusal::BadSpec) => {
                 Self::field(ProblemKind::InvalidField, "start", "use a `start` below the namespace's limit")
@@ -126,6 +125,7 @@ impl From<IdError> for Problem {
                     .caused_by(error)
             }
             IdError::Refused(ref refusal) if let Some(problem) = super::pools::refused(refusal) => problem,
+            IdError::Refused(ref refusal) if let Some(problem) = super::recovery::refused(refusal) => problem,
             IdError::Refused(_) | IdError::LaneTaken => {
                 Self::new(ProblemKind::Internal, "the source of IDs refused to issue any").caused_by(error)
             }
@@ -138,7 +138,11 @@ fn settings(spec: &NamespaceSpec) -> String {
     let NamespaceSpec { start, stride, offset, .. } = spec;
     let quota = spec.quota.map_or_else(|| "no quota".to_owned(), |quota| format!("quota {quota}"));
     let int53 = spec.limit <= INT53_LIMIT;
-    format!("start {start}, stride {stride}, offset {offset}, {quota}, int53 {int53}, max {}", spec.limit - 1)
+    let (max, remainder, max_block) = (spec.limit - 1, spec.remainder(), spec.max_block);
+    format!(
+        "start {start}, stride {stride}, offset {offset}, {quota}, int53 {int53}, max {max}, remainder {remainder}, \
+         max_block {max_block}"
+    )
 }
 
 impl From<CoordinationError> for Problem {
@@ -282,6 +286,7 @@ impl From<CreateError> for Problem {
                 ProblemKind::Forbidden,
                 "an operator has handed the link to another team in the meantime; nothing was changed",
             ),
+            CreateError::DeletedSince => Self::new(ProblemKind::LinkDeleted, error.to_string()),
             CreateError::Stale => super::links::stale(&[]),
             CreateError::Ids(IdError::Exhausted) => Self::new(
                 ProblemKind::Unavailable,

@@ -1,8 +1,9 @@
 //! Turns the errors about people and the API keys of teams into problems.
 
+use stint_service::keys::of_teams::TeamKeyError;
+use stint_service::people::PeopleError;
+
 use super::{Problem, ProblemKind};
-use crate::service::keys::of_teams::TeamKeyError;
-use crate::service::people::PeopleError;
 
 impl From<PeopleError> for Problem {
     fn from(error: PeopleError) -> Self {

@@ -1,12 +1,12 @@
 //! The problems of worker leases and their pools.
 
 use stint_idgen::allocator::Refusal;
+use stint_model::domain::identity::ForeignNamespace;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::pools::PoolError;
+use stint_service::workers::LeaseError;
 
 use super::{Problem, ProblemKind};
-use crate::domain::identity::ForeignNamespace;
-use crate::domain::timestamp::UnixMs;
-use crate::service::pools::PoolError;
-use crate::service::workers::LeaseError;
 
 /// The problem for a refusal of the allocators, if it is about a lease or a pool.
 pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {

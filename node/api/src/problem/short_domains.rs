@@ -1,7 +1,8 @@
 //! Turns the errors about short domains into problems.
 
+use stint_service::short_domains::DomainError;
+
 use super::{Problem, ProblemKind};
-use crate::service::short_domains::DomainError;
 
 impl From<DomainError> for Problem {
     fn from(error: DomainError) -> Self {

@@ -3,8 +3,9 @@
 //! No command reads a counter, and none seems to write one. A program that computes its IDs from such an answer would
 //! repeat those of other programs.
 
+use stint_service::issue_ids::MAX_COUNT_IN_RANGES;
+
 use super::answer::{Answer, VERSION};
-use crate::service::issue_ids::MAX_COUNT_IN_RANGES;
 
 /// The scripts with which django-redis increments, without white space. Stint recognizes them, and runs no Lua.
 const INCREMENT_SCRIPT: &str = "returnredis.call('INCRBY',KEYS[1],ARGV[1])";

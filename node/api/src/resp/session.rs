@@ -4,19 +4,20 @@ use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use stint_model::domain::access::ApiKeyHash;
+use stint_model::domain::identity::Identity;
+use stint_model::domain::rate::Client;
+use stint_process::metrics::RespMetrics;
+use stint_service::issue_ids::IssueIds;
+use stint_service::keys::IdentifyCallers;
+use stint_service::limits::RateLimits;
+
 use super::answer::Answer;
 use super::command::{Command, Form, Increment, OnKeys, is};
 use super::keys::namespace_of;
 use super::request::Request;
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
-use crate::domain::access::ApiKeyHash;
-use crate::domain::identity::Identity;
-use crate::domain::rate::Client;
-use crate::metrics::RespMetrics;
 use crate::problem::{Failures, Problem, ProblemKind};
-use crate::service::issue_ids::IssueIds;
-use crate::service::keys::IdentifyCallers;
-use crate::service::limits::RateLimits;
 
 /// How the names of the libraries begin that read an integer into a JavaScript number.
 const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];

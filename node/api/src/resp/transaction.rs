@@ -7,15 +7,15 @@ use std::collections::HashMap;
 use std::iter;
 
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::identity::Identity;
+use stint_service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::answer::Answer;
 use super::command::{Command, OnKeys};
 use super::keys::namespace_of;
 use super::request::{Request, parse};
-use crate::domain::identity::Identity;
 use crate::problem::{Problem, ProblemKind};
-use crate::service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
 
 /// How many commands a transaction can have, and how many bytes.
 const MAX_COMMANDS: usize = 10_000;

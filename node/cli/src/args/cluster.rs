@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
+use stint_process::config::{ClientEnvironment, Flag, HostPort, Peer, WebUrl};
 
 use super::client::{ClientArgs, Target};
-use crate::config::{ClientEnvironment, Flag, HostPort, Peer, WebUrl};
 
 const EXAMPLES: &str = "\
 These commands connect to a node (--server URL --key KEY), or directly to the allocators (--allocators), which also
@@ -16,7 +16,8 @@ set. The allocators require the secret: STINT_CLUSTER_SECRET, or STINT_CLUSTER_S
 Examples:
   stint cluster status --allocators 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
   stint cluster add 4=allocator-4:7101
-  stint cluster remove 2";
+  stint cluster remove 2
+  stint cluster export allocators.json";
 
 /// `stint cluster …`
 #[derive(Debug, Subcommand)]
@@ -30,6 +31,12 @@ pub enum ClusterCommand {
     Remove(RemoveArgs),
     /// Make another voter the leader
     Transfer(TransferArgs),
+    /// Save the namespaces, the pools and the epoch in a file; this is safe at any time, and one member is enough
+    Export(ExportFileArgs),
+    /// Continue with an export in a new group, above all IDs that the old one may have granted; stop the old one first
+    Import(ExportFileArgs),
+    /// Set the group's time back to the allocators' clocks, after wrong clocks have moved it ahead
+    ResetTime(GroupArgs),
     /// Save the ID of a new group in Kubernetes, unless cluster.id is set; the Helm chart runs this
     Record(RecordArgs),
 }
@@ -78,6 +85,16 @@ pub struct TransferArgs {
     pub group: GroupArgs,
 }
 
+/// `stint cluster export` and `stint cluster import`
+#[derive(Debug, Args)]
+pub struct ExportFileArgs {
+    /// The file with the export, or - for standard output or input
+    pub file: PathBuf,
+    /// How to reach the group.
+    #[command(flatten)]
+    pub group: GroupArgs,
+}
+
 /// `stint cluster record`
 #[derive(Debug, Args)]
 pub struct RecordArgs {
@@ -115,6 +132,8 @@ impl ClusterCommand {
             Self::Remove(args) => &args.group,
             Self::Transfer(args) => &args.group,
             Self::Record(args) => &args.group,
+            Self::Export(args) | Self::Import(args) => &args.group,
+            Self::ResetTime(group) => group,
         }
     }
 }

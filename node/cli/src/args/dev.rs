@@ -1,6 +1,6 @@
 //! Arguments of `stint dev`, the default command.
 
-use crate::config::Flag;
+use stint_process::config::Flag;
 
 const EXAMPLES: &str = "\
 Examples:

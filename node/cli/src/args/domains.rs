@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
+use stint_import::host_in;
 
 use super::client::ClientArgs;
-use crate::import::host_in;
 
 const ADD_EXAMPLES: &str = "\
 Point the host's DNS record to Stint, and give your proxy a certificate for it. Examples:

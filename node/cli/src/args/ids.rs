@@ -6,15 +6,16 @@ use stint_idgen::allocator::NamespaceName;
 use super::client::ClientArgs;
 
 const CREATE_EXAMPLES: &str = "\
-A namespace can't be deleted, and only its quota and its floor can be changed later. Examples:
+A namespace can't be deleted, and its start, its stride and its order can't be changed. Examples:
   stint namespaces create orders
   stint namespaces create invoices --start 1005000001 --ordered
-  stint namespaces create users --stride 8 --offset 1 --int53";
+  stint namespaces create users --stride 8 --remainder 1 --int53";
 
 const SET_EXAMPLES: &str = "\
 Nodes and clients still issue the IDs that they have reserved. Examples:
   stint namespaces set orders --quota 1000000
-  stint namespaces set orders --no-quota --floor 9000001";
+  stint namespaces set orders --no-quota --floor 9000001
+  stint namespaces set tickets --resume --floor 250001";
 
 pub(super) const IDS_EXAMPLES: &str = "\
 Examples:
@@ -31,7 +32,7 @@ pub enum NamespacesCommand {
     List(ListNamespacesArgs),
     /// Show the settings of a namespace, and how its IDs were used
     Show(NamespaceArgs),
-    /// Change the quota of a namespace, or raise its floor
+    /// Change the quota or the block size of a namespace, raise its max or its floor, or end its pause
     #[command(after_help = SET_EXAMPLES)]
     Set(SetNamespaceArgs),
 }
@@ -58,7 +59,10 @@ pub struct CreateNamespaceArgs {
     /// The distance between neighbouring IDs, for clusters that share the namespace [default: 1]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
     pub stride: Option<u64>,
-    /// This cluster's own number, below the stride [default: 0]
+    /// This cluster's own number, below the stride: what remains of each ID when it is divided by the stride
+    #[arg(long, value_name = "N", requires = "stride", conflicts_with = "offset")]
+    pub remainder: Option<u64>,
+    /// What is added to the start; keeps clusters apart only if all have the same start [default: 0]
     #[arg(long, value_name = "N")]
     pub offset: Option<u64>,
     /// How many IDs nodes can receive in total [default: no limit]
@@ -67,6 +71,9 @@ pub struct CreateNamespaceArgs {
     /// The highest ID, such as 2147483647 for an INT column [default: 2^63 - 1]
     #[arg(long, value_name = "ID")]
     pub max: Option<u64>,
+    /// The most IDs that a node reserves at once; a node that stops loses up to two such blocks
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    pub max_block: Option<u64>,
     /// Keep all IDs below 2^53, so that JavaScript can represent them exactly
     #[arg(long)]
     pub int53: bool,
@@ -91,7 +98,7 @@ pub struct ListNamespacesArgs {
 
 /// `stint namespaces set`
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("change").args(["quota", "no_quota", "floor"]).required(true).multiple(true)))]
+#[command(group(ArgGroup::new("change").args(["quota", "no_quota", "floor", "max", "max_block", "resume"]).required(true).multiple(true)))]
 pub struct SetNamespaceArgs {
     /// How many IDs nodes can receive in total, including those that they have already received
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
@@ -102,6 +109,15 @@ pub struct SetNamespaceArgs {
     /// The lowest ID that nodes can receive from now on; this can't be undone, and a lower number changes nothing
     #[arg(long, value_name = "ID")]
     pub floor: Option<u64>,
+    /// End the pause after a restore; first restart the nodes and clients, then name a floor above all issued IDs
+    #[arg(long, requires = "floor")]
+    pub resume: bool,
+    /// The new highest ID; it can only rise
+    #[arg(long, value_name = "ID")]
+    pub max: Option<u64>,
+    /// The most IDs that a node reserves at once
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..))]
+    pub max_block: Option<u64>,
     /// The namespace.
     #[command(flatten)]
     pub namespace: NamespaceArgs,

@@ -6,12 +6,12 @@ use std::str::FromStr;
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
+use stint_import::Format;
+use stint_process::config::Secret;
 
 use super::client::ClientArgs;
 use super::domains::host;
 use super::reading::ReadingArgs;
-use crate::config::Secret;
-use crate::import::Format;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -161,9 +161,12 @@ pub struct ImportArgs {
     /// The file for the progress, to continue an interrupted import [default: FILE.stint-import; none for -]
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Restore exported links with their codes, visit counts, expiry and creation times (other files always keep codes)
+    /// Restore exported links with their codes, clicks, visits, expiry and creation times (other files always keep codes)
     #[arg(long)]
     pub keep_codes: bool,
+    /// Give each exported link to its team, which is created if necessary (needs the scope `admin`)
+    #[arg(long, requires = "keep_codes")]
+    pub keep_teams: bool,
     /// Show what each column becomes, what is dropped and which rows would be refused, and create nothing
     #[arg(long)]
     pub dry_run: bool,

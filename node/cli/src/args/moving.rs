@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::config::Flag;
+use stint_process::config::Flag;
 
 const EXAMPLES: &str = "\
 Example:

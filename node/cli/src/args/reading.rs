@@ -6,8 +6,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
-
-use crate::import::{DateOrder, DecimalMark, Field, Folder};
+use stint_import::{DateOrder, DecimalMark, Field, Folder};
 
 /// How to read what an input leaves open.
 #[derive(Debug, Clone, Args)]

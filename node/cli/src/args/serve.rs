@@ -1,6 +1,6 @@
 //! Arguments of `stint serve`.
 
-use crate::config::Flag;
+use stint_process::config::Flag;
 
 const EXAMPLES: &str = "\
 Examples:

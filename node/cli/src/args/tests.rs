@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use stint_process::config::{ClientEnvironment, Secret};
+
 use super::*;
-use crate::config::{ClientEnvironment, Secret};
 
 fn parse(line: &str) -> Result<Invocation, UsageError> {
     Invocation::parse(line.split_whitespace())
@@ -33,7 +34,7 @@ fn without_a_command_the_flags_are_those_of_dev() {
     }
 }
 
-fn flags(flags: Vec<crate::config::Flag>) -> Vec<(&'static str, &'static str, String)> {
+fn flags(flags: Vec<stint_process::config::Flag>) -> Vec<(&'static str, &'static str, String)> {
     flags.into_iter().map(|flag| (flag.flag, flag.key, flag.value)).collect()
 }
 
@@ -174,7 +175,7 @@ fn an_import_saves_its_progress_next_to_its_input() {
     assert_eq!(import("stint links import -").state_path(), None);
     assert_eq!(import("stint links import - --state s").state_path(), Some("s".into()));
     let plain = import("stint links import -");
-    assert_eq!((plain.input, plain.jobs, plain.format), (StdioPath::Stdio, 4000, crate::import::Format::Auto));
+    assert_eq!((plain.input, plain.jobs, plain.format), (StdioPath::Stdio, 4000, stint_import::Format::Auto));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `stint cluster …`: shows and changes the allocators' group, through a server or by asking the allocators directly.
 
+mod export;
 mod kubernetes;
 mod layout;
 #[cfg(test)]
@@ -7,14 +8,15 @@ mod tests;
 mod view;
 
 use serde_json::Value;
+use stint_model::ports::coordination::{CoordinationError, MemberChange, MemberError};
+use stint_model::ports::id_source;
+use view::Cluster;
 
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::Record;
 use super::{Console, GroupAccess};
-use crate::cli::ClusterCommand;
-use crate::ports::coordination::{CoordinationError, MemberChange, MemberError};
-use view::Cluster;
+use crate::args::ClusterCommand;
 
 pub(super) async fn run(
     command: &ClusterCommand,
@@ -24,6 +26,9 @@ pub(super) async fn run(
     let (change, done) = match command {
         ClusterCommand::Status(args) => return status(args.json, access, console).await,
         ClusterCommand::Record(args) => return kubernetes::record(args, access, console).await,
+        ClusterCommand::Export(args) => return export::export(&args.file, access, console).await,
+        ClusterCommand::Import(args) => return export::import(&args.file, access, console).await,
+        ClusterCommand::ResetTime(_) => return reset_time(access, console).await,
         ClusterCommand::Add(args) => {
             let (node_id, address) = (args.member.node_id, args.member.address.to_string());
             let done = format!("node {node_id} ({address}) is a voter now");
@@ -79,6 +84,31 @@ fn with_hint(error: anyhow::Error, is_unknown: bool) -> anyhow::Error {
     if is_unknown { error.context("the group may have changed, see `stint cluster status`") } else { error }
 }
 
+async fn reset_time(access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
+    #[derive(serde::Deserialize)]
+    struct Reset {
+        set_back_ms: u64,
+    }
+    let set_back_ms = match access {
+        GroupAccess::Allocators(allocators) => id_source::reset_time(&**allocators).await?,
+        GroupAccess::Server(connection) => {
+            let call = Call::repeatable_post("/api/v1/cluster/reset-time", &serde_json::json!({}));
+            connection.client(BRIEF)?.json::<Reset>(&call).await?.set_back_ms
+        }
+    };
+    if set_back_ms == 0 {
+        // A slow answer makes the client repeat the command, so an earlier attempt may have reset the time.
+        console.note("the group's time is not ahead of its clocks now; if it was before, make a new export or backup");
+    } else {
+        console.note(format_args!(
+            "set the group's time back by {}; nodes lease new worker IDs within 30 s, and the old ones stay blocked \
+             until their leases end; make a new export or backup now",
+            layout::span(set_back_ms)
+        ));
+    }
+    Ok(())
+}
+
 async fn status(json: bool, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
     let (cluster, shown) = read_status(access).await?;
     if json { console.print(shown) } else { console.print_lines(layout::lines(&cluster)) }
@@ -88,7 +118,7 @@ async fn status(json: bool, access: &GroupAccess, console: &mut Console<'_>) -> 
 async fn read_status(access: &GroupAccess) -> anyhow::Result<(Cluster, String)> {
     Ok(match access {
         GroupAccess::Allocators(allocators) => {
-            let cluster = Cluster::from(allocators.status().await?);
+            let cluster = Cluster::from(allocators.status_and_condition().await?);
             let shown = serde_json::to_string(&cluster)?;
             (cluster, shown)
         }

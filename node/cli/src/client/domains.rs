@@ -11,10 +11,10 @@ use url::form_urlencoded::byte_serialize;
 
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
-use super::record::Record;
+use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
 use super::{Connection, Console};
-use crate::cli::{DomainArgs, DomainsCommand};
+use crate::args::{DomainArgs, DomainsCommand};
 
 const PATH: &str = "/api/v1/short-domains";
 /// The largest logo that a server accepts, in bytes.

@@ -10,16 +10,26 @@ use super::http::PATIENT;
 use super::links::Pages;
 use super::record::Record;
 use super::{Connection, Console};
-use crate::cli::{ExportArgs, StdioPath};
+use crate::args::{ExportArgs, StdioPath};
 
 pub(super) async fn run(args: &ExportArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let all = [("limit", "1000"), ("password_hashes", "true"), ("owner", "all"), ("deleted", "true")]
-        .map(|(name, value)| (name, value.to_owned()));
+    let all =
+        [("limit", "1000"), ("password_hashes", "true"), ("details", "true"), ("owner", "all"), ("deleted", "true")]
+            .map(|(name, value)| (name, value.to_owned()));
     let parameters = all.into_iter().chain(args.domain.clone().map(|host| ("domain", host))).collect();
     let mut pages = Pages { client: connection.client(PATIENT)?, parameters, cursor: None };
     let mut whose = "";
     // Request the first page before creating the file, so that a wrong key or address changes nothing.
-    let mut links = match pages.next().await {
+    let mut first = pages.next().await;
+    if first
+        .as_ref()
+        .is_err_and(|error| error.status() == Some(400) && error.to_string().contains("unknown field `details`"))
+    {
+        console.note(format_args!("warning: the server is too old to export teams and clicks"));
+        pages.parameters.retain(|(name, _)| *name != "details");
+        first = pages.next().await;
+    }
+    let mut links = match first {
         Err(error) if error.status() == Some(403) => {
             whose = " (only those of the key's owner, because the key lacks the scope `admin`)";
             pages.parameters.retain(|(name, _)| !matches!(*name, "owner" | "deleted"));

@@ -7,7 +7,7 @@ use anyhow::bail;
 
 use super::Console;
 use super::http::{Answer, ApiClient, Call};
-use crate::cli::HealthcheckArgs;
+use crate::args::HealthcheckArgs;
 
 /// The maximum number of characters of the body to print.
 const SHOWN: usize = 500;

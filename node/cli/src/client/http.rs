@@ -22,12 +22,12 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use stint_process::config::Secret;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::error::{ApiProblem, ClientError};
 use super::table::printable;
-use crate::config::Secret;
 
 /// How long to repeat a request while the server restarts.
 pub(super) const PATIENT: Duration = Duration::from_mins(1);

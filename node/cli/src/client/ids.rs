@@ -10,7 +10,7 @@ use serde_json::json;
 use super::error::ClientError;
 use super::http::{Answer, BRIEF, Call, PATIENT};
 use super::{Connection, Console};
-use crate::cli::IdsArgs;
+use crate::args::IdsArgs;
 
 /// The most that a request can get of every namespace, including `snowflake`. A closed pipe wastes no more than this.
 const PER_REQUEST: u64 = 100_000;

@@ -19,22 +19,21 @@ use std::pin::pin;
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, ensure};
+use input::{Input, on_thread};
+use plan::Plan;
+use results::Results;
+use rows::Rows;
+use state::State;
+use stint_import::{Layout, Outcome, Reader, Record, Row, Summary};
+use stint_model::ports::clock::{Clock, SystemClock};
+use stint_model::ports::entropy::{OsEntropy, random_128};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::error::ClientError;
 use super::http::{ApiClient, PATIENT};
 use super::table::printable;
 use super::{Connection, Console};
-use crate::cli::ImportArgs;
-use crate::import::{Layout, Outcome, Reader, Record, Row, Summary};
-use crate::ports::clock::{Clock, SystemClock};
-use crate::ports::entropy::{OsEntropy, random_128};
-
-use input::{Input, on_thread};
-use plan::Plan;
-use results::Results;
-use rows::Rows;
-use state::State;
+use crate::args::ImportArgs;
 
 /// The width of the progress bar, in characters.
 const BAR: usize = 20;

@@ -4,10 +4,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::http::{Answer, BRIEF, Call};
-use super::record::Record;
+use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
 use super::{Connection, Console};
-use crate::cli::KeysCommand;
+use crate::args::KeysCommand;
 
 #[derive(Debug, Deserialize)]
 struct KeyPage {

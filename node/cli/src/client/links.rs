@@ -4,18 +4,18 @@ use anyhow::ensure;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::json;
+use stint_import::host_in;
+use stint_model::ports::entropy::{OsEntropy, random_128};
 use url::Url;
 use url::form_urlencoded::Serializer;
 
 use super::domains::{encode, is_registered};
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
-use super::record::Record;
+use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
 use super::{Connection, Console};
-use crate::cli::{CreateLinkArgs, DeleteLinkArgs, ListLinksArgs, ShowLinkArgs};
-use crate::import::host_in;
-use crate::ports::entropy::{OsEntropy, random_128};
+use crate::args::{CreateLinkArgs, DeleteLinkArgs, ListLinksArgs, ShowLinkArgs};
 
 /// Reads a list of links page by page.
 pub(super) struct Pages {

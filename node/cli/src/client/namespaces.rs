@@ -6,14 +6,15 @@ use serde_json::{Value, json};
 
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
-use super::record::Record;
+use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
 use super::{Connection, Console};
-use crate::cli::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
+use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
 
 const PATH: &str = "/api/v1/namespaces";
 /// The fields of requests that have a flag of the same name.
-const FLAGS: [&str; 8] = ["start", "stride", "offset", "quota", "max", "int53", "ordered", "floor"];
+const FLAGS: [&str; 11] =
+    ["start", "stride", "remainder", "offset", "quota", "max", "max_block", "int53", "ordered", "floor", "resume"];
 
 #[derive(Debug, Deserialize)]
 struct NamespacePage {
@@ -41,20 +42,35 @@ pub(super) async fn run(
 }
 
 async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let CreateNamespaceArgs { start, stride, offset, quota, max, int53, ordered, namespace } = args;
+    let CreateNamespaceArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered, namespace } =
+        args;
     let name = &namespace.name;
-    let request = json!({
+    let request = without_nulls(json!({
         "name": name, "start": start, "stride": stride, "offset": offset, "quota": quota, "max": max, "int53": int53,
-        "ordered": ordered,
-    });
+        "ordered": ordered, "remainder": remainder, "max_block": max_block,
+    }));
     let read = |answer: Answer| Ok((answer.status == StatusCode::CREATED, answer.success()?.json::<Record>()?));
     let (is_new, settings) = client.send(&Call::repeatable_post(PATH, &request), read).await?;
+    if let (Some(2..), None, Some(remainder)) = (stride, remainder, settings.get("remainder")) {
+        console.note(format_args!(
+            "note: the remainder is {remainder}; other clusters issue the same IDs unless `stint namespaces show {name}` gives \
+             another one there"
+        ));
+    }
     if is_new {
         console.note(format_args!("created the namespace `{name}`"));
     } else {
         console.note(format_args!("the namespace `{name}` already exists with these settings"));
     }
     if namespace.json { console.print(settings) } else { Ok(()) }
+}
+
+/// Older servers refuse fields that they don't know, even if these are null.
+fn without_nulls(mut request: Value) -> Value {
+    if let Some(fields) = request.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    request
 }
 
 async fn list(client: &ApiClient) -> Result<Vec<Record>, ClientError> {
@@ -68,7 +84,9 @@ async fn list(client: &ApiClient) -> Result<Vec<Record>, ClientError> {
 }
 
 async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let mut request = json!({ "floor": args.floor });
+    let mut request = without_nulls(json!({
+        "floor": args.floor, "max": args.max, "max_block": args.max_block, "resume": args.resume.then_some(true),
+    }));
     if args.no_quota || args.quota.is_some() {
         request["quota"] = args.quota.into();
     }
@@ -76,9 +94,12 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");
-        } else {
+        } else if !args.resume {
             console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
         }
+    }
+    if namespace.get("paused") == Some(&Value::Bool(true)) {
+        console.note("the namespace stays paused: see \"Resume a namespace\" in docs/backup.md");
     }
     print(&namespace, &args.namespace, console)
 }
@@ -87,14 +108,17 @@ fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) ->
     if args.json {
         return console.print(namespace);
     }
-    let names = namespace.names().map(|name| if name == "limit" { "max" } else { name });
-    console.print_lines(names.map(|name| format!("{name:<8}  {}", text(namespace, name))))
+    let mut names: Vec<&str> = namespace.names().collect();
+    names.sort_by_key(|name| ["remainder", "max_block", "paused"].contains(name));
+    let names = names.into_iter().map(|name| if name == "limit" { "max" } else { name });
+    console.print_lines(names.map(|name| format!("{name:<9} {}", text(namespace, name))))
 }
 
 fn table(namespaces: &[Record]) -> Table {
-    let numbers = ["START", "MAX", "STRIDE", "OFFSET", "QUOTA", "FLOOR", "LEFT"];
-    let [start, max, stride, offset, quota, floor, left] = numbers.map(|name| (name, Align::Right));
-    let columns = [("NAME", Align::Left), ("ORDERED", Align::Left), start, max, stride, offset, quota, floor, left];
+    let numbers = ["START", "MAX", "STRIDE", "OFFSET", "QUOTA", "FLOOR", "LEFT", "REMAINDER"];
+    let [start, max, stride, offset, quota, floor, left, remainder] = numbers.map(|name| (name, Align::Right));
+    let [name, ordered, paused] = ["NAME", "ORDERED", "PAUSED"].map(|name| (name, Align::Left));
+    let columns = [name, ordered, start, max, stride, offset, quota, floor, left, remainder, paused];
     let mut table = Table::new(columns);
     for namespace in namespaces {
         table.row(&columns.map(|(heading, _)| text(namespace, &heading.to_lowercase())));
@@ -123,7 +147,7 @@ pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
                 detail =
                     FLAGS.iter().fold(detail, |text, flag| text.replace(&format!("`{flag}`"), &format!("--{flag}")));
             }
-            detail = format!("--{field}: {detail}");
+            detail = format!("--{}: {detail}", field.replace('_', "-"));
         }
         problem.detail = detail;
     }

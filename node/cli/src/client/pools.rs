@@ -4,10 +4,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::http::{BRIEF, Call};
-use super::record::Record;
+use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
 use super::{Connection, Console};
-use crate::cli::PoolsCommand;
+use crate::args::PoolsCommand;
 
 const PATH: &str = "/api/v1/pools";
 

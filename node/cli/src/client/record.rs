@@ -1,13 +1,17 @@
 //! Shows the fields of a JSON object to people.
 
 use serde_json::Value;
+pub(super) use stint_import::Record;
 
 use super::table::printable;
-pub(super) use crate::import::Record;
 
-impl Record {
+pub(super) trait FieldText {
     /// A field's value as text for people. `-` if it is empty.
-    pub(super) fn text(&self, name: &str) -> String {
+    fn text(&self, name: &str) -> String;
+}
+
+impl FieldText for Record {
+    fn text(&self, name: &str) -> String {
         self.get(name).map(text).filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned())
     }
 }

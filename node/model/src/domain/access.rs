@@ -155,7 +155,7 @@ pub struct Caller {
 
 impl Caller {
     /// A caller with the admin key.
-    pub const BOOTSTRAP: Self = Self { owner: OwnerId::ADMIN, scopes: Scopes::only(Scope::Admin) };
+    pub(crate) const BOOTSTRAP: Self = Self { owner: OwnerId::ADMIN, scopes: Scopes::only(Scope::Admin) };
 
     /// Whether the caller has access to links of `owner`: its own, or all with the scope `admin`.
     pub fn may_touch(self, owner: OwnerId) -> bool {

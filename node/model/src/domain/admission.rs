@@ -79,9 +79,6 @@ impl Admission {
     }
 
     /// The rights of the person with these claims.
-    ///
-    /// # Errors
-    /// [`NotAdmitted`].
     pub fn decide(&self, claims: &Claims) -> Result<Rights, NotAdmitted> {
         let groups = claims.groups(&self.groups_claim);
         if groups.is_none() && self.uses_groups() && claims.is_left_out(&self.groups_claim) {

@@ -12,13 +12,13 @@ use unicode_security::{GeneralSecurityProfile as _, skeleton};
 use super::short_domain::DomainId;
 
 /// The longest alias, in characters.
-pub const MAX_ALIAS_LENGTH: usize = 64;
+pub(crate) const MAX_ALIAS_LENGTH: usize = 64;
 /// The maximum number of parts between slashes. It limits the lookups for a path that is longer than its link's name.
 pub const MAX_SEGMENTS: usize = 4;
 
 /// Words that can't be aliases, in upper or lower case, because Stint's own pages have these paths. Some are for future
 /// pages.
-pub const RESERVED_WORDS: [&str; 12] =
+pub(crate) const RESERVED_WORDS: [&str; 12] =
     ["api", "docs", "health", "rest", "ui", "static", "admin", "login", "logout", "metrics", "livez", "readyz"];
 
 /// Files that browsers and crawlers request by themselves, and one of Stint's own.

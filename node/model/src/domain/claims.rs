@@ -22,7 +22,7 @@ pub struct Claims {
 
 impl Claims {
     /// The mail address, if the provider guarantees that it belongs to the person.
-    pub fn verified_address(&self) -> Option<&str> {
+    pub(crate) fn verified_address(&self) -> Option<&str> {
         self.sources.iter().filter(|source| self.is_verified(source)).find_map(address)
     }
 
@@ -52,7 +52,7 @@ impl Claims {
     }
 
     /// Whether the provider has left out a claim because it is too long. Entra does so above 200 groups.
-    pub fn is_left_out(&self, claim: &str) -> bool {
+    pub(crate) fn is_left_out(&self, claim: &str) -> bool {
         self.sources.iter().any(|source| source.get("_claim_names").is_some_and(|names| names.get(claim).is_some()))
     }
 

@@ -164,9 +164,6 @@ impl Identity {
 
 impl Namespaces {
     /// The namespaces of a key with these scopes. Without `patterns`, it may use all.
-    ///
-    /// # Errors
-    /// [`NamespacesError`]
     pub fn parse(patterns: Option<&[String]>, scopes: Scopes) -> Result<Self, NamespacesError> {
         let Some(patterns) = patterns else { return Ok(Self::default()) };
         if scopes.allow(Scope::Admin) || !scopes.allow(Scope::Ids) {

@@ -16,10 +16,10 @@ use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
 
 /// How many former names a link can get by renaming. Without a limit, this could reserve names beyond any rate limit.
-pub const MAX_FORMER_CODES: usize = 10;
+pub(crate) const MAX_FORMER_CODES: usize = 10;
 /// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
 /// a restored link keeps its generated code as one.
-pub const MAX_RESTORED_CODES: usize = 100;
+pub(crate) const MAX_RESTORED_CODES: usize = 100;
 /// The most clicks with which a restored link can start. No real link has as many, and no total can overflow.
 pub const MAX_RESTORED_CLICKS: u64 = 1_000_000_000_000;
 /// The [`Link::weight`] of a link without its texts. No link weighs less.
@@ -255,40 +255,40 @@ impl LinkContent {
     }
 }
 
+impl LinkContent {
+    /// A value in every field. The tests of the stores and caches use it to show that none gets lost.
+    pub fn example() -> Self {
+        let at = |ms| Some(UnixMs::new(ms).expect("it is valid"));
+        let rule = Rule {
+            url: "https://example.com/de".parse().expect("it is valid"),
+            devices: vec!["ios".to_owned()],
+            languages: vec!["de".to_owned()],
+            countries: vec!["AT".to_owned()],
+            from: at(1),
+            until: at(2),
+        };
+        let options = RedirectOptions {
+            valid_from: at(3),
+            password_hash: Some("x".to_owned()),
+            forward_query: true,
+            forward_path: true,
+            rules: vec![rule],
+        };
+        Self {
+            url: "https://example.com/été?a=1#b".parse().expect("it is valid"),
+            expires_at: Some(UnixMs::MAX),
+            limit: Some(VisitLimit { max: 5, visits: 2 }),
+            title: Some("Summer 🏖️".parse().expect("it is valid")),
+            tags: Tags::parse(&["b", "a"]).expect("it is valid"),
+            disabled: Some(Disabled::new(true, Some("A court order".to_owned())).expect("it is valid")),
+            options: options.into(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    impl LinkContent {
-        /// A value in every field. The tests of the stores and caches use it to show that none gets lost.
-        pub(crate) fn example() -> Self {
-            let at = |ms| Some(UnixMs::new(ms).unwrap());
-            let rule = Rule {
-                url: "https://example.com/de".parse().unwrap(),
-                devices: vec!["ios".to_owned()],
-                languages: vec!["de".to_owned()],
-                countries: vec!["AT".to_owned()],
-                from: at(1),
-                until: at(2),
-            };
-            let options = RedirectOptions {
-                valid_from: at(3),
-                password_hash: Some("x".to_owned()),
-                forward_query: true,
-                forward_path: true,
-                rules: vec![rule],
-            };
-            Self {
-                url: "https://example.com/été?a=1#b".parse().unwrap(),
-                expires_at: Some(UnixMs::MAX),
-                limit: Some(VisitLimit { max: 5, visits: 2 }),
-                title: Some("Summer 🏖️".parse().unwrap()),
-                tags: Tags::parse(&["b", "a"]).unwrap(),
-                disabled: Some(Disabled::new(true, Some("A court order".to_owned())).unwrap()),
-                options: options.into(),
-            }
-        }
-    }
 
     #[test]
     fn the_example_has_a_value_in_every_field() {

@@ -117,9 +117,6 @@ impl<R: Right> Permit<R> {
 
 impl Permit<ReadLinks> {
     /// The owner of these links, if the sender may see them. `None` stands for all owners.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn owner_of(&self, whose: Whose) -> Result<Option<OwnerId>, Denied> {
         match whose {
             Whose::Own if self.caller.may_touch(self.caller.owner) => Ok(Some(self.caller.owner)),
@@ -132,9 +129,6 @@ impl Permit<ReadLinks> {
     }
 
     /// The same with the anonymous owner, if that is meant too.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn owners_of(&self, whose: Whose) -> Result<Vec<Option<OwnerId>>, Denied> {
         let mut owners = vec![self.owner_of(whose)?];
         owners.extend((whose == Whose::OwnAndAnonymous).then_some(Some(OwnerId::ANONYMOUS)));

@@ -7,7 +7,7 @@ use super::access::{OwnerId, Scope, Scopes};
 use super::label::Title;
 
 /// The longest mail address, in bytes, as in SMTP.
-pub const MAX_ADDRESS_LENGTH: usize = 254;
+pub(crate) const MAX_ADDRESS_LENGTH: usize = 254;
 
 /// The number of a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -32,7 +32,7 @@ const INTENT: &str = "intent:";
 /// The parameter of such a URL with a page for visitors who don't have the app.
 const FALLBACK: &str = "S.browser_fallback_url=";
 /// Schemes that run code or read files in the visitor's browser. No setting allows them.
-pub const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
+pub(crate) const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
 
 /// A target URL: at most 65,536 printable ASCII bytes. Clones share the text.
 ///

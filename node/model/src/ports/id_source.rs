@@ -100,15 +100,9 @@ pub trait KeySource: Send + Sync + std::fmt::Debug + 'static {
 #[async_trait]
 pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError>;
 
     /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride, and therefore no such IDs.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
 
     /// Returns one ID if this node has reserved it. Otherwise, it has no effect.
@@ -121,9 +115,6 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
     /// Creates a namespace. The flag tells whether it is new.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn create_namespace(
         &self,
         name: NamespaceName,
@@ -131,9 +122,6 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     ) -> Result<(NamespaceSpec, bool), IdError>;
 
     /// The same for a namespace whose IDs rise in the order of the requests.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn create_ordered_namespace(
         &self,
         name: NamespaceName,
@@ -142,24 +130,21 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
 
     /// Changes the settings of a namespace that can be changed, and returns the new settings. After a quota is raised,
     /// IDs are available at once.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn update_namespace(
         &self,
         name: &NamespaceName,
         quota: Option<u64>,
         max_block: u64,
     ) -> Result<NamespaceSpec, IdError>;
+
+    /// Makes the IDs of a namespace available at once, after its limit was raised or its pause has ended.
+    fn reopen(&self, name: &NamespaceName);
 }
 
 /// Issues Snowflake IDs.
 #[async_trait]
 pub trait SnowflakeSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` IDs in rising order.
-    ///
-    /// # Errors
-    /// [`IdError`].
     async fn draw(&self, count: u64) -> Result<Vec<u64>, IdError>;
 }
 
@@ -205,7 +190,7 @@ pub enum SnowflakeError {
     #[error("all IDs of this millisecond are used, and this node's clock has stopped")]
     ClockStopped,
     /// The lease's window hasn't begun.
-    #[error("the worker lease begins in {wait:?} by this node's clock")]
+    #[error("the worker lease begins in {wait:?} by this node's clock; if this lasts, see `stint cluster status`")]
     TooEarly {
         /// The time until it begins.
         wait: Duration,
@@ -250,6 +235,17 @@ pub async fn submit(allocator: &dyn Allocator, command: Command) -> Result<Reply
     }
 }
 
+/// Sets the allocators' time back to their clocks. Returns by how many milliseconds.
+///
+/// # Errors
+/// As [`submit`].
+pub async fn reset_time(allocator: &dyn Allocator) -> Result<u64, IdError> {
+    match submit(allocator, Command::ResetTime).await? {
+        Reply::TimeReset { by_ms } => Ok(by_ms),
+        reply => unreachable!("unexpected reply to a reset of the time: {reply:?}"),
+    }
+}
+
 impl IdError {
     /// Whether the same request can succeed later.
     pub const fn retryable(&self) -> bool {
@@ -258,6 +254,12 @@ impl IdError {
             Self::Refused(_) | Self::Exhausted | Self::LaneTaken => false,
         }
     }
+}
+
+/// Reports whether this node has reserved IDs.
+pub trait IdReadiness: Send + Sync + std::fmt::Debug + 'static {
+    /// Whether the node can issue IDs without the allocators, and if not, why.
+    fn readiness(&self) -> Result<(), String>;
 }
 
 #[cfg(test)]

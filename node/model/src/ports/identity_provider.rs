@@ -56,9 +56,6 @@ pub trait IdentityProvider: Send + Sync + fmt::Debug + 'static {
     async fn redeem(&self, attempt: &Attempt, code: &str, issuer: Option<&str>) -> Result<Proof, ProviderError>;
 
     /// Adds the claims of the userinfo endpoint, if there is one.
-    ///
-    /// # Errors
-    /// [`ProviderError`].
     async fn complete(&self, proof: Proof) -> Result<Claims, ProviderError>;
 }
 

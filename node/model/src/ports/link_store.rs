@@ -11,7 +11,6 @@ use stint_idgen::{Key, Lane};
 
 pub use self::edit::{Edit, EditRefusal, LinkChange, Rename};
 pub use self::editor::{Editor, Expected, Records};
-
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::link::{Link, LinkContent, Naming};
@@ -293,13 +292,6 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     /// Edits a link, writes its [`Records`] and creates the edit's pointer, in one transaction. Returns the link's new
     /// version.
     async fn edit_as(&self, by: Editor, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError>;
-
-    /// The same for tests in which it doesn't matter who edits.
-    #[cfg(test)]
-    async fn edit(&self, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError> {
-        let owner = self.find(key).await?.map_or(OwnerId::ADMIN, |link| link.owner);
-        self.edit_as(Editor::unknown(owner, UnixMs::from_clock(0)), key, edit).await
-    }
 
     /// Counts visits of links with a limit, in one transaction. Returns one result for each, in the same order.
     async fn count_visits(&self, keys: Vec<Key>) -> Result<Vec<VisitOutcome>, StoreError>;

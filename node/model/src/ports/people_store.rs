@@ -6,10 +6,9 @@ use super::link_store::StoreError;
 use crate::domain::access::{ApiKeyHash, OwnerId};
 use crate::domain::color::DarkColor;
 use crate::domain::label::Title;
+pub use crate::domain::person::Team;
 use crate::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
 use crate::domain::timestamp::UnixMs;
-
-pub use crate::domain::person::Team;
 
 /// A person to store.
 #[derive(Clone, Copy, Debug)]

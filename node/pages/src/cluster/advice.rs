@@ -1,8 +1,9 @@
 //! What the page says about each finding: what is wrong, what to do, what happens otherwise, and where to read more.
 
+use stint_api::http::html::format::{sentence, span};
+use stint_service::cluster::{Finding, Overview};
+
 use super::panels::{headroom, short_name, used_replicas};
-use crate::http::html::format::sentence;
-use crate::service::cluster::{Finding, Overview};
 
 /// A finding in words.
 #[derive(Debug)]
@@ -68,6 +69,12 @@ fn fact(finding: &Finding) -> String {
             return format!("{} behind", subject(names));
         }
         Finding::ReplicasUnused(names) => return format!("{} not in use", subject(names)),
+        Finding::Paused { first, more: 0 } => return format!("the namespace {first} is paused after a restore"),
+        Finding::Paused { first, more } => {
+            return format!("the namespaces {first} and {more} more are paused after a restore");
+        }
+        Finding::TimeAhead(by) => return format!("the allocators’ time is {} ahead of their clocks", span(*by)),
+        Finding::WrongClock(name) => return format!("the clock of {} differs from the others", short_name(name)),
         Finding::RedisDown => "Redis is down",
         Finding::FewWorkerIds(pool) => {
             return format!(
@@ -93,6 +100,9 @@ const fn action(finding: &Finding) -> &'static str {
         Finding::AllocatorsBehind(_) => "Check the disk and the connection.",
         Finding::ReplicasUnused(_) => "Check whether it runs.",
         Finding::ReplicasBehind(_) => "Look for long queries there.",
+        Finding::Paused { .. } => "Find the highest ID in use, and resume above it.",
+        Finding::TimeAhead(_) => "Check the clocks, then reset the time.",
+        Finding::WrongClock(_) => "Correct the clock.",
         Finding::RedisDown => "Start it again.",
         Finding::FewWorkerIds(_) => "Look for services that restart again and again.",
     }
@@ -124,6 +134,9 @@ fn reason(finding: &Finding) -> String {
         Finding::AllocatorsBehind(_) => "Until it has caught up, an allocator can’t stand in for another one.",
         Finding::ReplicasUnused(_) => "Until then, the other servers do its work.",
         Finding::ReplicasBehind(_) => "It can wait until morning.",
+        Finding::Paused { .. } => "Stint doesn’t know which IDs were given out, so it gives out no more.",
+        Finding::TimeAhead(_) => "Until then, new leases give no Snowflake IDs. Other IDs still work.",
+        Finding::WrongClock(_) => "Nobody notices, as long as most clocks are right.",
         Finding::RedisDown => "Until then, the database has more to do.",
         Finding::FewWorkerIds(_) => "When all are blocked, new processes can’t make Snowflake IDs.",
     };
@@ -143,6 +156,9 @@ const fn section(finding: &Finding) -> &'static str {
         Finding::AllocatorsBehind(_) => "stintmemberbehind",
         Finding::ReplicasUnused(_) => "stintreplicaout",
         Finding::ReplicasBehind(_) => "stintreplicalag",
+        Finding::Paused { .. } => "stintnamespacepaused",
+        Finding::TimeAhead(_) => "stinttimeahead",
+        Finding::WrongClock(_) => "stintclockwrong",
         Finding::RedisDown => "stintredisdown",
         Finding::FewWorkerIds(_) => "stintworkeridslow",
     }
@@ -175,10 +191,13 @@ mod tests {
             Finding::AllocatorsBehind(names.clone()),
             Finding::ReplicasUnused(names.clone()),
             Finding::ReplicasBehind(names),
+            Finding::Paused { first: "orders".parse().unwrap(), more: 0 },
+            Finding::TimeAhead(Duration::from_hours(8)),
+            Finding::WrongClock("allocator-3:7101".to_owned()),
             Finding::RedisDown,
             Finding::FewWorkerIds(stint_idgen::allocator::State::default().worker_pools(0).pools.remove(0)),
         ];
-        let runbook = std::fs::read_to_string("../docs/runbook.md").unwrap().to_lowercase();
+        let runbook = std::fs::read_to_string("../../docs/runbook.md").unwrap().to_lowercase();
         for finding in findings {
             let section = Advice::about(&finding).section;
             assert!(runbook.contains(&format!("\n## {section}\n")), "{finding:?}: {section}");

@@ -10,11 +10,10 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html};
-
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::Session;
-use crate::http::manual::Manual;
-use crate::http::state::Api;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::Session;
+use stint_api::http::manual::Manual;
+use stint_api::http::state::Api;
 
 /// A page of the manual.
 #[derive(Clone, Copy)]
@@ -122,7 +121,7 @@ mod tests {
     #[test]
     fn documents_contain_no_styles_that_browsers_would_refuse() {
         for Document { name, .. } in DOCUMENTS {
-            let markdown = std::fs::read_to_string(format!("manual/{name}")).unwrap();
+            let markdown = std::fs::read_to_string(format!("../manual/{name}")).unwrap();
             assert!(!to_html(&markdown, "").contains(" style="), "{name}");
         }
     }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use indexmap::IndexMap;
+use stint_api::http::html::format::{number, rounded, span};
 use stint_idgen::allocator::HolderStatus;
-
-use crate::http::html::format::{number, rounded, span};
-use crate::service::cluster::{Member, MemberState, Overview, Replica, ReservedIds};
+use stint_service::cluster::{Member, MemberState, Overview, Replica, ReservedIds};
 
 /// How many rows a table shows.
 const LISTED: usize = 10;

@@ -6,15 +6,14 @@ use axum::body::Bytes;
 use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest as _, Multipart, Request};
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::{parse_field, parse_optional, read_upload};
+use stint_api::http::html::session::{Session, check_token, parse_fields};
+use stint_api::http::state::Api;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::short_domain::{DomainName, DomainSettings, ShortDomain};
 use url::Url;
 use url::form_urlencoded::byte_serialize;
-
-use crate::domain::access::OwnerId;
-use crate::domain::short_domain::{DomainName, DomainSettings, ShortDomain};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{parse_field, parse_optional, read_upload};
-use crate::http::html::session::{Session, check_token, parse_fields};
-use crate::http::state::Api;
 
 /// Much more than the largest logo, so that somebody who picks a photo gets the form back with advice.
 const MAX_BODY: usize = 3 << 20;

@@ -1,8 +1,8 @@
 //! Finds out whether a field for one URL has several. Browsers replace the line breaks of a pasted list with spaces, or
 //! drop them. A URL can contain spaces and other URLs too, so this is a guess that the visitor can overrule.
 
-use crate::domain::target_url::TargetUrl;
-use crate::http::html::format::without_scheme;
+use stint_api::http::html::format::without_scheme;
+use stint_model::domain::target_url::TargetUrl;
 
 /// After these characters, a URL is a part of the one before it, as in `?next=https://…` or `git+https://…`.
 const EMBEDDING: [char; 5] = ['=', '?', '#', ':', '+'];

@@ -1,12 +1,11 @@
 //! Where an ID comes from, in words.
 
+use stint_api::http::html::format::{day, number, time};
 use stint_idgen::allocator::{GrantFate, GrantRecord};
 use stint_idgen::base62;
-
-use crate::domain::timestamp::UnixMs;
-use crate::http::html::format::{day, number, time};
-use crate::ports::id_source::IdRun;
-use crate::service::decode_ids::{DecodedId, IdState, Trace};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::id_source::IdRun;
+use stint_service::decode_ids::{DecodedId, IdState, Trace};
 
 /// What is known about an ID.
 #[derive(Debug, Default)]

@@ -1,18 +1,18 @@
 //! The forms of the page, and what they do.
 
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::namespace_name;
+use stint_api::http::html::format::number;
+use stint_api::http::state::Api;
 use stint_idgen::base62;
+use stint_model::domain::identity::Identity;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::id_source::IdRun;
+use stint_service::decode_ids::DecodeError;
+use stint_service::namespaces::{NamespaceChange, NamespaceSettings};
 
 use super::origin::Origin;
-use crate::domain::identity::Identity;
-use crate::domain::permit::{Administer, Permit};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::namespace_name;
-use crate::http::html::format::number;
-use crate::http::state::Api;
-use crate::ports::id_source::IdRun;
-use crate::service::decode_ids::DecodeError;
-use crate::service::namespaces::NamespaceSettings;
 
 /// The IDs that a visitor wants to draw.
 #[derive(Debug, Deserialize)]
@@ -139,7 +139,8 @@ impl NewQuota {
     /// Sets the quota.
     pub(super) async fn set(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
-        api.namespaces.set_quota(admin, &namespace, whole_number("quota", &self.quota)?).await?;
+        let change = NamespaceChange { quota: Some(whole_number("quota", &self.quota)?), ..NamespaceChange::default() };
+        api.namespaces.change(admin, &namespace, change).await?;
         Ok(())
     }
 }

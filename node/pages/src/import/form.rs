@@ -11,13 +11,12 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::{content_type, read_upload, wrong_content_type};
+use stint_api::http::html::session::{LARGEST_FORM, Session, check_token, parse_fields};
+use stint_api::http::state::Api;
+use stint_import::{DateOrder, DecimalMark, Domains, Field, Folder, Format, Options};
 use url::form_urlencoded::byte_serialize;
-
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{content_type, read_upload, wrong_content_type};
-use crate::http::html::session::{LARGEST_FORM, Session, check_token, parse_fields};
-use crate::http::state::Api;
-use crate::import::{DateOrder, DecimalMark, Domains, Field, Folder, Format, Options};
 
 /// The largest file or list, in bytes.
 pub(super) const MAX_INPUT: usize = 2 << 20;

@@ -2,13 +2,13 @@
 
 use askama::Template;
 use serde_json::Value;
+use stint_api::http::html::format::{day, number, sentence, without_scheme};
+use stint_api::http::html::layout::Layout;
+use stint_import::{Domains, Field, Record, Remedy, Row, Stop};
+use stint_model::domain::timestamp::UnixMs;
 
 use super::form::Upload;
 use super::reading::{Obstacle, Reading, advice, in_own_words, notes, reason, shown};
-use crate::domain::timestamp::UnixMs;
-use crate::http::html::format::{day, number, sentence, without_scheme};
-use crate::http::html::layout::Layout;
-use crate::import::{Domains, Field, Record, Remedy, Row, Stop};
 
 /// How many links are shown as examples.
 const EXAMPLES: usize = 5;

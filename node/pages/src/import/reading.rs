@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::io::Cursor;
 
 use axum::body::Bytes;
+use stint_api::http::html::format::sentence;
+use stint_import::{
+    Domains, Hint, Layout, Message, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary,
+};
 
 use super::form::Choices;
-use crate::http::html::format::sentence;
-use crate::import::{Domains, Layout, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary};
 
 /// The most rows of an input.
 pub(super) const MAX_ROWS: usize = 10_000;
@@ -78,11 +80,11 @@ impl From<ReadError> for Obstacle {
     fn from(error: ReadError) -> Self {
         let cause = match error {
             ReadError::Unclear(stop) => return Self::Unclear(stop),
-            ReadError::Io(error) => error.to_string(),
+            ReadError::Io(error) => error.to_string().into(),
             ReadError::Unreadable(cause) => cause,
         };
         let own = in_own_words(&cause);
-        Self::Unreadable { cause: sentence(&shown(&own)), names_setting: cause.contains("--") }
+        Self::Unreadable { cause: sentence(&shown(&own)), names_setting: cause.hint.is_some() }
     }
 }
 
@@ -107,7 +109,10 @@ pub(super) fn advice(remedy: &Remedy) -> String {
         Remedy::Folder => "Choose below whether folders are a part of the names.".to_owned(),
         Remedy::Format => "Choose below whether this is a list or a table.".to_owned(),
         Remedy::Column(name) | Remedy::Key(name) => format!("Choose below what the column “{}” becomes.", shown(name)),
-        Remedy::Target(name) => format!("Enter the column with the long links below. It may be “{}”.", shown(name)),
+        Remedy::Target(None) => "Enter the column with the long links below.".to_owned(),
+        Remedy::Target(Some(name)) => {
+            format!("Enter the column with the long links below. It may be “{}”.", shown(name))
+        }
         Remedy::Domain(host) => {
             format!("Ask an operator to add {} under “Domains”, and update the preview.", shown(host))
         }
@@ -116,24 +121,63 @@ pub(super) fn advice(remedy: &Remedy) -> String {
 
 /// What the links don't keep as it was, and what else isn't imported.
 pub(super) fn notes(summary: &Summary, layout: &Layout) -> Vec<String> {
-    let notes = layout.remarks.iter().cloned().chain(summary.routes()).chain(summary.notes(layout.unit));
-    notes.map(|note| sentence(&shown(&in_own_words(&note)))).collect()
+    let remarks = layout.remarks.iter().map(|remark| remark.worded(as_settings));
+    let notes = remarks.chain(summary.routes()).chain(summary.notes(layout.unit, as_settings));
+    notes.map(|note| sentence(&shown(&with_quotation_marks(&note)))).collect()
 }
 
-/// The reader names the options of the command, and quotes as in a terminal.
-pub(super) fn in_own_words(text: &str) -> String {
-    const WORDS: [(&str, &str); 9] = [
-        ("number them as in --column 1=url --column 2=alias", "enter the number of the column with the long links"),
-        ("--format text", "the format “A list of long links”"),
-        ("--format csv", "the format “A table”"),
-        ("--format", "the format"),
-        (", without --time-zone", ", because none is set"),
-        ("--folder", "the setting “Folders”"),
-        ("--sheet", "the setting “Sheet”"),
-        (" (--encoding sets another)", ""),
-        (", or use --encoding", ""),
-    ];
-    let text = WORDS.iter().fold(text.to_owned(), |text, (option, words)| text.replace(option, words));
+pub(super) fn in_own_words(message: &Message) -> String {
+    with_quotation_marks(&message.worded(as_settings))
+}
+
+const fn as_settings(hint: Hint) -> &'static str {
+    match hint {
+        Hint::DetectFormat => "; leave out the format",
+        Hint::CellsOrOneUrl => {
+            "; use the format “A table” if they are cells, or the format “A list of long links” if they are one URL"
+        }
+        Hint::NumberColumns => {
+            ", enter the number of the column with the long links, or use the format “A list of long links” if each \
+             line is one URL"
+        }
+        Hint::ChooseSheet => "; choose one with the setting “Sheet”",
+        Hint::ChooseEncoding | Hint::OtherEncoding => "",
+        Hint::NoTimeZone => ", because none is set",
+        Hint::ChooseFolder => "; see the setting “Folders”",
+    }
+}
+
+/// The reader and the API quote as in a terminal.
+fn with_quotation_marks(text: &str) -> String {
     let quotes = std::iter::once("").chain(["“", "”"].into_iter().cycle());
     quotes.zip(text.split('`')).flat_map(<[&str; 2]>::from).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusals(input: &'static str) -> Result<Vec<String>, ReadError> {
+        let mut reasons = Vec::new();
+        Preview::of(Cursor::new(input), &Options::default(), |_, refusal| reasons.push(reason(refusal)))?;
+        Ok(reasons)
+    }
+
+    #[test]
+    fn a_cell_that_looks_like_a_flag_is_quoted_as_it_is() {
+        let reasons = refusals("url,max_visits\nhttps://a.example/,--format").unwrap();
+        assert!(reasons[0].contains("“--format”"), "{reasons:?}");
+    }
+
+    #[test]
+    fn the_preview_accepts_the_limits_that_the_server_accepts() {
+        assert_eq!(refusals(r#"{"url":"https://a.example/","max_visits":60.0}"#).unwrap(), [""; 0]);
+        assert_eq!(refusals(r#"{"url":"https://a.example/","max_visits":60.5}"#).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn no_column_is_suggested_if_none_has_links() {
+        let Err(ReadError::Unclear(stop)) = refusals("a,b\n1,2") else { panic!("there is no target") };
+        assert_eq!(advice(&stop.refusal.remedy.unwrap()), "Enter the column with the long links below.");
+    }
 }

@@ -8,18 +8,18 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use csv::{QuoteStyle, WriterBuilder};
 use serde_json::Value;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::{number, sentence, without_scheme};
+use stint_api::http::html::layout::Layout;
+use stint_api::http::routes::links::bulk::drafts::{Made, create_rows};
+use stint_api::http::spreadsheet::{safe, safe_url};
+use stint_api::http::state::{Api, RequestId};
+use stint_import::{Outcome, Record, Row, Summary};
+use stint_service::creator::Creator;
 
 use super::form::Upload;
 use super::preview::{LISTED, count, heading};
 use super::reading::{MAX_ROWS, Reading, notes, reason, shown};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::Creator;
-use crate::http::html::format::{number, sentence, without_scheme};
-use crate::http::html::layout::Layout;
-use crate::http::routes::links::bulk::prepared::{Made, create_rows};
-use crate::http::spreadsheet::{safe, safe_url};
-use crate::http::state::{Api, RequestId};
-use crate::import::{Outcome, Record, Row, Summary};
 
 /// How many new links the page shows.
 const SHOWN_LINKS: usize = 20;
@@ -52,11 +52,10 @@ pub(super) async fn import(
     reading: &Reading,
 ) -> ResultsPage {
     let requests = reading.rows.iter().enumerate();
-    let requests = requests.filter_map(|(index, row)| Some((index, request(reading, row)?.to_string().into_bytes())));
-    let requests = requests.collect();
+    let requests: Vec<_> = requests.filter_map(|(index, row)| Some((index, request(reading, row)?))).collect();
     let key = upload.idempotency_key();
-    let mut results = create_rows(api, creator.clone(), key.clone(), request_id, requests).await.into_iter();
-    let result = |row| Some(outcome(api, row, request(reading, row).and_then(|_| results.next())?));
+    let mut results = create_rows(api, creator.clone(), key.clone(), request_id, &requests).await.into_iter();
+    let result = |row| Some(outcome(row, request(reading, row).and_then(|_| results.next())?));
     let mut results: Vec<Option<Outcome>> = reading.rows.iter().map(result).collect();
     create_siblings(api, creator, &key, request_id, &reading.rows, &mut results).await;
     let (mut summary, mut outcomes, mut postponed) = (Summary::default(), Vec::new(), None);
@@ -64,7 +63,7 @@ pub(super) async fn import(
         if let Some(Outcome::Refused(refusal)) = &outcome
             && is_temporary(refusal.status)
         {
-            postponed.get_or_insert_with(|| (0, sentence(&refusal.cause))).0 += 1;
+            postponed.get_or_insert_with(|| (0, sentence(&refusal.cause.text))).0 += 1;
         }
         let outcome = outcome.or_else(|| reading.refusals.get(&row.line).cloned().map(Outcome::Refused));
         summary.add(row, outcome.as_ref());
@@ -100,8 +99,7 @@ async fn create_siblings(
     {
         siblings.extend(row.siblings.iter().enumerate().map(|(at, link)| (at * MAX_ROWS + index, link)));
     }
-    let requests = siblings.iter().map(|(number, link)| (*number, link.to_string().into_bytes())).collect();
-    let results = create_rows(api, creator, format!("{key}-siblings"), request_id, requests).await;
+    let results = create_rows(api, creator, format!("{key}-siblings"), request_id, &siblings).await;
     for ((number, link), result) in siblings.into_iter().zip(results) {
         if let Err(problem) = result {
             let (index, status) = (number % MAX_ROWS, problem.kind().status().as_u16());
@@ -130,10 +128,10 @@ const fn is_temporary(status: u16) -> bool {
     matches!(status, 429 | 500..)
 }
 
-fn outcome(api: &Api, row: &Row, result: Result<Made, Arc<Problem>>) -> Outcome {
+fn outcome(row: &Row, result: Result<Made, Arc<Problem>>) -> Outcome {
     match result {
-        Ok(Made { code, domain, created }) => {
-            Outcome::Made { status: if created { 201 } else { 200 }, short_url: api.short_url(domain, &code), code }
+        Ok(Made { code, short_url, created }) => {
+            Outcome::Made { status: if created { 201 } else { 200 }, short_url, code }
         }
         Err(problem) => {
             let detail = match problem.kind() {

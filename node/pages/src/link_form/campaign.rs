@@ -1,8 +1,7 @@
 //! The campaign builder: the UTM parameters of a target as fields of their own. The rest of the target stays as it is.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-
-use crate::domain::target_url::around_query;
+use stint_model::domain::target_url::around_query;
 
 const NAMES: [&str; 5] = ["utm_campaign", "utm_source", "utm_medium", "utm_term", "utm_content"];
 /// Braces stay, because advertising platforms look for placeholders such as `{{campaign.name}}`.

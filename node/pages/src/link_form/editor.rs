@@ -1,30 +1,31 @@
 //! The form as a page shows it: with its choices, and with what is wrong in the page's own words.
 
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::sentence;
+use stint_api::http::html::zone::Zone;
+use stint_api::http::state::Api;
+
 use super::LinkForm;
 use super::rules::Row;
-use crate::http::error::Problem;
-use crate::http::html::format::sentence;
-use crate::http::html::zone::Zone;
-use crate::http::state::Api;
-use crate::http::ui::domain_choice::Choice;
+use crate::domain_choice::Choice;
 
 /// A page that includes `link_form.html` has a field `editor` of this type.
-pub(in crate::http::ui) struct Editor {
-    pub(in crate::http::ui) form: LinkForm,
-    pub(in crate::http::ui) rows: Vec<Row>,
-    pub(in crate::http::ui) zone: Zone,
+pub(crate) struct Editor {
+    pub(crate) form: LinkForm,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) zone: Zone,
     /// The hosts among which the visitor can choose.
-    pub(in crate::http::ui) domains: Vec<Choice>,
+    pub(crate) domains: Vec<Choice>,
     /// Whether it makes a link, instead of changing one.
-    pub(in crate::http::ui) is_new: bool,
-    pub(in crate::http::ui) has_password: bool,
-    pub(in crate::http::ui) knows_countries: bool,
+    pub(crate) is_new: bool,
+    pub(crate) has_password: bool,
+    pub(crate) knows_countries: bool,
     /// The field that can't be used, and what to change.
-    pub(in crate::http::ui) error: Option<(String, String)>,
+    pub(crate) error: Option<(String, String)>,
 }
 
 impl Editor {
-    pub(in crate::http::ui) fn new(api: &Api, form: LinkForm, own_zone: &Zone) -> Self {
+    pub(crate) fn new(api: &Api, form: LinkForm, own_zone: &Zone) -> Self {
         let (rows, zone, knows_countries) =
             (form.offered_rows(), own_zone.unless(&form.zone), api.create.knows_countries);
         Self { form, rows, zone, domains: Vec::new(), is_new: true, has_password: false, knows_countries, error: None }
@@ -34,7 +35,7 @@ impl Editor {
     ///
     /// # Errors
     /// The problem, if it isn't about a field.
-    pub(in crate::http::ui) fn show(&mut self, problem: Problem) -> Result<(), Problem> {
+    pub(crate) fn show(&mut self, problem: Problem) -> Result<(), Problem> {
         let Some(field) = problem.invalid_field() else { return Err(problem) };
         let advice = match field {
             "alias" => problem.detail().replace(" alias", " name"),
@@ -48,24 +49,24 @@ impl Editor {
     }
 
     /// What to change in a field, if its value can't be used.
-    pub(in crate::http::ui) fn error_in(&self, field: &str) -> Option<&str> {
+    pub(crate) fn error_in(&self, field: &str) -> Option<&str> {
         self.error.as_ref().filter(|(wrong, _)| wrong == field).map(|(_, advice)| advice.as_str())
     }
 
     /// The same for any part of the row with this number, which begins with 1.
-    pub(in crate::http::ui) fn error_in_row(&self, number: impl std::fmt::Display) -> Option<&str> {
+    pub(crate) fn error_in_row(&self, number: impl std::fmt::Display) -> Option<&str> {
         let (field, advice) = self.error.as_ref().filter(|(field, _)| field.starts_with("rules"))?;
         let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse::<usize>().ok()).unwrap_or(0);
         ((index + 1).to_string() == number.to_string()).then_some(advice)
     }
 
     /// Whether the fields for other targets are in use.
-    pub(in crate::http::ui) fn shows_rules(&self) -> bool {
+    pub(crate) fn shows_rules(&self) -> bool {
         self.form.more == "rules" || self.rows.iter().any(|row| !row.url.is_empty() || row.is_begun())
     }
 
     /// Whether anything but the target was entered or asked for.
-    pub(in crate::http::ui) fn shows_options(&self) -> bool {
+    pub(crate) fn shows_options(&self) -> bool {
         let has_value = self.form.clone().values().into_iter().skip(1).any(|(_, value)| !value.is_empty());
         has_value || self.shows_rules() || !self.form.more.is_empty() || !self.form.password.is_empty()
     }

@@ -1,13 +1,14 @@
 //! The rows of the form that send some visitors to another target.
 
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::time;
+use stint_api::http::routes::links::rules::{MAX_RULES, RuleBody};
+use stint_model::domain::redirect::Rule;
+use stint_model::domain::timestamp::UnixMs;
+
 use super::{LinkForm, given, wrong};
-use crate::domain::redirect::Rule;
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
-use crate::http::html::format::time;
-use crate::http::routes::links::rules::{MAX_RULES, RuleBody};
-use crate::http::ui::links::split_tags;
-use crate::http::ui::names::{country_code, language_code};
+use crate::links::split_tags;
+use crate::names::{country_code, language_code};
 
 const DEVICES: [(&str, &str); 11] = [
     ("", "Any device"),
@@ -27,31 +28,31 @@ const OFFERED: [&str; 2] = ["ios", "android"];
 
 /// One rule. Its lists are separated by commas.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::http::ui) struct Row {
-    pub(in crate::http::ui) url: String,
-    pub(in crate::http::ui) devices: String,
-    pub(in crate::http::ui) languages: String,
-    pub(in crate::http::ui) countries: String,
+pub(crate) struct Row {
+    pub(crate) url: String,
+    pub(crate) devices: String,
+    pub(crate) languages: String,
+    pub(crate) countries: String,
     /// Only the API sets these. The form keeps them.
-    pub(in crate::http::ui) from: String,
-    pub(in crate::http::ui) until: String,
+    pub(crate) from: String,
+    pub(crate) until: String,
 }
 
 impl Row {
-    pub(in crate::http::ui) fn of(Rule { url, devices, languages, countries, from, until }: &Rule) -> Self {
+    pub(crate) fn of(Rule { url, devices, languages, countries, from, until }: &Rule) -> Self {
         let [devices, languages, countries] = [devices, languages, countries].map(|list| list.join(", "));
         let [from, until] = [from, until].map(|moment| moment.map_or_else(String::new, |moment| moment.to_string()));
         Self { url: url.to_string(), devices, languages, countries, from, until }
     }
 
     /// The devices to choose from, with their names. The row's own are always among them.
-    pub(in crate::http::ui) fn choices(&self) -> Vec<(&str, &str)> {
+    pub(crate) fn choices(&self) -> Vec<(&str, &str)> {
         let own = DEVICES.iter().all(|(value, _)| *value != self.devices).then_some((&*self.devices, &*self.devices));
         DEVICES.into_iter().chain(own).collect()
     }
 
     /// When it applies, if not always.
-    pub(in crate::http::ui) fn when(&self) -> String {
+    pub(crate) fn when(&self) -> String {
         let words = |(word, at): (&str, &String)| Some(format!("{word} {}", time(at.parse::<UnixMs>().ok()?)));
         [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
     }

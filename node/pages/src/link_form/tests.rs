@@ -3,12 +3,12 @@
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::*;
-use crate::domain::access::OwnerId;
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::timestamp::UnixMs;
 
 fn berlin() -> Zone {
     Zone(TimeZone::get("Europe/Berlin").unwrap())
@@ -29,10 +29,8 @@ fn created(fields: &str) -> Value {
 /// A field that the browser doesn't send counts as emptied, so saving the form would remove its value.
 #[test]
 fn the_page_has_an_input_for_every_field_of_the_form() {
-    let page = concat!(
-        include_str!("../../../../templates/link_form.html"),
-        include_str!("../../../../templates/link_settings.html")
-    );
+    let page =
+        concat!(include_str!("../../templates/link_form.html"), include_str!("../../templates/link_settings.html"));
     for (field, _) in format!("{:#?}", LinkForm::default()).lines().filter_map(|line| line.trim().split_once(':')) {
         assert!(page.contains(&format!("\"{field}\"")), "there is no input for `{field}`");
     }

@@ -1,11 +1,11 @@
 //! The start and the end of a link, each as a day and a time in the visitor's zone.
 
 use jiff::civil::{Date, Time};
+use stint_api::http::error::Problem;
+use stint_api::http::html::zone::Zone;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::wrong;
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::Problem;
-use crate::http::html::zone::Zone;
 
 /// Without a time, a link works for the whole day.
 #[derive(Clone, Copy, Debug)]

@@ -10,26 +10,22 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::{StreamExt as _, stream};
 use indexmap::IndexSet;
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::format::{number, without_scheme};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::routes::links::wire::DisabledBody;
+use stint_api::http::routes::links::{find, refused};
+use stint_api::http::state::Api;
+use stint_model::domain::permit::{ReadLinks, WriteLinks};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::Expected;
+use stint_service::links::{Adjustment, LinkError};
 use url::form_urlencoded::{self, Serializer};
 
 use super::filter::{Filter, MANY};
 use super::{links, split_tags};
-use crate::domain::label::caseless;
-use crate::domain::link::LinkContent;
-use crate::domain::permit::WriteLinks;
-use crate::domain::timestamp::UnixMs;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::format::{number, without_scheme};
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::routes::links::wire::{DisabledBody, UpdateLinkRequest};
-use crate::http::routes::links::{find, refused};
-use crate::http::state::Api;
-use crate::ports::link_store::Expected;
-use crate::service::links::{ChangeRequest, LinkError};
 
-/// How often an action is tried on a link that others change at the same time.
-const ATTEMPTS: usize = 16;
 /// How many links that match a list can be changed at once.
 const MAX_SELECTED: usize = 10_000;
 /// How many of them are changed at the same time, and how many the page that asks names.
@@ -195,39 +191,22 @@ impl ActionForm {
 
     async fn apply(&self, api: &Api, session: &Session, code: &str) -> Result<(), Problem> {
         let by = &session.permit::<WriteLinks>()?;
-        if self.deletes() {
-            let expected = self.version.map_or(Expected::Any, Expected::version);
-            return match api.links.move_to_bin(code, expected, by).await {
-                // A colleague was faster, or the form was sent twice.
-                Ok(()) | Err(LinkError::Deleted) => Ok(()),
-                Err(error) => Err(refused(error, by.caller)),
-            };
-        }
-        // The new values depend on the old ones, so they are computed again if somebody else was faster.
-        for _ in 0..ATTEMPTS {
-            let link = find(api, code, &session.permit()?).await?;
-            let expected = Expected::version(self.version.unwrap_or(link.version));
-            let change = ChangeRequest { expected, ..self.request(link.content_or_blank())?.validate()? };
-            match api.links.update(code, change, by).await {
-                Err(LinkError::Stale(_)) if self.version.is_none() => {}
-                changed => return changed.map(drop).map_err(|error| refused(error, by.caller)),
+        let adjustment = match self.action {
+            Action::Tag => Adjustment::AddTags(self.tags()?),
+            Action::Untag => Adjustment::RemoveTags(self.tags()?),
+            Action::Enable => Adjustment::Enable,
+            Action::Disable => Adjustment::Disable(self.disabled().validate()?),
+            Action::Delete => {
+                let expected = self.version.map_or(Expected::Any, Expected::version);
+                return match api.links.move_to_bin(code, expected, by).await {
+                    // A colleague was faster, or the form was sent twice.
+                    Ok(()) | Err(LinkError::Deleted) => Ok(()),
+                    Err(error) => Err(refused(error, by.caller)),
+                };
             }
-        }
-        Err(Problem::new(ProblemKind::LinkChanged, "others keep changing this link; try again in a moment"))
-    }
-
-    fn request(&self, content: &LinkContent) -> Result<UpdateLinkRequest, Problem> {
-        let unchanged = UpdateLinkRequest::default();
-        let says_more = self.legal.is_some() || !self.reason.trim().is_empty();
-        Ok(match self.action {
-            Action::Enable => UpdateLinkRequest { disabled: Some(None), ..unchanged },
-            // A link that is disabled already keeps its reason, unless there is a new one.
-            Action::Disable if content.disabled.is_none() || says_more => {
-                UpdateLinkRequest { disabled: Some(Some(self.disabled())), ..unchanged }
-            }
-            Action::Tag | Action::Untag => UpdateLinkRequest { tags: Some(Some(self.retagged(content)?)), ..unchanged },
-            Action::Disable | Action::Delete => unchanged,
-        })
+        };
+        session.permit::<ReadLinks>()?;
+        api.links.adjust(code, &adjustment, self.version, by).await.map_err(|error| refused(error, by.caller))
     }
 
     fn disabled(&self) -> DisabledBody {
@@ -238,18 +217,8 @@ impl ActionForm {
         }
     }
 
-    /// The link's tags with the given ones, or without them.
-    fn retagged(&self, content: &LinkContent) -> Result<Vec<String>, Problem> {
-        let given = split_tags(&self.tag);
-        if given.is_empty() {
-            return Err(Problem::field(ProblemKind::InvalidField, "tags", "type a tag first"));
-        }
-        let before = content.tags.iter().map(str::to_owned);
-        let mut tags: Vec<String> =
-            before.filter(|tag| !given.iter().any(|given| caseless(given) == caseless(tag))).collect();
-        if self.action == Action::Tag {
-            tags.extend(given);
-        }
-        Ok(tags)
+    fn tags(&self) -> Result<Vec<String>, Problem> {
+        let tags = Some(split_tags(&self.tag)).filter(|tags| !tags.is_empty());
+        tags.ok_or_else(|| Problem::field(ProblemKind::InvalidField, "tags", "type a tag first"))
     }
 }

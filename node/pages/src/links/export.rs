@@ -11,19 +11,19 @@ use axum::response::{IntoResponse, Response};
 use csv::{QuoteStyle, WriterBuilder};
 use futures_util::stream::{once, try_unfold};
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use stint_api::http::account;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::unknown_key;
+use stint_api::http::html::session::Session;
+use stint_api::http::routes::links::rules::RuleBody;
+use stint_api::http::spreadsheet::{safe, safe_url};
+use stint_api::http::state::Api;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::filter::{Filter, MANY};
-use crate::domain::disabled::Disabled;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::redirect::RedirectOptions;
-use crate::domain::timestamp::UnixMs;
-use crate::http::account;
-use crate::http::error::Problem;
-use crate::http::extract::unknown_key;
-use crate::http::html::session::Session;
-use crate::http::routes::links::rules::RuleBody;
-use crate::http::spreadsheet::{safe, safe_url};
-use crate::http::state::Api;
 
 const HEADERS: [(HeaderName, &str); 4] = [
     (header::CONTENT_TYPE, "text/csv; charset=utf-8"),

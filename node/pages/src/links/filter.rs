@@ -3,16 +3,16 @@
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::routes::links::list::on_domain;
+use stint_api::http::state::Api;
+use stint_model::domain::label::{MAX_TAGS, spellings};
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_service::lists::ListRequest;
 use url::form_urlencoded::Serializer;
 
-use crate::domain::label::{MAX_TAGS, spellings};
-use crate::domain::link::Link;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::routes::links::list::on_domain;
-use crate::http::state::Api;
-use crate::http::ui::own_links;
-use crate::service::lists::ListRequest;
+use crate::own_links;
 
 /// How many links are read at a time if many are needed.
 pub(super) const MANY: usize = 1000;

@@ -8,18 +8,18 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::parse_field;
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::note::Note;
+use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::state::Api;
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::{PersonId, Rank, Role};
+use stint_service::people::PeopleError;
+use stint_service::people::members::{Member, Removal};
 
 use super::{Choice, PATH, choices, send_invitation, title};
-use crate::domain::permit::{ManageTeam, Permit};
-use crate::domain::person::{PersonId, Rank, Role};
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::parse_field;
-use crate::http::html::layout::{Layout, Section, page};
-use crate::http::html::note::Note;
-use crate::http::html::session::{CheckedForm, Session};
-use crate::http::state::Api;
-use crate::service::people::PeopleError;
-use crate::service::people::members::{Member, Removal};
 
 #[derive(Template)]
 #[template(path = "person.html")]

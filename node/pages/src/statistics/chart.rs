@@ -1,11 +1,10 @@
 //! A bar chart of clicks over time. All lengths are in percent, so that it fits any width.
 
 use jiff::Zoned;
-
-use crate::domain::statistics::calendar::{Calendar, Interval};
-use crate::domain::statistics::report::Counts;
-use crate::domain::timestamp::UnixMs;
-use crate::http::html::format::number;
+use stint_api::http::html::format::number;
+use stint_model::domain::statistics::calendar::{Calendar, Interval};
+use stint_model::domain::statistics::report::Counts;
+use stint_model::domain::timestamp::UnixMs;
 
 /// The highest number of parts between the horizontal lines.
 const MAX_PARTS: u64 = 6;
@@ -14,32 +13,32 @@ const LABELS: usize = 5;
 
 /// A chart, ready to be drawn.
 #[derive(Debug)]
-pub(in crate::http::ui) struct Chart {
+pub(crate) struct Chart {
     /// The horizontal lines: how far down they are, and the number beside them.
-    pub(in crate::http::ui) lines: Vec<(String, String)>,
-    pub(in crate::http::ui) bars: Vec<Bar>,
+    pub(crate) lines: Vec<(String, String)>,
+    pub(crate) bars: Vec<Bar>,
     /// The texts below: their position from the left.
-    pub(in crate::http::ui) labels: Vec<(String, String)>,
+    pub(crate) labels: Vec<(String, String)>,
     /// The interval with the most clicks, for people who can't see the chart.
-    pub(in crate::http::ui) summary: String,
+    pub(crate) summary: String,
 }
 
 /// The clicks of an interval.
 #[derive(Debug)]
-pub(in crate::http::ui) struct Bar {
+pub(crate) struct Bar {
     /// Such as `8 Dec`.
-    pub(in crate::http::ui) name: String,
-    pub(in crate::http::ui) people: String,
-    pub(in crate::http::ui) bots: String,
+    pub(crate) name: String,
+    pub(crate) people: String,
+    pub(crate) bots: String,
     /// Whether the interval isn't over yet.
-    pub(in crate::http::ui) is_current: bool,
+    pub(crate) is_current: bool,
     /// The class that keeps its tooltip within the chart.
-    pub(in crate::http::ui) side: &'static str,
+    pub(crate) side: &'static str,
     /// The position and width of the bar.
-    pub(in crate::http::ui) column: [String; 2],
+    pub(crate) column: [String; 2],
     /// How far down the two parts of the bar begin, and how long they are.
-    pub(in crate::http::ui) people_part: [String; 2],
-    pub(in crate::http::ui) bots_part: [String; 2],
+    pub(crate) people_part: [String; 2],
+    pub(crate) bots_part: [String; 2],
 }
 
 impl Chart {

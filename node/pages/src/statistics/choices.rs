@@ -3,13 +3,12 @@
 use jiff::Span;
 use jiff::civil::Date;
 use serde::Deserialize;
+use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::html::zone::Zone;
+use stint_api::http::state::Api;
+use stint_model::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
+use stint_model::domain::statistics::period::Day;
 use url::form_urlencoded::Serializer;
-
-use crate::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
-use crate::domain::statistics::period::Day;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::html::zone::Zone;
-use crate::http::state::Api;
 
 const ALL: &str = "all";
 /// The periods that can be chosen: their names in addresses and on the page, and their days.
@@ -32,7 +31,7 @@ const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
 /// What to show, as in the address of the page. An empty field is the same as none, and unknown choices are ignored.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(in crate::http::ui) struct StatisticsQuery {
+pub(crate) struct StatisticsQuery {
     period: String,
     /// The first and the last day. They come before `period`.
     from: String,
@@ -40,46 +39,46 @@ pub(in crate::http::ui) struct StatisticsQuery {
     /// `hour`, `day`, `week` or `month`.
     by: String,
     /// The time zone, if it isn't the browser's.
-    pub(in crate::http::ui) tz: String,
+    pub(crate) tz: String,
     /// The list that shows all its rows.
     pub(super) all: String,
     /// `csv` for a file.
     pub(super) format: String,
-    pub(in crate::http::ui) campaign: String,
+    pub(crate) campaign: String,
     /// Only links with this tag.
-    pub(in crate::http::ui) tag: String,
+    pub(crate) tag: String,
     /// Only links on the domain with this host. There are no sums for a tag on a domain, so a tag comes first.
-    pub(in crate::http::ui) domain: String,
+    pub(crate) domain: String,
     /// `all` shows the links of all owners to an admin.
-    pub(in crate::http::ui) owner: String,
+    pub(crate) owner: String,
 }
 
 /// The days that are shown.
 #[derive(Debug)]
-pub(in crate::http::ui) struct Period {
-    pub(in crate::http::ui) calendar: Calendar,
+pub(crate) struct Period {
+    pub(crate) calendar: Calendar,
     /// As many days before them, unless all are shown.
-    pub(in crate::http::ui) before: Option<Calendar>,
-    pub(in crate::http::ui) interval: Interval,
-    pub(in crate::http::ui) zone: Zone,
+    pub(crate) before: Option<Calendar>,
+    pub(crate) interval: Interval,
+    pub(crate) zone: Zone,
     /// Why the dates in the address aren't used.
-    pub(in crate::http::ui) error: Option<&'static str>,
+    pub(crate) error: Option<&'static str>,
 }
 
 /// A choice of how the clicks are shown.
 #[derive(Debug)]
-pub(in crate::http::ui) struct View {
-    pub(in crate::http::ui) title: &'static str,
-    pub(in crate::http::ui) address: String,
-    pub(in crate::http::ui) is_current: bool,
+pub(crate) struct View {
+    pub(crate) title: &'static str,
+    pub(crate) address: String,
+    pub(crate) is_current: bool,
 }
 
 impl StatisticsQuery {
-    pub(in crate::http::ui) fn campaign(&self) -> Option<&str> {
+    pub(crate) fn campaign(&self) -> Option<&str> {
         Some(self.campaign.trim()).filter(|name| !name.is_empty())
     }
 
-    pub(in crate::http::ui) const fn has_dates(&self) -> bool {
+    pub(crate) const fn has_dates(&self) -> bool {
         !self.from.is_empty() || !self.until.is_empty()
     }
 
@@ -130,7 +129,7 @@ impl StatisticsQuery {
     }
 
     /// The choices in the address, except for these.
-    pub(in crate::http::ui) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
+    pub(crate) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
         let Self { period, from, until, by, tz, all: _, format: _, campaign, tag, domain, owner } = self;
         let of_time = [("period", period), ("from", from), ("until", until), ("by", by), ("tz", tz)];
         let of_links = [("campaign", campaign), ("tag", tag), ("domain", domain), ("owner", owner)];
@@ -139,7 +138,7 @@ impl StatisticsQuery {
     }
 
     /// A query with the same choices, except for these. An empty value removes a choice.
-    pub(in crate::http::ui) fn with(&self, changes: &[(&str, &str)]) -> String {
+    pub(crate) fn with(&self, changes: &[(&str, &str)]) -> String {
         let names: Vec<&str> = changes.iter().map(|(name, _)| *name).collect();
         let mut pairs = Serializer::for_suffix("?".to_owned(), 1);
         pairs.extend_pairs(self.without(&names)).extend_pairs(changes.iter().filter(|(_, value)| !value.is_empty()));
@@ -169,12 +168,12 @@ impl StatisticsQuery {
 
 impl Period {
     /// Such as `20 to 26 December 2026`.
-    pub(in crate::http::ui) fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         in_words(&self.calendar)
     }
 
     /// The same for the period before.
-    pub(in crate::http::ui) fn words_before(&self) -> Option<String> {
+    pub(crate) fn words_before(&self) -> Option<String> {
         self.before.as_ref().map(in_words)
     }
 }

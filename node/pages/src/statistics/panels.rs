@@ -3,14 +3,14 @@
 use std::cmp::Reverse;
 
 use indexmap::IndexMap;
+use stint_api::http::html::format::number;
+use stint_model::domain::label::caseless;
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::values::{Kind, Ranking, Values};
 
 use super::StatisticsQuery;
 use super::sources::source;
-use crate::domain::label::caseless;
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::values::{Kind, Ranking, Values};
-use crate::http::html::format::number;
-use crate::http::ui::names;
+use crate::names;
 
 /// How many rows a list shows at first.
 pub(super) const ROWS: usize = 5;
@@ -32,22 +32,22 @@ const PANELS: [(Kind, &str, &str); 11] = [
 
 /// The most frequent values of a kind.
 #[derive(Debug)]
-pub(in crate::http::ui) struct Panel {
-    pub(in crate::http::ui) name: &'static str,
-    pub(in crate::http::ui) title: &'static str,
+pub(crate) struct Panel {
+    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
     /// What the values are.
-    pub(in crate::http::ui) column: &'static str,
-    pub(in crate::http::ui) rows: Vec<Row>,
+    pub(crate) column: &'static str,
+    pub(crate) rows: Vec<Row>,
     /// How many there are, and the address that shows them, unless all are shown.
-    pub(in crate::http::ui) more: Option<(usize, String)>,
+    pub(crate) more: Option<(usize, String)>,
 }
 
 #[derive(Debug)]
-pub(in crate::http::ui) struct Row {
+pub(crate) struct Row {
     /// The parts between dots, where a long name can be broken.
-    pub(in crate::http::ui) name: Vec<String>,
-    pub(in crate::http::ui) people: String,
-    pub(in crate::http::ui) percent: u64,
+    pub(crate) name: Vec<String>,
+    pub(crate) people: String,
+    pub(crate) percent: u64,
 }
 
 /// The panels about which anything is known. `missing` has the codes that don't exist.

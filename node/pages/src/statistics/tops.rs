@@ -1,50 +1,51 @@
 //! The links, tags and campaigns with the most clicks, each compared with the period before.
 
+use stint_api::http::html::format::{number, without_scheme};
+use stint_api::http::state::Api;
+use stint_model::domain::label::caseless;
+use stint_model::domain::link::Link;
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::values::Kind;
+use stint_service::stats::{Ranked, Top};
+
 use super::panels::{ALL_ROWS, ROWS, grouped};
 use super::{Audience, StatisticsQuery};
-use crate::domain::label::caseless;
-use crate::domain::link::Link;
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::values::Kind;
-use crate::http::html::format::{number, without_scheme};
-use crate::http::state::Api;
-use crate::service::stats::{Ranked, Top};
 
 /// How many characters of a title or target are shown.
 const ABOUT: usize = 100;
 
 /// The best of one kind.
 #[derive(Debug)]
-pub(in crate::http::ui) struct TopList {
+pub(crate) struct TopList {
     /// Its name in addresses.
-    pub(in crate::http::ui) name: &'static str,
-    pub(in crate::http::ui) title: &'static str,
-    pub(in crate::http::ui) rows: Vec<TopRow>,
+    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
+    pub(crate) rows: Vec<TopRow>,
     /// The address that shows more rows, unless all are shown.
-    pub(in crate::http::ui) more: Option<String>,
+    pub(crate) more: Option<String>,
 }
 
 #[derive(Debug)]
-pub(in crate::http::ui) struct TopRow {
-    pub(in crate::http::ui) name: String,
+pub(crate) struct TopRow {
+    pub(crate) name: String,
     /// What a link is about.
-    pub(in crate::http::ui) about: Option<String>,
+    pub(crate) about: Option<String>,
     /// The address of its own statistics.
-    pub(in crate::http::ui) address: Option<String>,
-    pub(in crate::http::ui) clicks: String,
+    pub(crate) address: Option<String>,
+    pub(crate) clicks: String,
     /// Its clicks in percent of those in the first row.
-    pub(in crate::http::ui) percent: u64,
-    pub(in crate::http::ui) change: Option<Change>,
+    pub(crate) percent: u64,
+    pub(crate) change: Option<Change>,
 }
 
 /// How a number differs from that of the period before.
 #[derive(Debug)]
-pub(in crate::http::ui) struct Change {
-    pub(in crate::http::ui) before: String,
+pub(crate) struct Change {
+    pub(crate) before: String,
     /// Such as `+17%`. Empty if there was nothing before.
-    pub(in crate::http::ui) percent: String,
+    pub(crate) percent: String,
     /// The class for its colour.
-    pub(in crate::http::ui) class: &'static str,
+    pub(crate) class: &'static str,
 }
 
 /// The name, description and address of a row.

@@ -22,9 +22,9 @@ pub struct CacheConfig {
     pub redis_url: Option<RedisUrl>,
     /// The maximum number of links in this process's cache.
     pub l1_entries: usize,
-    /// How long a link stays in this process's cache.
-    #[serde(with = "text::one")]
-    pub l1_ttl: Span,
+    /// How long a link stays in this process's cache. `None`: while it is known to be current.
+    #[serde(with = "text::optional")]
+    pub l1_ttl: Option<Span>,
 }
 
 /// The URL of a Redis server or of Sentinels. `Debug` and `Display` mask the passwords.
@@ -38,18 +38,18 @@ pub struct CacheConfig {
 #[derive(Clone, PartialEq, Eq)]
 pub struct RedisUrl {
     /// The host and port of the server, or of each Sentinel. There is at least one.
-    pub(crate) nodes: Vec<(String, u16)>,
+    pub nodes: Vec<(String, u16)>,
     /// The service for which to ask the Sentinels. `None` without Sentinels.
-    pub(crate) service: Option<String>,
-    pub(crate) has_tls: bool,
+    pub service: Option<String>,
+    pub has_tls: bool,
     /// A `redis://` URL with the user, password, database and options.
-    pub(crate) settings: Url,
+    pub settings: Url,
     shown: String,
 }
 
 impl RedisUrl {
     /// The value of an option in the query.
-    pub(crate) fn option(&self, name: &str) -> Option<String> {
+    pub fn option(&self, name: &str) -> Option<String> {
         self.settings.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned())
     }
 }

@@ -31,6 +31,9 @@ pub struct ClusterConfig {
     /// The secret that all allocators and shorteners share.
     #[serde(with = "text::optional")]
     pub secret: Option<Secret>,
+    /// The secret before it, during a change.
+    #[serde(with = "text::optional")]
+    pub previous_secret: Option<Secret>,
     /// The expected identity of the group, 32 hexadecimal digits.
     #[serde(with = "text::optional")]
     pub id: Option<String>,
@@ -68,7 +71,7 @@ pub struct Peer {
 
 impl ClusterConfig {
     /// This node's entry in the list of first members.
-    pub fn own_peer(&self) -> Option<&Peer> {
+    pub(crate) fn own_peer(&self) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.node_id == self.node_id)
     }
 }

@@ -12,7 +12,7 @@ impl Loaded {
     ///
     /// # Errors
     /// Every such setting, in one line each, with its source.
-    pub fn check_dev(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check_dev(&self) -> Result<(), ConfigError> {
         let Config { ids, database, cache, .. } = &self.config;
         let unsupported = [
             (

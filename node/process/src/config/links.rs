@@ -4,10 +4,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::target_url::{TargetUrl, TargetUrlError};
 
 use super::text;
 use super::value::BadValue;
-use crate::domain::target_url::{TargetUrl, TargetUrlError};
 
 /// Section `links`.
 #[derive(Debug, Clone, Deserialize, Serialize)]

@@ -54,7 +54,16 @@ pub struct LogFilter {
 impl LogFilter {
     /// The level of each module.
     pub fn targets(&self) -> Targets {
-        self.targets.clone()
+        let by_length: Vec<_> = self.targets.iter().collect();
+        let moved =
+            by_length.into_iter().rev().flat_map(|(name, level)| homes(name).into_iter().map(move |it| (it, level)));
+        // Of equal names the last wins: that from the longer module, or that which the filter has itself.
+        self.targets.clone().with_targets(moved).with_targets(&self.targets)
+    }
+
+    /// The parts in the order in which they are applied.
+    pub(crate) fn in_order(&self) -> String {
+        self.targets.to_string()
     }
 }
 
@@ -91,6 +100,22 @@ impl FromStr for LogFilter {
     }
 }
 
+/// Where a module such as `stint::http` is among the crates, so that filters needn't know of them.
+fn homes(module: &str) -> Vec<String> {
+    let Some(path) = module.strip_prefix("stint::") else { return Vec::new() };
+    let home = match path.split("::").next().unwrap_or_default() {
+        "import" | "service" | "storage" => "stint_",
+        "admin" | "http" | "problem" | "resp" => "stint_api::",
+        "cache" | "clicks" | "ids" | "limits" | "oidc" | "redis_server" => "stint_adapters::",
+        "batch" | "hosts_file" | "keys_file" | "lifecycle" | "metrics" | "telemetry" => "stint_process::",
+        "tasks" => "stint_service::",
+        "client" => "stint_cli::",
+        _ => return Vec::new(),
+    };
+    let page = if path == "http" { Some("") } else { path.strip_prefix("http::ui") };
+    page.map(|page| format!("stint_pages{page}")).into_iter().chain([format!("{home}{path}")]).collect()
+}
+
 impl fmt::Display for LogFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -104,5 +129,23 @@ impl fmt::Display for LogFormat {
 impl fmt::Display for LogFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_for_a_module_applies_in_whichever_crate_it_is() {
+        let filter: LogFilter = "info,stint::http=debug,stint::storage::postgres=debug".parse().unwrap();
+        let modules = ["stint_api::http::layers", "stint_pages::sso", "stint_storage::postgres", "stint_api::resp"];
+        let enabled = modules.map(|module| filter.targets().would_enable(module, &tracing::Level::DEBUG));
+        assert_eq!(enabled, [true, true, true, false]);
+        assert_eq!(filter.in_order(), "stint::storage::postgres=debug,stint::http=debug,info");
+        for text in ["stint_pages=debug,stint::http=off", "stint::http::ui=debug,stint::http=off"] {
+            let targets = text.parse::<LogFilter>().unwrap().targets();
+            assert!(targets.would_enable("stint_pages::sso", &tracing::Level::DEBUG), "{text}");
+        }
     }
 }

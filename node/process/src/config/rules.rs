@@ -74,8 +74,8 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     }
     check("database.pool_size", database.pool_size == 0, &"must be at least 1");
     check("cache.l1_entries", cache.l1_entries == 0, &"must be at least 1");
-    let is_bad_ttl = cache.l1_ttl.get().is_zero() || cache.l1_ttl.get() > MAX_L1_TTL;
-    check("cache.l1_ttl", is_bad_ttl, &format_args!("{} is not between 1ms and 60s", cache.l1_ttl));
+    let bad_ttl = cache.l1_ttl.filter(|ttl| ttl.get().is_zero() || ttl.get() > MAX_L1_TTL).map(|ttl| ttl.to_string());
+    check("cache.l1_ttl", bad_ttl.is_some(), &(bad_ttl.unwrap_or_default() + " is not between 1ms and 60s"));
     check("clicks.queue_size", clicks.queue_size == 0, &"must be at least 1");
     check("clicks.keep_days", clicks.keep_days == 0, &"must be at least 1");
     broken
@@ -84,7 +84,14 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
 /// The broken rules for secrets. The messages contain their lengths, but never the secrets.
 fn secrets(config: &Config) -> Vec<(&'static str, String)> {
     let mut broken = Vec::new();
-    for (key, secret) in [("auth.admin_key", &config.auth.admin_key), ("cluster.secret", &config.cluster.secret)] {
+    if config.cluster.previous_secret.is_some() && config.cluster.secret.is_none() {
+        broken.push(("cluster.previous_secret", "needs the new secret in `cluster.secret`".to_owned()));
+    }
+    for (key, secret) in [
+        ("auth.admin_key", &config.auth.admin_key),
+        ("cluster.secret", &config.cluster.secret),
+        ("cluster.previous_secret", &config.cluster.previous_secret),
+    ] {
         let Some(secret) = secret.as_ref().map(super::Secret::expose) else { continue };
         let characters = secret.chars().count();
         if characters < MIN_SECRET {

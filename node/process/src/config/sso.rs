@@ -1,13 +1,13 @@
 //! Section `sso`: single sign-on with OpenID Connect, and the rules for its settings.
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::admission::GroupRole;
+use stint_model::domain::label::Title;
+use stint_model::domain::person::Role;
 
 use super::secret::Secret;
 use super::text;
 use super::value::WebUrl;
-use crate::domain::admission::GroupRole;
-use crate::domain::label::Title;
-use crate::domain::person::Role;
 
 /// Everybody can get an address here. The list can't be complete, and only catches the obvious mistake.
 const PUBLIC_MAIL: [&str; 9] = [

@@ -1,7 +1,7 @@
 //! The lines of Adblock lists. Only rules about opening a whole site count. Most others name a harmless host: to hide a
 //! part of its pages, or to block one of its paths, or its scripts on other sites.
 
-use crate::domain::hosts::HostPattern;
+use stint_model::domain::hosts::HostPattern;
 
 /// The options with which a rule still applies to everybody who opens the site.
 const WHOLE_SITE: [&str; 5] = ["all", "doc", "document", "important", CANCELS];

@@ -4,16 +4,15 @@
 
 use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
-
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::link::{Link, LinkContent, VisitLimit};
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 
 #[derive(Serialize, Deserialize)]
 struct LinkBody<'a> {
@@ -41,7 +40,7 @@ struct ContentBody<'a> {
 }
 
 /// Appends the link to `start`.
-pub(super) fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
+pub fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
     let Link { key: _, alias, owner, version: _, created_at, content, naming, place } = link;
     let content =
         content.as_ref().map(|LinkContent { url, expires_at, limit, title, tags, disabled, options }| ContentBody {
@@ -65,7 +64,7 @@ pub(super) fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
 }
 
 /// Reads what [`pack`] has appended. `None` if it is something else.
-pub(super) fn unpack(key: Key, version: i64, body: &[u8]) -> Option<Link> {
+pub fn unpack(key: Key, version: i64, body: &[u8]) -> Option<Link> {
     let (body, rest) = postcard::take_from_bytes::<LinkBody<'_>>(body).ok()?;
     let place = if rest.is_empty() { None } else { Some(postcard::from_bytes(rest).ok()?) };
     let content = match body.content {

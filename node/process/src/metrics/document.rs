@@ -8,8 +8,8 @@ use stint_idgen::allocator::NamespaceName;
 
 use super::{
     AdminMetrics, CacheMetrics, ClickMetrics, DatabaseMetrics, FallbackMetrics, HttpMetrics, IdMetrics, KeyMetrics,
-    LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SnowflakeMetrics, member_metrics,
-    pool_metrics, set_certificate_expiry,
+    LimitMetrics, LinkMetrics, Method, Registry, RegistryError, RespMetrics, SnowflakeMetrics, condition_metrics,
+    member_metrics, pool_metrics, set_certificate_expiry,
 };
 
 const HEAD: &str = "# Metrics
@@ -61,6 +61,7 @@ fn register_all(registry: &Registry) {
     ids.set_headroom(&links, Duration::ZERO);
     ids.set_lane_used(Lane::Raft, 0);
     FallbackMetrics::new(registry).count_switch("raft", "redis");
+    condition_metrics(registry);
     let pools = pool_metrics(registry);
     pools.workers.set(NamespaceName::snowflake(), 0.0);
     pools.blocked.set(NamespaceName::snowflake(), 0.0);

@@ -1,6 +1,6 @@
 //! The allocators' group, as one member sees it.
 
-use stint_allocator::metrics::{GaugePer, MemberMetrics, PoolMetrics};
+use stint_allocator::metrics::{ConditionMetrics, GaugePer, MemberMetrics, PoolMetrics};
 
 use super::Registry;
 
@@ -21,7 +21,8 @@ pub fn member_metrics(registry: &Registry) -> MemberMetrics {
     );
     registry.describe_gauge(
         "stint_raft_member_silence_seconds",
-        "Time since the member last answered the leader. Only the leader knows this; others report NaN.",
+        "Time since the member last answered the leader, or took an entry that it lacks. Only the leader knows this; \
+         others report NaN.",
     );
     let help = "Used share of the namespace's range or of its quota, whichever is larger. At 1, no IDs are left.";
     registry.describe_gauge("stint_id_namespace_used_ratio", help);
@@ -72,6 +73,24 @@ pub fn pool_metrics(registry: &Registry) -> PoolMetrics {
     PoolMetrics {
         workers: per(registry, "pool", "stint_id_pool_workers"),
         blocked: per(registry, "pool", "stint_id_pool_blocked_workers"),
+    }
+}
+
+/// Registers the metrics of a member's clock, the group's time and the paused namespaces.
+pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
+    ConditionMetrics {
+        clock_offset: registry.plain_gauge(
+            "stint_raft_clock_offset_seconds",
+            "How far this member's clock is ahead of the majority's. It is negative if the clock is behind.",
+        ),
+        time_ahead: registry.plain_gauge(
+            "stint_raft_time_ahead_seconds",
+            "How far the group's time is ahead of the majority's clocks. Worker leases begin this much too late.",
+        ),
+        paused: registry.plain_gauge(
+            "stint_id_namespaces_paused",
+            "Namespaces that grant no IDs after a restore, until an operator names their floor.",
+        ),
     }
 }
 

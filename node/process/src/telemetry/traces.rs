@@ -23,11 +23,11 @@ use opentelemetry_http::{HttpClient, HttpError, Request, Response};
 use opentelemetry_otlp::{SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider, Span};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::trace::TraceContext;
 use tokio::runtime::Handle;
 
 use crate::config::TraceConfig;
-use crate::ports::error_chain::Chain;
-use crate::ports::trace::TraceContext;
 
 /// How long the collector may take for a batch of spans.
 const EXPORTED_WITHIN: Duration = Duration::from_secs(5);

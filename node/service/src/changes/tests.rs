@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::ManualClock;
 
 use super::*;
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::clock::ManualClock;
 
 /// A change record in memory.
 #[derive(Debug, Default)]
@@ -126,16 +126,17 @@ struct Case {
     shared: Arc<Shared>,
     local: Arc<MemoryLinkCache>,
     changes: FollowChanges,
+    clock: Arc<ManualClock>,
 }
 
 impl Case {
     /// Creates a record on timeline 1 with these changes. Nothing has been read yet.
     fn new(seqs: &[i64]) -> Self {
         let (record, shared) = (Arc::<Record>::default(), Arc::<Shared>::default());
-        let local = MemoryLinkCache::new(100, Duration::from_secs(30), Arc::<ManualClock>::default());
-        let local = Arc::new(local);
+        let clock = Arc::<ManualClock>::default();
+        let local = Arc::new(MemoryLinkCache::new(100, None, clock.clone()));
         let changes = FollowChanges::new(Arc::clone(&record) as _, Arc::clone(&local), Arc::clone(&shared) as _);
-        let case = Self { record, shared, local, changes };
+        let case = Self { record, shared, local, changes, clock };
         case.on_timeline(1);
         case.commit(seqs);
         case
@@ -401,4 +402,26 @@ async fn a_read_from_a_hanging_primary_times_out() {
     let case = Case::new(&[]);
     let mut changes = FollowChanges::new(Arc::new(Hanging), case.local, case.shared);
     assert!(matches!(changes.update(Duration::ZERO).await, Err(StoreError::Unavailable { .. })));
+}
+
+#[tokio::test]
+async fn a_link_stays_in_memory_until_it_changes_or_the_record_is_no_longer_read() {
+    let mut case = Case::new(&[]);
+    for second in 1..=600 {
+        case.clock.advance(Duration::from_secs(1));
+        if second == 100 {
+            case.local.remember(&link(1));
+            case.local.remember(&link(2));
+        }
+        assert!(case.update(second).await);
+    }
+    let cached = |case: &Case| [1, 2].map(|key| case.local.link(link(key).key).is_some());
+    assert_eq!(cached(&case), [true, true]);
+    case.commit(&[1]);
+    assert!(case.update(600).await);
+    assert_eq!(cached(&case), [false, true]);
+    case.clock.advance(Duration::from_secs(30));
+    assert_eq!(cached(&case), [false, false]);
+    assert!(case.update(630).await);
+    assert_eq!(cached(&case), [false, false], "a later read doesn't bring it back");
 }

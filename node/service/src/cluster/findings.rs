@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
+use stint_model::ports::coordination::Condition;
 
 use super::{Member, MemberState, Overview, Replica, ReservedIds};
 
@@ -49,6 +50,17 @@ pub enum Finding {
     },
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
+    /// Namespaces grant no IDs until an operator names their floor.
+    Paused {
+        /// The first of them, by name.
+        first: NamespaceName,
+        /// How many others there are.
+        more: usize,
+    },
+    /// The allocators' time is this far ahead of their clocks.
+    TimeAhead(Duration),
+    /// The clock of this allocator differs from those of the majority.
+    WrongClock(String),
     /// Some replicas don't answer, or can't be read for another reason.
     ReplicasUnused(Vec<String>),
     /// Some replicas are behind the primary, but are still read.
@@ -63,7 +75,11 @@ impl Finding {
     /// Whether users notice it.
     pub fn is_outage(&self) -> bool {
         match self {
-            Self::GrantedTwice | Self::NoDatabase | Self::ReadOnly { .. } => true,
+            Self::GrantedTwice
+            | Self::NoDatabase
+            | Self::ReadOnly { .. }
+            | Self::Paused { .. }
+            | Self::TimeAhead(_) => true,
             Self::NoNewIds { links_last } => *links_last == Some(Duration::ZERO),
             Self::FewIds { namespace, lasts } => namespace.is_links() && lasts.is_zero(),
             _ => false,
@@ -97,8 +113,11 @@ impl Overview {
         } else if !self.database.is_writable {
             findings.push(Finding::ReadOnly { is_embedded: self.is_embedded() });
         }
+        let paused = &self.condition.paused;
+        findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
         findings.extend(self.missing_ids());
         findings.extend(self.failed_allocators());
+        findings.extend(self.wrong_clocks());
         findings.extend(self.failed_replicas());
         if self.redis == Some(false) {
             findings.push(Finding::RedisDown);
@@ -147,6 +166,16 @@ impl Overview {
             findings.push(Finding::AllocatorsBehind(behind));
         }
         findings
+    }
+
+    fn wrong_clocks(&self) -> impl Iterator<Item = Finding> {
+        let Condition { clock_offsets_ms, time_ahead_ms, .. } = &self.condition;
+        let is_far = |ms: u64| ms > Condition::CLOCK_TOLERANCE_MS;
+        let ahead = is_far(*time_ahead_ms).then(|| Finding::TimeAhead(Duration::from_millis(*time_ahead_ms)));
+        let members = self.allocators.iter().flat_map(|status| &status.members);
+        let wrong =
+            members.filter(move |it| clock_offsets_ms.get(&it.node_id).is_some_and(|ms| is_far(ms.unsigned_abs())));
+        wrong.map(|member| Finding::WrongClock(member.address.clone())).chain(ahead)
     }
 
     fn failed_replicas(&self) -> Vec<Finding> {

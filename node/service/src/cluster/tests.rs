@@ -1,7 +1,8 @@
 //! The summary of a cluster, for each state of its parts.
 
+use stint_model::ports::coordination::Activity;
+
 use super::*;
-use crate::ports::coordination::Activity;
 
 const LINKS_LAST: Duration = Duration::from_mins(9);
 
@@ -49,6 +50,7 @@ fn healthy() -> Overview {
         reserved: vec![reserved("links", LINKS_LAST), reserved("orders", Duration::from_hours(24))],
         has_allocators: true,
         allocators: Some(allocators(&[])),
+        condition: Condition::default(),
         pools: vec![pool(870)],
     }
 }
@@ -125,4 +127,18 @@ fn only_the_leader_knows_which_allocators_are_down() {
     let silence = Some(Duration::from_mins(14));
     overview.allocators = Some(allocators(&[3]));
     assert_eq!(overview.members()[2].state, MemberState::Silent { silence });
+}
+
+#[test]
+fn wrong_clocks_and_paused_namespaces_are_findings() {
+    let mut overview = healthy();
+    overview.condition.clock_offsets_ms.extend([(1, 5_000), (2, -5_001)]);
+    overview.condition.time_ahead_ms = 60_000;
+    overview.condition.paused.insert("orders".parse().unwrap());
+    let expected = [
+        Finding::Paused { first: "orders".parse().unwrap(), more: 0 },
+        Finding::TimeAhead(Duration::from_mins(1)),
+        Finding::WrongClock("allocator-2:7101".to_owned()),
+    ];
+    assert_eq!(overview.findings(), expected);
 }

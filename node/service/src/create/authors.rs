@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use stint_model::domain::access::{OwnerId, Scope};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::link::{Link, LinkContent, LinkState};
+use stint_model::domain::permit::{Denied, Permit, WriteLinks};
+use stint_model::domain::short_domain::DomainId;
+use stint_process::shares::{Shares, Sizes};
+
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink};
-use crate::batch::BatchError;
-use crate::domain::access::{OwnerId, Scope};
-use crate::domain::identity::Identity;
-use crate::domain::link::{Link, LinkContent, LinkState};
-use crate::domain::permit::{Denied, Permit, WriteLinks};
-use crate::domain::short_domain::DomainId;
-use crate::ports::link_store::{Edit, EditRefusal, Editor};
-use crate::shares::{Shares, Sizes};
 
 /// A sender that may create links.
 #[derive(Clone, Copy, Debug)]
@@ -19,24 +18,6 @@ pub struct Author {
     is_admin: bool,
     may_read: bool,
     may_write: bool,
-}
-
-/// How many requests of one owner can wait for the store.
-#[derive(Debug)]
-pub struct WriteShares {
-    /// Single requests for new links. One more is refused. Bulk requests limit their own rows, and wait instead.
-    creates: Shares,
-    /// Changes. Each is a transaction of its own, so only a few are queued, and the others wait for their turn.
-    edits: Shares,
-}
-
-impl Default for WriteShares {
-    fn default() -> Self {
-        Self {
-            creates: Shares::new("new links", Sizes { total: 4096, owner: 2048, strangers: 1024, stranger: 1024 }),
-            edits: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }),
-        }
-    }
 }
 
 impl Author {
@@ -49,9 +30,6 @@ impl Author {
     }
 
     /// A sender that may at least shorten URLs.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn shortening(sender: &Identity) -> Result<Self, Denied> {
         let may = [Scope::LinksWrite, Scope::LinksShorten].into_iter().any(|scope| sender.caller.scopes.allow(scope));
         may.then(|| Self::of(sender)).ok_or(Denied::Scope(Scope::LinksShorten))
@@ -81,20 +59,32 @@ impl Author {
 }
 
 impl CreateLinks {
+    /// How many single requests can wait for the store. One more is refused. Bulk requests limit their rows, and wait
+    /// instead.
+    pub fn shares() -> Shares {
+        Shares::new("new links", Sizes { total: 4096, owner: 2048, strangers: 1024, stranger: 1024 })
+    }
+
     /// Creates a link, or returns an existing one that can be used instead. The link is durable when this returns. Of
     /// an existing link, an author who may not read links sees only what the request says, and what visitors can see.
     ///
     /// # Errors
     /// [`CreateError`]. No link was created.
     pub async fn create(&self, author: Author, request: CreateRequest) -> Result<CreatedLink, CreateError> {
-        let _share = (!request.is_bulk).then(|| self.shares.creates.try_take(author.owner.into(), 1)).transpose()?;
+        let _share = (!request.is_bulk).then(|| self.shares.try_take(author.owner.into(), 1)).transpose()?;
         let sent = (!author.may_read).then(|| request.clone());
-        let request = CreateRequest { owner: author.owner, ..request };
-        let CreatedLink { link, created } = match self.admit(request.domain, author.owner, author.is_admin).await {
+        let owner = match request.restored.as_ref().and_then(|restored| restored.team.as_ref()) {
+            Some(team) if author.is_admin => Box::pin(self.teams.put(team, self.clock.monotonic())).await?,
+            _ => author.owner,
+        };
+        let request = CreateRequest { owner, ..request };
+        let is_restored_as_deleted = request.content.is_none();
+        let CreatedLink { link, created } = match self.admit(request.domain, owner, author.is_admin).await {
             Ok(()) => self.create_or_reuse(request).await?,
             Err(refused) => Box::pin(self.replay_or(&request, refused)).await?,
         };
         match sent {
+            _ if link.content.is_none() && !is_restored_as_deleted => Err(CreateError::DeletedSince),
             Some(sent) if !created || link.version > 1 => Ok(CreatedLink { link: self.as_sent(&link, sent), created }),
             _ => Ok(CreatedLink { link, created }),
         }
@@ -109,17 +99,6 @@ impl CreateLinks {
     ) -> Result<(), CreateError> {
         let Some(domain) = domain else { return Ok(()) };
         Ok(Box::pin(self.domains.admit(domain, owner, is_admin)).await?)
-    }
-
-    /// Edits a link when it is its owner's turn.
-    pub(in crate::service) async fn edit(
-        &self,
-        by: Editor,
-        link: &Link,
-        edit: Edit,
-    ) -> Result<Result<Arc<Link>, EditRefusal>, BatchError> {
-        let _turn = self.shares.edits.take(link.owner.into(), 1).await;
-        Ok(self.edits.submit((by, link.key, edit)).await??)
     }
 
     /// The link with the content of the request. Only its visits, and a target that visitors can see, are its own.

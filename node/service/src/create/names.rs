@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 use indexmap::IndexSet;
 use stint_idgen::Key;
-
-use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, NO_FREE_KEY, Restored, TRIES};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::{Link, LinkContent, LinkState, max_former_codes};
-use crate::domain::short_domain::DomainId;
-use crate::ports::link_store::{
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::{Link, LinkContent, LinkState, max_former_codes};
+use stint_model::domain::short_domain::DomainId;
+use stint_model::ports::link_store::{
     AliasForm, CreateOutcome, Edit, EditRefusal, Editor, LinkChange, NewLink, Parent, Rename, Sharing,
 };
-use crate::service::resolve::Located;
+
+use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, NO_FREE_KEY, Restored, TRIES};
+use crate::resolve::Located;
 
 impl CreateLinks {
     /// Creates a link with an alias. If the owner already has this alias, its link is returned or reclaimed if
@@ -26,7 +26,7 @@ impl CreateLinks {
         if let Some(link) = Box::pin(self.insert_with_former_names(&new, &request)).await? {
             return Ok(CreatedLink { link: Arc::new(link), created: true });
         }
-        let mut created = match (new.content.clone(), self.insert(new, request.is_bulk).await) {
+        let mut created = match (new.content.clone(), self.insert(new, &request).await) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
                 self.use_existing(&alias, content, &request).await?.ok_or(CreateError::AliasTaken(alias))?
             }
@@ -107,7 +107,8 @@ impl CreateLinks {
                 let rename = Rename { to: alias.clone(), code: self.code(link.key) };
                 let edit = Edit::Reclaim { content, rename, now: self.now() };
                 match self
-                    .edit(Editor::unknown(link.owner, self.now()), &link, edit)
+                    .edits
+                    .make(Editor::unknown(link.owner, self.now()), &link, edit)
                     .await
                     .map_err(CreateError::Store)?
                 {
@@ -167,7 +168,7 @@ impl CreateLinks {
     }
 
     /// Renames a link, and makes the other changes together with that. `None` if the link was deleted.
-    pub(in crate::service) async fn rename(
+    pub(crate) async fn rename(
         &self,
         by: Editor,
         link: &Link,
@@ -212,13 +213,13 @@ impl CreateLinks {
     ) -> Result<Option<Arc<Link>>, CreateError> {
         let mut pointer = Box::new(self.pointer(link.key, link.owner, link.domain(), name, by_admin).await?);
         for tried in 0..TRIES {
-            match self.edit(by.clone(), link, edit(pointer.clone())).await.map_err(CreateError::Store)? {
+            match self.edits.make(by.clone(), link, edit(pointer.clone())).await.map_err(CreateError::Store)? {
                 Ok(link) => return Ok(Some(link)),
                 Err(EditRefusal::NotApplicable | EditRefusal::InBin) => return Ok(None),
                 Err(EditRefusal::Stale) => return Err(CreateError::Stale),
                 Err(EditRefusal::OtherOwner) => return Err(CreateError::HandedOver),
                 Err(EditRefusal::TooManyNames(limit)) => return Err(CreateError::TooManyNames(limit)),
-                Err(EditRefusal::Pointer(refused)) => self.replace_key(&mut pointer, &refused, tried).await?,
+                Err(EditRefusal::Pointer(refused)) => self.replace_key(&mut pointer, &refused, tried, true).await?,
             }
         }
         Err(NO_FREE_KEY.into())

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::{Command, GrantId, HolderId, NamespaceTotals, Reply};
+use stint_model::ports::coordination::{AuditStream, ClusterStatus, MemberChange, MemberError, NamespaceStatus};
 
 use super::*;
-use crate::ports::coordination::{AuditStream, ClusterStatus, MemberChange, MemberError, NamespaceStatus};
 
 /// An allocator with one namespace, which always returns the same origin.
 #[derive(Debug)]

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use stint_idgen::allocator::IdOrigin;
+use stint_model::ports::coordination::{AuditStream, ClusterStatus, MemberChange, MemberError};
+use stint_storage::sqlite::SqliteStore;
 use tempfile::TempDir;
 
 use super::*;
-use crate::ports::coordination::{AuditStream, ClusterStatus, MemberChange, MemberError};
-use crate::storage::sqlite::SqliteStore;
 
 /// A group of allocators that only has an identity.
 #[derive(Debug)]

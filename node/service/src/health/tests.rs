@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use stint_model::ports::clock::ManualClock;
+
 use super::*;
-use crate::ports::clock::ManualClock;
 
 /// A component that counts how often it is asked for its condition.
 #[derive(Debug, Default)]

@@ -5,17 +5,18 @@
 
 use std::time::Duration;
 
+use stint_model::domain::access::{ApiKey, Scope, Scopes};
+use stint_model::domain::identity::{Identity, Namespaces};
+use stint_model::domain::label::Title;
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::key_store::KeyRecord;
+use stint_model::ports::link_store::StoreError;
+
 use super::{KeySettings, ManageKeys};
-use crate::domain::access::{ApiKey, Scope, Scopes};
-use crate::domain::identity::{Identity, Namespaces};
-use crate::domain::label::Title;
-use crate::domain::permit::{ManageTeam, Permit};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::key_store::KeyRecord;
-use crate::ports::link_store::StoreError;
 
 /// A team with this many working keys can't make more. It is also the most that are listed.
-pub const MAX_TEAM_KEYS: usize = 200;
+pub(crate) const MAX_TEAM_KEYS: usize = 200;
 /// How long a key works after it was rotated.
 const GRACE: Duration = Duration::from_hours(24);
 
@@ -44,9 +45,6 @@ pub fn may_give(by: &Identity, scopes: Scopes) -> bool {
 
 impl ManageKeys {
     /// The working keys of the sender's team that the sender may manage, newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn of_team(&self, by: &Permit<ManageTeam>) -> Result<Vec<KeyRecord>, StoreError> {
         let mut keys = self.store.working_keys(by.caller.owner, self.now(), MAX_TEAM_KEYS).await?;
         keys.retain(|key| may_give(by, key.scopes));
@@ -54,9 +52,6 @@ impl ManageKeys {
     }
 
     /// One such key.
-    ///
-    /// # Errors
-    /// [`TeamKeyError::NotFound`].
     pub async fn find_in_team(&self, by: &Permit<ManageTeam>, id: i64) -> Result<KeyRecord, TeamKeyError> {
         let works = |key: &KeyRecord| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| self.now() < end);
         let key = self.find_by_id(id).await?.filter(works);
@@ -64,9 +59,6 @@ impl ManageKeys {
     }
 
     /// Creates a key for the sender's team.
-    ///
-    /// # Errors
-    /// [`TeamKeyError`].
     pub async fn create_in_team(
         &self,
         by: &Permit<ManageTeam>,
@@ -83,9 +75,6 @@ impl ManageKeys {
     }
 
     /// Replaces a key of the sender's team. The old one works for one more day at most.
-    ///
-    /// # Errors
-    /// [`TeamKeyError`].
     pub async fn rotate_in_team(
         &self,
         by: &Permit<ManageTeam>,
@@ -98,9 +87,6 @@ impl ManageKeys {
     }
 
     /// Revokes a key of the sender's team.
-    ///
-    /// # Errors
-    /// [`TeamKeyError`].
     pub async fn revoke_in_team(&self, by: &Permit<ManageTeam>, id: i64) -> Result<KeyRecord, TeamKeyError> {
         self.find_in_team(by, id).await?;
         self.revoke_as(by, id).await?.ok_or(TeamKeyError::NotFound)

@@ -15,15 +15,15 @@ use md5::{Digest as _, Md5};
 use quick_cache::sync::Cache;
 use ring::{digest, hmac};
 use stint_idgen::CodeKey;
+use stint_model::domain::access::{ApiKeyHash, Caller, Scope, Scopes};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::permit::{Denied, Permit, ReadLinks, WriteLinks};
+use stint_model::ports::link_store::StoreError;
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Mutex;
 
 use super::{CACHED_FOR, IdentifyCallers, MAX_CACHED, ManageKeys};
-use crate::domain::access::{ApiKeyHash, Caller, Scope, Scopes};
-use crate::domain::identity::Identity;
-use crate::domain::permit::{Denied, Permit, ReadLinks, WriteLinks};
-use crate::ports::link_store::StoreError;
-use crate::service::create::Author;
+use crate::create::Author;
 
 /// A timed signature doesn't say whose it is, so it is compared with the tokens of this many keys: those for links that
 /// were used last. This limits what a stranger's request costs.
@@ -103,9 +103,6 @@ impl Tokens {
     }
 
     /// The token of the API key with this hash, whose sender is `identity`.
-    ///
-    /// # Errors
-    /// [`TokenError::NoToken`].
     pub async fn of(&self, identity: &Identity, key: ApiKeyHash) -> Result<String, TokenError> {
         let number = match identity.key_id {
             Some(id) => u32::try_from(id).ok(),
@@ -121,9 +118,6 @@ impl Tokens {
     }
 
     /// Finds the sender of a token or an API key in a header.
-    ///
-    /// # Errors
-    /// [`TokenError`].
     pub async fn in_header(&self, text: &str) -> Result<Holder, TokenError> {
         if let Some(key) = self.key_of(text).await? {
             return self.holder_of_token(key).await;
@@ -134,9 +128,6 @@ impl Tokens {
     }
 
     /// Finds the sender of a token that may be in a URL. An API key is accepted only if it can do no more than a token.
-    ///
-    /// # Errors
-    /// [`TokenError`].
     pub async fn in_url(&self, text: &str) -> Result<Holder, TokenError> {
         let holder = self.in_header(text).await?;
         let is_harmless = |scope| matches!(scope, Scope::LinksRead | Scope::LinksShorten);
@@ -147,9 +138,6 @@ impl Tokens {
     }
 
     /// Finds the sender of a timed signature.
-    ///
-    /// # Errors
-    /// [`TokenError`].
     pub async fn signed(&self, TimedSignature { timestamp, hash }: TimedSignature<'_>) -> Result<Holder, TokenError> {
         // Some clients send a fraction of a second. The limit on the length is one on the work for each key.
         let seconds = timestamp.split('.').next().filter(|_| timestamp.len() <= 20).and_then(|text| text.parse().ok());
@@ -244,25 +232,16 @@ impl Holder {
     }
 
     /// The right to read links.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn reader(&self) -> Result<Permit<ReadLinks>, Denied> {
         Permit::new(Arc::clone(&self.identity))
     }
 
     /// The right to create links with a generated code and no options.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn shortener(&self) -> Result<Author, Denied> {
         Author::shortening(&self.identity)
     }
 
     /// The right to create any link.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn author(&self) -> Result<Author, Denied> {
         Ok(Author::writing(&Permit::new(Arc::clone(&self.identity))?))
     }

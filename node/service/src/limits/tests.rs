@@ -1,8 +1,9 @@
 //! Tests of the rate limits: which clients must wait, and how long. The tests control the clock.
 
+use stint_adapters::limits::LocalLimiter;
+use stint_model::ports::clock::ManualClock;
+
 use super::*;
-use crate::limits::LocalLimiter;
-use crate::ports::clock::ManualClock;
 
 const CLIENT: Client = Client::V4(1);
 const OTHER_CLIENT: Client = Client::V4(2);

@@ -6,15 +6,15 @@
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
+use stint_model::domain::access::{Caller, Scope};
+use stint_model::domain::bin::Binned;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
+use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
+use stint_model::ports::record_store::{BinPage, BinQuery};
 
 use super::{LinkError, ManageLinks, is_own};
-use crate::domain::access::{Caller, Scope};
-use crate::domain::bin::Binned;
-use crate::domain::link::Link;
-use crate::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
-use crate::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
-use crate::ports::record_store::{BinPage, BinQuery};
-use crate::service::long_reads::ReadError;
+use crate::long_reads::ReadError;
 
 /// How many links of a page are read at a time.
 const READ_TOGETHER: usize = 50;
@@ -29,18 +29,12 @@ impl ManageLinks {
     }
 
     /// The link with this name, and what the bin keeps of it. `None` if it isn't in the bin.
-    ///
-    /// # Errors
-    /// [`LinkError`].
     pub async fn find_in_bin(&self, name: &str, by: &Permit<ReadLinks>) -> Result<Option<(Link, Binned)>, LinkError> {
         let link = self.get_any(name, by.caller).await?;
         Ok(self.records_of(&link).await?.binned.map(|binned| (link, binned)))
     }
 
     /// A page of the bin, with the link that was deleted last first.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn list_bin(
         &self,
         by: &Permit<ReadLinks>,
@@ -48,8 +42,8 @@ impl ManageLinks {
         after: Option<ListPosition>,
         limit: usize,
     ) -> Result<BinPage<Link>, ReadError> {
-        let query = BinQuery { owner: by.owner_of(whose)?, after, now: self.create.now(), limit };
-        let (records, store) = (Arc::clone(&self.records), Arc::clone(&self.create.store));
+        let query = BinQuery { owner: by.owner_of(whose)?, after, now: self.now(), limit };
+        let (records, store) = (Arc::clone(&self.records), Arc::clone(&self.store));
         let read = async move {
             let page = records.list_bin(query).await?;
             let mut found = Vec::new();
@@ -77,7 +71,7 @@ impl ManageLinks {
         if !may_restore(&link, by.caller) {
             return Err(LinkError::Withheld);
         }
-        if self.create.targets.blocks(&Link { content: Some(binned.content), ..link.clone() }) {
+        if self.targets.blocks(&Link { content: Some(binned.content), ..link.clone() }) {
             return Err(LinkError::TargetBlocked);
         }
         let edit = Edit::Restore { by_admin: by.caller.scopes.allow(Scope::Admin) };
@@ -94,17 +88,14 @@ impl ManageLinks {
     }
 
     /// Erases some of the links whose time in the bin is over. Returns whether there were any.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    pub async fn erase_expired(&self) -> Result<bool, StoreError> {
-        self.records.erase_expired(self.create.now()).await
+    pub(crate) async fn erase_expired(&self) -> Result<bool, StoreError> {
+        self.records.erase_expired(self.now()).await
     }
 
     /// The records of a link, without content that only waits to be erased.
     pub(super) async fn records_of(&self, link: &Link) -> Result<Records, StoreError> {
         let Records { history, binned } = self.records.find_records(link.key).await?;
-        let binned = binned.filter(|binned| link.content.is_none() && self.create.now() < binned.kept_until());
+        let binned = binned.filter(|binned| link.content.is_none() && self.now() < binned.kept_until());
         Ok(Records { history, binned })
     }
 }

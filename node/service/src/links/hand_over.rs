@@ -4,15 +4,17 @@
 //! `team/wiki` gets the path `team/wiki/start` (see `resolve::paths`). So a hand-over is refused while the link shares
 //! paths with a link of the old or the new team.
 
+use std::collections::HashMap;
+
 use futures_util::future::try_join_all;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Administer, Permit, ReadLinks};
+use stint_model::ports::link_store::{Edit, Expected, StoreError};
 
 use super::{LinkError, ManageLinks};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::permit::{Administer, Permit};
-use crate::ports::link_store::{Edit, Expected, StoreError};
 
 /// How many names below one name are checked.
 const MAX_BELOW: usize = 1000;
@@ -54,6 +56,13 @@ struct Neighbour {
 }
 
 impl ManageLinks {
+    /// The names of the teams whose links the sender may read.
+    pub async fn team_names(&self, by: &Permit<ReadLinks>) -> Result<HashMap<OwnerId, String>, StoreError> {
+        let teams = self.teams.teams().await?.into_iter().map(|team| (team.id, team.name.to_string()));
+        let all = teams.chain([(OwnerId::ANONYMOUS, "anonymous".to_owned())]);
+        Ok(all.filter(|(owner, _)| by.caller.may_touch(*owner)).collect())
+    }
+
     /// Makes the team with this name the owner of a link. Its clicks and history go with it. What it has added to the
     /// sums of the old team stays there.
     ///
@@ -82,14 +91,14 @@ impl ManageLinks {
     /// All names that lead to the link.
     fn names_of(&self, link: &Link) -> Vec<Alias> {
         let mut names = link.naming.former_codes.clone();
-        names.extend([self.shown_name(link), self.create.code(link.key)]);
+        names.extend([self.shown_name(link), self.code(link.key)]);
         names.sort_unstable();
         names.dedup();
         names
     }
 
     fn shown_name(&self, link: &Link) -> Alias {
-        link.alias.clone().unwrap_or_else(|| self.create.code(link.key))
+        link.alias.clone().unwrap_or_else(|| self.code(link.key))
     }
 
     async fn pointers_of(&self, link: &Link, names: &[Alias]) -> Result<Vec<Key>, StoreError> {
@@ -97,7 +106,7 @@ impl ManageLinks {
         for name in names {
             let stored = name.on(link.domain());
             if let Some(key) = self.key_of(&stored).await?
-                && let Some(row) = self.create.store.find(key).await?
+                && let Some(row) = self.store.find(key).await?
                 && row.naming.points_to == Some(link.key)
             {
                 pointers.push(key);
@@ -107,7 +116,7 @@ impl ManageLinks {
     }
 
     async fn check_paths(&self, link: &Link, names: &[Alias], to: OwnerId) -> Result<(), LinkError> {
-        let ignore_case = self.create.resolve.ignore_case;
+        let ignore_case = self.resolve.ignore_case;
         for name in names {
             let neighbours = self.neighbours(link, name).await?;
             for other in neighbours.iter().filter(|other| [link.owner, to].contains(&other.link.owner)) {
@@ -135,7 +144,7 @@ impl ManageLinks {
         for above in self.stored_names(link, &self.names_above(name)) {
             keys.extend(self.key_of(&above).await?.map(|key| (key, true)));
         }
-        if self.create.resolve.ignore_case || link.options().forward_path {
+        if self.resolve.ignore_case || link.options().forward_path {
             for stored in self.stored_names(link, std::slice::from_ref(name)) {
                 let below = self.records.keys_below(&stored, MAX_BELOW + 1).await?;
                 if below.len() > MAX_BELOW {
@@ -156,15 +165,15 @@ impl ManageLinks {
     fn names_above(&self, name: &Alias) -> Vec<Alias> {
         let text = name.as_str();
         let above = text.match_indices('/').map(|(slash, _)| Alias::from_stored(text[..slash].to_owned()));
-        above.chain(self.create.resolve.ignore_case.then(|| name.clone())).collect()
+        above.chain(self.resolve.ignore_case.then(|| name.clone())).collect()
     }
 
     /// These names and their forms as they are stored for each domain whose names can meet those of the link. A further
     /// domain also has the older names of the first.
     fn stored_names(&self, link: &Link, names: &[Alias]) -> Vec<Alias> {
-        let further = self.create.domains.all().into_iter().map(|domain| Some(domain.id));
+        let further = self.domains.all().into_iter().map(|domain| Some(domain.id));
         let domains: Vec<_> = further.filter(|domain| link.place.answers_on(*domain)).chain([None]).collect();
-        let forms = names.iter().filter(|_| self.create.resolve.ignore_case).map(Alias::caseless_form);
+        let forms = names.iter().filter(|_| self.resolve.ignore_case).map(Alias::caseless_form);
         let mut stored = Vec::new();
         for name in names.iter().cloned().chain(forms) {
             stored.extend(domains.iter().map(|domain| name.on(*domain).into_owned()));
@@ -175,18 +184,18 @@ impl ManageLinks {
     /// The link to which the name with this key leads, unless that is `link`, or the name answers only elsewhere.
     async fn neighbour(&self, link: &Link, key: Key, is_above: bool) -> Result<Option<Neighbour>, StoreError> {
         let meets = |row: &Link| row.place.answers_on(link.domain()) || link.place.answers_on(row.domain());
-        let mut found = self.create.store.find(key).await?.filter(meets);
+        let mut found = self.store.find(key).await?.filter(meets);
         if let Some(key) = found.as_ref().and_then(|row| row.naming.points_to) {
-            found = self.create.store.find(key).await?;
+            found = self.store.find(key).await?;
         }
         Ok(found.filter(|other| other.key != link.key).map(|link| Neighbour { link, is_above }))
     }
 
     /// The key of the link or pointer that has this stored name or form.
     async fn key_of(&self, name: &Alias) -> Result<Option<Key>, StoreError> {
-        match self.create.codec.key(name.as_str()) {
+        match self.codec.key(name.as_str()) {
             Some(key) => Ok(Some(key)),
-            None => self.create.store.find_alias(name).await,
+            None => self.store.find_alias(name).await,
         }
     }
 }

@@ -1,13 +1,14 @@
 //! Shows who changed a link, and what has changed since the version on which a refused request was based.
 
+use stint_model::domain::access::Scope;
+use stint_model::domain::history::{Action, Entry};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Permit, ReadLinks};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::{Expected, Records};
+
 use super::{LinkError, ManageLinks};
-use crate::domain::access::Scope;
-use crate::domain::history::{Action, Entry};
-use crate::domain::identity::Identity;
-use crate::domain::link::Link;
-use crate::domain::permit::{Permit, ReadLinks};
-use crate::ports::error_chain::Chain;
-use crate::ports::link_store::{Expected, Records};
 
 /// The history of a link as people read it.
 #[derive(Clone, Debug)]
@@ -20,9 +21,6 @@ pub struct LinkHistory {
 
 impl ManageLinks {
     /// The history of a link that is live or in the bin.
-    ///
-    /// # Errors
-    /// [`LinkError`].
     pub async fn history(&self, name: &str, by: &Permit<ReadLinks>) -> Result<LinkHistory, LinkError> {
         let link = self.get_any(name, by.caller).await?;
         let Records { mut history, binned } = self.records_of(&link).await?;

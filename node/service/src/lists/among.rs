@@ -2,36 +2,34 @@
 
 use std::cmp::Reverse;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Tag;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Denied, Permit, ReadLinks, Whose};
+use stint_model::ports::link_search::{ClickPosition, is_full_page, keep_newest};
+use stint_model::ports::link_store::{ListPosition, ListQuery, StoreError};
+
 use super::{ClickPage, ListLinks, ListPage, MAX_TAGS_IN_USE};
-use crate::domain::access::OwnerId;
-use crate::domain::label::Tag;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Denied, Permit, ReadLinks, Whose};
-use crate::ports::link_search::{ClickPosition, is_full_page, keep_newest};
-use crate::ports::link_store::{ListPosition, ListQuery, StoreError};
 
 /// Links that a sender may see.
 #[derive(Clone, Debug)]
 pub struct Among {
     /// `None` stands for all owners.
-    pub(in crate::service) owners: Vec<Option<OwnerId>>,
-    pub(in crate::service) domain: OnDomain,
+    pub(crate) owners: Vec<Option<OwnerId>>,
+    pub(crate) domain: OnDomain,
     /// If there are any, a link has one of them.
-    pub(in crate::service) tags: Vec<String>,
+    pub(crate) tags: Vec<String>,
 }
 
 impl Among {
     /// These links, if the sender may see them.
-    ///
-    /// # Errors
-    /// [`Denied`].
     pub fn new(by: &Permit<ReadLinks>, whose: Whose, domain: OnDomain, tags: Vec<String>) -> Result<Self, Denied> {
         Ok(Self { owners: by.owners_of(whose)?, domain, tags })
     }
 
     /// Whether this is one of them, and live.
-    pub(in crate::service) fn includes(&self, link: &Link) -> bool {
+    pub(crate) fn includes(&self, link: &Link) -> bool {
         let Some(content) = &link.content else { return false };
         let is_wanted = |tag: &str| self.tags.iter().any(|wanted| wanted == tag);
         self.has_owner_of(link)
@@ -47,7 +45,7 @@ impl Among {
 
 impl ListLinks {
     /// Returns a page of a list. With a search text, only links that match it.
-    pub(in crate::service) async fn newest(
+    pub(crate) async fn newest(
         &self,
         among: &Among,
         search: &str,
@@ -79,7 +77,7 @@ impl ListLinks {
     }
 
     /// Returns a page of the links that were followed most, whatever their tags are.
-    pub(in crate::service) async fn most_clicked(
+    pub(crate) async fn most_clicked(
         &self,
         among: &Among,
         after: Option<ClickPosition>,
@@ -101,7 +99,7 @@ impl ListLinks {
     }
 
     /// The tags of these owners' links, in order.
-    pub(in crate::service) async fn tags(&self, owners: &[Option<OwnerId>]) -> Result<Vec<String>, StoreError> {
+    pub(crate) async fn tags(&self, owners: &[Option<OwnerId>]) -> Result<Vec<String>, StoreError> {
         let mut tags = Vec::new();
         for owner in owners.iter().flatten() {
             tags.extend(self.search.tags_in_use(*owner, MAX_TAGS_IN_USE).await?);

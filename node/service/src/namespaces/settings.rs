@@ -1,8 +1,7 @@
-//! The settings for a new namespace, and their validation.
+//! The settings for a new namespace, the changes to an existing one, and their validation.
 
 use stint_idgen::allocator::NamespaceSpec;
-
-use crate::ports::id_source::MAX_BLOCK;
+use stint_model::ports::id_source::MAX_BLOCK;
 
 /// The default for the first ID of a namespace.
 const DEFAULT_START: u64 = 1;
@@ -21,6 +20,10 @@ pub struct NamespaceSettings {
     pub stride: Option<u64>,
     /// Which of the interleaved sequences this namespace has. The default is 0.
     pub offset: Option<u64>,
+    /// What remains of each ID when it is divided by the stride. It replaces the offset.
+    pub remainder: Option<u64>,
+    /// The most IDs that a node reserves at once.
+    pub max_block: Option<u64>,
     /// The maximum number of IDs to grant in total.
     pub quota: Option<u64>,
     /// Whether all IDs are below 2^53.
@@ -29,6 +32,21 @@ pub struct NamespaceSettings {
     pub max: Option<u64>,
     /// Whether IDs rise in the order of the requests.
     pub ordered: bool,
+}
+
+/// A change to a namespace. What is left out stays as it is.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NamespaceChange {
+    /// The new quota, or `Some(None)` for none.
+    pub quota: Option<Option<u64>>,
+    /// The most IDs that a node reserves at once.
+    pub max_block: Option<u64>,
+    /// The new highest ID.
+    pub max: Option<u64>,
+    /// The lowest ID that nodes receive from now on. One below the current floor changes nothing.
+    pub floor: Option<u64>,
+    /// Whether `floor` is above all IDs that were issued, so that a pause can end.
+    pub resume: bool,
 }
 
 /// Why a setting is invalid, and what to change.
@@ -58,6 +76,26 @@ pub enum BadSetting {
         /// The stride.
         stride: u64,
     },
+    /// The remainder isn't below the stride, or comes with an offset.
+    #[error("use a remainder from 0 to {}, which is below the `stride`, and leave `offset` out", stride - 1)]
+    Remainder {
+        /// The stride.
+        stride: u64,
+    },
+    /// The block size is 0, or larger than the default.
+    #[error("use a block size from 1 to {MAX_BLOCK}")]
+    MaxBlock,
+    /// The new maximum is below the current one, or above the last possible ID.
+    #[error("the highest ID can only rise: use {current} to {}{}", limit - 1, if *limit == INT53_LIMIT { KEEPS_INT53 } else { "" })]
+    NewMax {
+        /// The current maximum.
+        current: u64,
+        /// One past the last possible ID.
+        limit: u64,
+    },
+    /// A pause is to end without a floor.
+    #[error("also name a `floor` above the highest ID in your tables")]
+    Resume,
     /// The quota is 0.
     #[error("use a quota of 1 or more, or null for no quota")]
     Quota,
@@ -77,6 +115,8 @@ pub enum BadSetting {
     },
 }
 
+const KEEPS_INT53: &str = ", so that JavaScript can still represent the IDs";
+
 const fn int53_hint(limit: u64) -> &'static str {
     if limit == INT53_LIMIT { " (2^53), or leave `int53` out" } else { " (2^63)" }
 }
@@ -89,18 +129,44 @@ impl BadSetting {
             Self::FirstId { .. } | Self::Offset { .. } => "offset",
             Self::Stride { .. } => "stride",
             Self::Quota => "quota",
-            Self::Max { .. } => "max",
+            Self::Remainder { .. } => "remainder",
+            Self::MaxBlock => "max_block",
+            Self::Resume => "resume",
+            Self::Max { .. } | Self::NewMax { .. } => "max",
             Self::Floor { .. } => "floor",
         }
     }
 }
 
-/// Checks that the quota isn't 0.
-///
-/// # Errors
-/// [`BadSetting::Quota`]
-pub const fn check_quota(quota: Option<u64>) -> Result<(), BadSetting> {
+fn checked_block(max_block: u64) -> Result<u64, BadSetting> {
+    if (1..=MAX_BLOCK).contains(&max_block) { Ok(max_block) } else { Err(BadSetting::MaxBlock) }
+}
+
+const fn check_quota(quota: Option<u64>) -> Result<(), BadSetting> {
     if matches!(quota, Some(0)) { Err(BadSetting::Quota) } else { Ok(()) }
+}
+
+impl NamespaceChange {
+    /// The settings after the change, and the counter of its floor.
+    pub(super) fn applied_to(self, spec: NamespaceSpec) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
+        check_quota(self.quota.flatten())?;
+        let (current, limit) = (spec.limit - 1, if spec.limit <= INT53_LIMIT { INT53_LIMIT } else { INT64_LIMIT });
+        let limit = match self.max {
+            None => spec.limit,
+            Some(max) if (current..limit).contains(&max) => max + 1,
+            Some(_) => return Err(BadSetting::NewMax { current, limit }),
+        };
+        let max_block = self.max_block.map_or(Ok(spec.max_block), checked_block)?;
+        let spec = NamespaceSpec { limit, max_block, quota: self.quota.unwrap_or(spec.quota), ..spec };
+        let floor = match self.floor {
+            None if self.resume => return Err(BadSetting::Resume),
+            None => None,
+            // Otherwise a namespace that is used up would stay paused.
+            Some(id) if self.resume && id == limit => Some(spec.counter_limit()),
+            Some(id) => Some(spec.counter_from(id).ok_or(BadSetting::Floor { limit })?),
+        };
+        Ok((spec, floor))
+    }
 }
 
 impl NamespaceSettings {
@@ -111,7 +177,6 @@ impl NamespaceSettings {
     pub fn spec(self) -> Result<NamespaceSpec, BadSetting> {
         let limit = if self.int53 { INT53_LIMIT } else { INT64_LIMIT };
         let (start, stride) = (self.start.unwrap_or(DEFAULT_START), self.stride.unwrap_or(1));
-        let offset = self.offset.unwrap_or(0);
         if start >= limit {
             return Err(BadSetting::Start { limit });
         }
@@ -119,6 +184,11 @@ impl NamespaceSettings {
         if !(1..=limit).contains(&stride) {
             return Err(BadSetting::Stride { limit });
         }
+        let offset = match (self.remainder, self.offset) {
+            (None, offset) => offset.unwrap_or(0),
+            (Some(remainder), None) if remainder < stride => (remainder + stride - start % stride) % stride,
+            (Some(_), _) => return Err(BadSetting::Remainder { stride }),
+        };
         if offset >= stride {
             return Err(BadSetting::Offset { stride });
         }
@@ -131,7 +201,8 @@ impl NamespaceSettings {
             (Some(max), first) if (first..limit).contains(&max) => max + 1,
             (Some(_), first) => return Err(BadSetting::Max { first, limit }),
         };
-        Ok(NamespaceSpec { stride, offset, quota: self.quota, ..NamespaceSpec::contiguous(start, limit, MAX_BLOCK) })
+        let max_block = self.max_block.map_or(Ok(MAX_BLOCK), checked_block)?;
+        Ok(NamespaceSpec { start, limit, max_block, stride, offset, quota: self.quota })
     }
 }
 

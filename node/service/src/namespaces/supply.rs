@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, RecentGrants};
-
-use crate::ports::coordination::NamespaceStatus;
+use stint_model::ports::coordination::NamespaceStatus;
 
 /// A rate is measured over at least this time. Otherwise, one large request would look like a high rate.
 const MIN_SPAN_MS: u64 = 3_600_000;
@@ -19,6 +18,8 @@ pub struct Supply {
     pub quota: Option<u64>,
     /// How much of its range or quota is used, in percent.
     pub used_percent: f64,
+    /// Whether it grants no IDs until an operator names its floor.
+    pub is_paused: bool,
     /// How many more nodes can receive.
     pub left: u64,
     /// How many are issued on a day. `None` if the last day gives no measure of that.
@@ -45,6 +46,7 @@ impl Supply {
             name: status.name.clone(),
             quota: status.spec.quota,
             used_percent: (100.0 * status.spec.used_ratio(status.floor, status.totals.granted)).floor(),
+            is_paused: false,
             left,
             per_day: rate.map(|(ids, span_ms)| clamp(ids * DAY_MS / span_ms)),
             lasts: if left == 0 { Some(Duration::ZERO) } else { lasts },

@@ -9,18 +9,18 @@ use std::fmt;
 use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
+use stint_model::domain::label::Title;
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
+use stint_model::ports::entropy::random_128;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::{Invitation, Inviter, NewPerson};
+use stint_process::shares::Party;
 
 use super::sign_in::parse_name;
 use super::{MAX_INVITATIONS, MAX_MEMBERS, ManagePeople, PeopleError, SignedIn};
-use crate::domain::access::OwnerId;
-use crate::domain::identity::{Credential, Identity, SESSION_LIFETIME};
-use crate::domain::label::Title;
-use crate::domain::permit::{ManageTeam, Permit};
-use crate::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
-use crate::ports::entropy::random_128;
-use crate::ports::link_store::StoreError;
-use crate::ports::people_store::{Invitation, Inviter, NewPerson};
-use crate::shares::Party;
 
 /// How long an invitation works.
 const LIFETIME: Duration = Duration::from_hours(7 * 24);
@@ -83,9 +83,6 @@ impl Authority {
 impl ManagePeople {
     /// Invites somebody to the sender's team, in place of an earlier invitation. For somebody who is in the team, it
     /// only resets the password. `credential` is that of `by`.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn invite(
         &self,
         by: &Permit<ManageTeam>,
@@ -123,9 +120,6 @@ impl ManagePeople {
     }
 
     /// The open invitations of the sender's team.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn invitations(&self, by: &Permit<ManageTeam>) -> Result<Vec<Invitation>, StoreError> {
         let mut invitations = self.store.list_invitations(by.caller.owner, self.now()).await?;
         let mut authorities = HashMap::new();
@@ -153,9 +147,6 @@ impl ManagePeople {
     }
 
     /// The invitation with this secret. Looking at it doesn't use it up.
-    ///
-    /// # Errors
-    /// [`PeopleError::NoInvitation`].
     pub async fn offer(&self, secret: &str) -> Result<Offer, PeopleError> {
         let invitation = {
             let _turn = self.strangers_lookups.acquire().await;

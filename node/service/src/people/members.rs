@@ -1,9 +1,10 @@
 //! The people of a team: listing them, changing their roles, and removing them.
 
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::{Person, PersonId, Rank, Role};
+use stint_model::ports::link_store::StoreError;
+
 use super::{ManagePeople, PeopleError};
-use crate::domain::permit::{ManageTeam, Permit};
-use crate::domain::person::{Person, PersonId, Rank, Role};
-use crate::ports::link_store::StoreError;
 
 /// A person of the sender's team, and what the sender can do about them.
 #[derive(Clone, Debug)]
@@ -40,17 +41,11 @@ impl Member {
 
 impl ManagePeople {
     /// The people of the sender's team. An operator also sees all operators, and who was removed from all teams.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub async fn members(&self, by: &Permit<ManageTeam>) -> Result<Vec<Person>, StoreError> {
         self.store.list_people(by.caller.owner, by.is_operator()).await
     }
 
     /// One of [`ManagePeople::members`].
-    ///
-    /// # Errors
-    /// [`PeopleError::NoPerson`].
     pub async fn member(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Member, PeopleError> {
         let (team, mut others) = (by.caller.owner, self.members(by).await?);
         let person = others.swap_remove(others.iter().position(|it| it.id == id).ok_or(PeopleError::NoPerson)?);
@@ -68,9 +63,6 @@ impl ManagePeople {
     }
 
     /// Changes what somebody may do in the sender's team. Any other rank than that of an operator ends being one.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn set_rank(
         &self,
         by: &Permit<ManageTeam>,
@@ -101,9 +93,6 @@ impl ManagePeople {
     }
 
     /// Removes somebody, and ends their sessions. Their links and the API keys that they made stay with the team.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn remove(
         &self,
         by: &Permit<ManageTeam>,
@@ -131,9 +120,6 @@ impl ManagePeople {
     }
 
     /// Undoes the removal of somebody from single sign-on. They get their roles when they next sign in.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn let_back_in(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Person, PeopleError> {
         let member = self.member(by, id).await?;
         member.check(None, true)?;

@@ -3,12 +3,13 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
+use stint_model::domain::label::Title;
+use stint_model::domain::person::{Address, Person};
+use stint_process::shares::Party;
+
 use super::{MIN_PASSWORD_LENGTH, ManagePeople, PeopleError, SignedIn};
-use crate::domain::identity::{Credential, Identity, SESSION_LIFETIME};
-use crate::domain::label::Title;
-use crate::domain::person::{Address, Person};
-use crate::service::passwords::{NO_PASSWORD, Password};
-use crate::shares::Party;
+use crate::passwords::{NO_PASSWORD, Password};
 
 /// How long the page to sign in waits for the database. The admin key must work without it.
 const ASKED_WITHIN: Duration = Duration::from_secs(1);
@@ -44,9 +45,6 @@ impl ManagePeople {
     }
 
     /// Changes the sender's name.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn rename(&self, by: &Identity, name: &str) -> Result<(), PeopleError> {
         let (person, name) = (self.own_account(by).await?, parse_name(name)?);
         // The history of a link has only names, so the audit log says who had which.
@@ -55,9 +53,6 @@ impl ManagePeople {
     }
 
     /// Changes the sender's password, which ends all their sessions. Returns what a new session must contain.
-    ///
-    /// # Errors
-    /// [`PeopleError`].
     pub async fn change_password(&self, by: &Identity, old: &str, new: &str) -> Result<Credential, PeopleError> {
         let (person, party) = (self.own_account(by).await?, Party::Owner(by.caller.owner));
         self.check_password(party, Some(&person), old).await?;

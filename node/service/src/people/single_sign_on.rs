@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::identity::{Credential, Identity};
+use stint_model::domain::label::Title;
+use stint_model::domain::person::{Person, Role, Team};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::NewPerson;
+
 use super::{ManagePeople, PeopleError, SignedIn, Vouched};
-use crate::domain::access::OwnerId;
-use crate::domain::identity::{Credential, Identity};
-use crate::domain::label::Title;
-use crate::domain::person::{Person, Role, Team};
-use crate::ports::link_store::StoreError;
-use crate::ports::people_store::NewPerson;
 
 /// How long a session lasts. The provider is asked only at a sign-in, so leaving a group there takes effect after this.
 const LIFETIME: Duration = Duration::from_hours(12);

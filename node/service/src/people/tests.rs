@@ -1,17 +1,17 @@
 //! People from single sign-on, and what depends on time. The tests of the pages have the other rules.
 
+use stint_model::domain::access::{ApiKeyHash, Scope};
+use stint_model::domain::permit::ManageTeam;
+use stint_model::ports::clock::ManualClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_process::shares::Party;
+use stint_storage::sqlite::SqliteStore;
 use tempfile::TempDir;
 
 use super::members::Removal;
 use super::*;
-use crate::domain::access::{ApiKeyHash, Scope};
-use crate::domain::permit::ManageTeam;
-use crate::ports::clock::ManualClock;
-use crate::ports::entropy::OsEntropy;
-use crate::service::keys::ConfiguredKeys;
-use crate::service::passwords::NO_PASSWORD;
-use crate::shares::Party;
-use crate::storage::sqlite::SqliteStore;
+use crate::keys::ConfiguredKeys;
+use crate::passwords::NO_PASSWORD;
 
 const PASSWORD: &str = "twelve chars";
 const STRANGER: Party = Party::Stranger(None);
@@ -40,12 +40,12 @@ fn vouched(subject: &str, roles: &[(&str, Role)]) -> Vouched {
 impl Site {
     async fn new() -> Self {
         let (dir, clock) = (tempfile::tempdir().unwrap(), Arc::new(ManualClock::default()));
-        let store = Arc::new(SqliteStore::open(&dir.path().join("stint.db")).await.unwrap());
-        let known = Arc::new(KnownPeople::new(store.clone(), clock.clone()));
+        let store = SqliteStore::open(&dir.path().join("stint.db")).await.unwrap().stores();
+        let known = Arc::new(KnownPeople::new(store.people.clone(), clock.clone()));
         let keys = ConfiguredKeys { admin: Some(ApiKeyHash::of("admin")), file: None };
         let callers = IdentifyCallers::new(keys, None, Some(known.clone()));
-        let audit = AuditLog { store: Some(store.clone()), clock: clock.clone() };
-        Self { people: ManagePeople::new(store, known, callers, audit, Arc::new(OsEntropy)), clock, _dir: dir }
+        let audit = AuditLog { store: Some(store.audit), clock: clock.clone() };
+        Self { people: ManagePeople::new(store.people, known, callers, audit, Arc::new(OsEntropy)), clock, _dir: dir }
     }
 
     async fn identity(&self, credential: &Credential) -> Option<Arc<Identity>> {

@@ -7,13 +7,13 @@
 use std::sync::Arc;
 
 use stint_idgen::Key;
+use stint_model::domain::alias::{Alias, is_reserved, with_name_on};
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::ports::link_store::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
-use crate::domain::alias::{Alias, is_reserved, with_name_on};
-use crate::domain::link::Link;
-use crate::domain::short_domain::DomainId;
-use crate::ports::link_store::StoreError;
-use crate::service::short_domains::ShortDomains;
+use crate::short_domains::ShortDomains;
 
 impl ResolveLinks {
     /// The link with this code or alias on this domain, if it is in this node's memory. `newest` is the newest domain

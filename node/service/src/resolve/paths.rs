@@ -12,12 +12,12 @@
 //! deletions or `ignore_case`. Tested by `node/tests/it/takeovers.rs`.
 
 use percent_encoding::percent_decode_str;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::{Alias, MAX_SEGMENTS, trim_punctuation};
+use stint_model::domain::short_domain::DomainId;
+use stint_model::ports::link_store::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::{Alias, MAX_SEGMENTS, trim_punctuation};
-use crate::domain::short_domain::DomainId;
-use crate::ports::link_store::StoreError;
 
 /// A name that matches a path, or its beginning.
 struct Match {

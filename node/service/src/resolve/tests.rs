@@ -13,18 +13,18 @@ use futures_util::future::join_all;
 use futures_util::poll;
 use parking_lot::Mutex;
 use stint_idgen::CodeKey;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::{LinkContent, VisitLimit};
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::ports::clock::ManualClock;
+use stint_model::ports::link_store::{CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink};
+use stint_model::ports::spawn::Spawn as _;
+use stint_process::lifecycle::Tasks;
+use stint_process::link_cache::MemoryLinkCache;
 use tokio::sync::Semaphore;
 
 use super::*;
-use crate::cache::memory::MemoryLinkCache;
-use crate::domain::access::OwnerId;
-use crate::domain::link::{LinkContent, VisitLimit};
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::lifecycle::Tasks;
-use crate::ports::clock::ManualClock;
-use crate::ports::link_store::{CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink};
-use crate::ports::spawn::Spawn as _;
 
 /// A short name like this is a valid code, so it is converted to a key without a lookup.
 const NAME: &str = "abc";
@@ -162,7 +162,7 @@ impl Case {
 
     fn with(tiers: impl FnOnce(Arc<MemoryLinkCache>) -> Tiers) -> Self {
         let (store, clock) = (Arc::<GatedStore>::default(), Arc::<ManualClock>::default());
-        let cache = Arc::new(MemoryLinkCache::new(100, Duration::from_secs(30), Arc::clone(&clock) as _));
+        let cache = Arc::new(MemoryLinkCache::new(100, Some(Duration::from_secs(30)), Arc::clone(&clock) as _));
         let codec = Arc::new(KeyCodec::new(&CodeKey::from_bytes([0; 16])));
         let tasks = Tasks::default();
         let counting = Arc::clone(&store);

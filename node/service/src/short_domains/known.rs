@@ -6,11 +6,10 @@ use std::sync::atomic::{AtomicI32, Ordering};
 
 use arc_swap::ArcSwap;
 use quick_cache::DefaultHashBuilder;
-
-use crate::domain::access::OwnerId;
-use crate::domain::hosts::MAX_HOST_LENGTH;
-use crate::domain::short_domain::{DomainId, ShortDomain, host_in};
-use crate::ports::click_store::KnowsDomains;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::short_domain::{DomainId, ShortDomain, host_in};
+use stint_model::ports::click_store::KnowsDomains;
 
 /// The domains that this node knows of.
 #[derive(Debug)]

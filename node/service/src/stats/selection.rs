@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Administer, Permit, ReadLinks};
+use stint_model::domain::statistics::subject::Subject;
+
 use super::Visible;
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Administer, Permit, ReadLinks};
-use crate::domain::statistics::subject::Subject;
-use crate::service::lists::Among;
+use crate::lists::Among;
 
 /// Clicks that a sender may see.
 #[derive(Clone, Debug)]
@@ -29,7 +30,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    pub(in crate::service) fn of_subject(viewer: OwnerId, subject: Subject) -> Self {
+    pub(crate) fn of_subject(viewer: OwnerId, subject: Subject) -> Self {
         let (subjects, summed) = (vec![subject], Vec::new());
         Self { viewer, subjects, first_domain: None, among: None, tagged: None, summed, campaign: None }
     }
@@ -39,7 +40,7 @@ impl Selection {
         Self::seen_by(by.caller.owner, among)
     }
 
-    pub(in crate::service) fn seen_by(viewer: OwnerId, among: Among) -> Self {
+    pub(crate) fn seen_by(viewer: OwnerId, among: Among) -> Self {
         let each = |subject: &dyn Fn(Option<OwnerId>) -> Subject| among.owners.iter().copied().map(subject).collect();
         let tags = |owner: &OwnerId| among.tags.iter().map(|tag| Subject::tag(*owner, tag)).collect::<Vec<_>>();
         let (subjects, first_domain) = match among.domain {

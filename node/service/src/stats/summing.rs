@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::{caseless, spellings};
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::Summing;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::link_store::StoreError;
 use tokio::time::{Instant, sleep};
 
 use super::RankLinks;
-use crate::domain::access::OwnerId;
-use crate::domain::label::{caseless, spellings};
-use crate::domain::on_domain::OnDomain;
-use crate::domain::statistics::period::Day;
-use crate::domain::statistics::subject::Subject;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::Summing;
-use crate::ports::clock::Clock;
-use crate::ports::link_store::StoreError;
-use crate::service::lists::Among;
+use crate::lists::Among;
 
 /// Fewer links have at most 15,000 rows in two years, and need no sums.
 const MIN_LINKS: usize = 20;

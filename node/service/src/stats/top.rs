@@ -8,20 +8,20 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::caseless;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::calendar::Calendar;
+use stint_model::domain::statistics::leaders::{Leaders, MAX_LEADERS};
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::ports::click_store::{ClickStore, Within};
+use stint_model::ports::link_store::StoreError;
 
 use super::{Selection, WantedSums};
-use crate::domain::access::OwnerId;
-use crate::domain::label::caseless;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::statistics::calendar::Calendar;
-use crate::domain::statistics::leaders::{Leaders, MAX_LEADERS};
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::subject::Subject;
-use crate::ports::click_store::{ClickStore, Within};
-use crate::ports::link_store::StoreError;
-use crate::service::lists::{Among, ListLinks};
-use crate::service::long_reads::{LongReads, ReadError};
+use crate::lists::{Among, ListLinks};
+use crate::long_reads::{LongReads, ReadError};
 
 /// How many links are counted one by one: for the top links, and for a tag.
 pub const MAX_EXACT: usize = 1000;
@@ -108,9 +108,6 @@ impl Top {
 
 impl RankLinks {
     /// Replaces the sums of a tag by all clicks of the links that have it now, unless there are too many of these.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn with_current_links(&self, of: Selection) -> Result<Selection, ReadError> {
         let Some(among) = of.among.clone().filter(|_| of.has_sums_of_tag()) else { return Ok(of) };
         let (this, tagged) = (self.clone(), among.clone());
@@ -122,9 +119,6 @@ impl RankLinks {
     }
 
     /// The top links and tags of a selection. A single link has none.
-    ///
-    /// # Errors
-    /// [`ReadError`].
     pub async fn top(&self, of: &Selection, periods: Comparison, case: Case) -> Result<Top, ReadError> {
         let (this, of, viewer) = (self.clone(), of.clone(), of.viewer);
         self.reads.run(viewer, async move { this.find_top(&of, &periods, case).await }).await

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_process::metrics::CacheMetrics;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::CacheMetrics;
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
-use crate::service::changes::FollowChanges;
+use crate::changes::FollowChanges;
 
 /// How often the record is read if there are no hints. Changes must be visible within a second.
 const READ_EVERY: Duration = Duration::from_millis(500);
@@ -75,18 +75,18 @@ async fn measure(metrics: &CacheMetrics, clock: &dyn Clock, last_read: Duration)
 #[cfg(test)]
 mod tests {
     use async_trait::async_trait;
+    use stint_adapters::cache::disabled::NoSharedCache;
+    use stint_model::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
+    use stint_model::ports::clock::ManualClock;
+    use stint_model::ports::link_store::StoreError;
+    use stint_model::ports::spawn::Spawn as _;
+    use stint_process::lifecycle::Tasks;
+    use stint_process::link_cache::MemoryLinkCache;
+    use stint_process::metrics::Registry;
     use tokio::sync::mpsc;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::cache::disabled::NoSharedCache;
-    use crate::cache::memory::MemoryLinkCache;
-    use crate::lifecycle::Tasks;
-    use crate::metrics::Registry;
-    use crate::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
-    use crate::ports::clock::ManualClock;
-    use crate::ports::link_store::StoreError;
-    use crate::ports::spawn::Spawn as _;
 
     /// An empty record that reports when it is read.
     #[derive(Debug)]
@@ -112,7 +112,7 @@ mod tests {
     async fn the_record_is_read_twice_a_second_and_immediately_after_a_hint() {
         let (clock, registry, tasks) = (Arc::<ManualClock>::default(), Registry::new().unwrap(), Tasks::default());
         let (reads, mut read_at) = mpsc::channel(1);
-        let local = MemoryLinkCache::new(10, Duration::from_secs(1), Arc::clone(&clock) as _);
+        let local = MemoryLinkCache::new(10, Some(Duration::from_secs(1)), Arc::clone(&clock) as _);
         let changes = FollowChanges::new(Arc::new(EmptyFeed(reads)), Arc::new(local), Arc::new(NoSharedCache));
         let (hints, metrics) = (Arc::new(Notify::new()), CacheMetrics::new(&registry));
         let following = follow_changes(changes, Arc::clone(&hints), metrics, clock, tasks.stopping());

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use stint_adapters::ids::raft::RaftIds;
+use stint_allocator::group::Group;
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::StoreError;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::Registry;
+use stint_service::cluster::{self, KnownServers, ReservedIds};
+use stint_service::health::{Allocators, Component, Condition, Health, Optional};
+use stint_storage::sqlite::SqliteStore;
 use tokio::time::{sleep, timeout};
 
 use crate::app::api::reserved_ids;
-use crate::ids::raft::RaftIds;
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
-use crate::ports::link_store::StoreError;
-use crate::service::cluster::{self, KnownServers, ReservedIds};
-use crate::service::health::{Allocators, Component, Condition, Health, Optional};
-use crate::storage::sqlite::SqliteStore;
-use stint_allocator::group::Group;
 
 /// How often the database is checked.
 const ASKED_EVERY: Duration = Duration::from_secs(1);

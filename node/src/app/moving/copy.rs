@@ -3,6 +3,7 @@
 //! A start migrates the schema, applies both logs, and skips the IDs that a rollback or a restore may have forgotten.
 //! So the floors of the copy are above everything that was issued, and the directory stays as it was.
 
+use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -15,14 +16,14 @@ use stint_allocator::group::{Group, GroupOptions, OpenError};
 use stint_allocator::log_store::StoreError;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Stamped, State};
+use stint_model::ports::coordination::{Allocator as _, NamespaceStatus};
+use stint_model::ports::link_store::LaneMark;
 use tempfile::TempDir;
 
 use super::Move;
 use super::pools::Pools;
 use crate::app::dev::open_store;
 use crate::data_dir::MovingDir;
-use crate::ports::coordination::{Allocator as _, NamespaceStatus};
-use crate::ports::link_store::LaneMark;
 
 /// The copy, and what its allocator knows. It is deleted when this is dropped.
 pub(super) struct WorkingCopy {
@@ -32,6 +33,7 @@ pub(super) struct WorkingCopy {
     /// The identity of the allocator, and its floor of link keys.
     pub(super) links: LaneMark,
     pub(super) namespaces: Vec<NamespaceStatus>,
+    pub(super) paused: BTreeSet<NamespaceName>,
     pub(super) pools: Pools,
     /// How many IDs a new namespace would skip, because the directory was restored at some time.
     pub(super) skipped: u64,
@@ -59,6 +61,7 @@ impl WorkingCopy {
             fingerprint: code_key.fingerprint(),
             links: LaneMark { source: status.cluster_id, mark },
             namespaces: status.namespaces,
+            paused: state.paused().clone(),
             pools: Pools::of(&state),
             skipped: skipped_by_new_namespace(state, &job.random()),
         })
@@ -80,7 +83,7 @@ fn copy_files(source: &MovingDir, parent: &Path) -> io::Result<TempDir> {
     }
     let dir = tempfile::Builder::new().prefix(&prefix).permissions(Permissions::from_mode(0o700)).tempdir_in(parent)?;
     fs::create_dir(dir.path().join("raft"))?;
-    for name in ["stint.db", "stint.db-wal", "raft/raft.redb"] {
+    for name in ["stint.db", "stint.db-wal", "raft/raft.redb", "raft/raft.receipt"] {
         if from.join(name).try_exists()? {
             fs::copy(from.join(name), dir.path().join(name))?;
         }

@@ -3,15 +3,15 @@
 //! **Invariant: a namespace grants nothing below the source's floor**, not even to a node that runs during the move or
 //! after it was killed. It is created with a quota of 0, and gets its real one only after its floor was raised.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use stint_adapters::ids::raft::links_spec;
 use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Reply};
+use stint_model::ports::coordination::{Allocator, NamespaceStatus};
 
 use super::submit;
-use crate::ids::raft::links_spec;
-use crate::ports::coordination::{Allocator, NamespaceStatus};
 
 /// The most granted IDs that are counted again. The allocators need a second for every [`MAX_IDS_AT_ONCE`].
 const MOST_COUNTED: u64 = 20 * MAX_IDS_AT_ONCE;
@@ -33,14 +33,21 @@ pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: boo
 }
 
 /// Moves the namespaces and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(source: &[NamespaceStatus], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(
+    source: &[NamespaceStatus],
+    paused: &BTreeSet<NamespaceName>,
+    allocators: &dyn Allocator,
+) -> anyhow::Result<Vec<String>> {
     for namespace in source {
         submit(allocators, create(namespace)).await?;
+    }
+    for name in paused {
+        submit(allocators, Command::Pause { namespace: name.clone() }).await?;
     }
     let before = raise_floors(source, allocators).await?;
     let mut specs = Vec::new();
     for namespace in source {
-        specs.push(open(namespace, &before[&namespace.name], allocators).await?);
+        specs.push(open(namespace, &before[&namespace.name], paused.contains(&namespace.name), allocators).await?);
     }
     let (after, mut notes) = (raise_floors(source, allocators).await?, Vec::new());
     for (namespace, (spec, uncounted)) in source.iter().zip(specs) {
@@ -55,7 +62,9 @@ pub(super) async fn transfer(source: &[NamespaceStatus], allocators: &dyn Alloca
                 "The totals of `{name}` begin at 0, without the {uncounted} IDs that were reserved so far{quota}."
             ));
         }
-        if moved.floor >= spec.counter_limit() {
+        if paused.contains(name) {
+            notes.push(format!("`{name}` is paused: see \"Resume a namespace\" in docs/backup.md."));
+        } else if moved.floor >= spec.counter_limit() {
             notes.push(format!("`{name}` has no IDs left: all were issued, or became gaps when `stint dev` stopped."));
         }
     }
@@ -99,10 +108,11 @@ async fn raise_floors(
 /// weren't counted.
 ///
 /// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
-/// still issue, or take long, its quota is lowered instead.
+/// still issue, or take long, or if it is paused, its quota is lowered instead.
 async fn open(
     source: &NamespaceStatus,
     target: &NamespaceStatus,
+    is_paused: bool,
     allocators: &dyn Allocator,
 ) -> anyhow::Result<(NamespaceSpec, u64)> {
     let NamespaceStatus { name, spec, totals, .. } = source;
@@ -110,7 +120,7 @@ async fn open(
     let mut uncounted = totals.granted.saturating_sub(target.totals.granted);
     let left = spec.counter_limit().saturating_sub(target.floor);
     let has_room = uncounted <= left / 1_024 || spec.quota.is_some_and(|quota| quota.max(uncounted) <= left);
-    if has_room && (1..=MOST_COUNTED).contains(&uncounted) {
+    if has_room && !is_paused && (1..=MOST_COUNTED).contains(&uncounted) {
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
             let count = uncounted.min(MAX_IDS_AT_ONCE);

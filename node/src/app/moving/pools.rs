@@ -11,10 +11,10 @@ use stint_idgen::allocator::{
     Stamped, State, WorkerPools,
 };
 use stint_idgen::snowflake::{Epoch, WorkerRange};
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::entropy::{Entropy, random_128};
 
 use super::submit;
-use crate::ports::coordination::Allocator;
-use crate::ports::entropy::{Entropy, random_128};
 
 const SHORTEST_MS: u64 = MIN_WORKER_LEASE.as_secs() * 1_000;
 const LONGEST_MS: u64 = MAX_WORKER_LEASE.as_secs() * 1_000;

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use stint_idgen::CodeKey;
+use stint_process::config::Config;
 use tempfile::NamedTempFile;
 
-use crate::config::Config;
 use crate::data_dir::MovingDir;
 
 const DEFAULT_DIR: &str = "stint-secrets";

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use stint_storage::transfer::Table;
+
 use super::secrets::Secrets;
 use super::{Cargo, Fleet};
-use crate::storage::transfer::Table;
 
 pub(super) fn finished_before(dir: &Path, database: &str) -> String {
     format!("{} was already moved to {database}. Nothing was changed. Start `stint serve`.\n", dir.display())

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use stint_adapters::ids::raft::links_spec;
+use stint_adapters::redis_server::RedisServer;
 use stint_idgen::{CodeKey, Lane};
-use tokio::time::{Instant, sleep};
-
-use crate::config::IdSourceKind;
-use crate::ids::raft::links_spec;
-use crate::ports::coordination::Allocator;
-use crate::ports::error_chain::Chain;
-use crate::ports::link_store::StoreError;
-use crate::service::fence::{
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::StoreError;
+use stint_process::config::IdSourceKind;
+use stint_service::fence::{
     FenceError, check_code_key, check_raft_lane, check_workers, claim_block_lane, same_code_key,
 };
-use crate::storage::postgres::PgStore;
-use crate::storage::postgres::servers::{CheckError, Servers};
+use stint_storage::postgres::PgStore;
+use stint_storage::postgres::servers::{CheckError, Servers};
+use tokio::time::{Instant, sleep};
 
 /// The pause between two attempts.
 const BETWEEN_TRIES: Duration = Duration::from_millis(250);
@@ -30,6 +30,7 @@ pub(super) struct StartChecks {
     pub(super) servers: Arc<Servers>,
     pub(super) store: Arc<PgStore>,
     pub(super) allocator: Arc<dyn Allocator>,
+    pub(super) redis: Option<RedisServer>,
     pub(super) code_key: CodeKey,
     pub(super) sources: Vec<IdSourceKind>,
     /// The time of the start in Unix milliseconds, if a lost or replaced ID source is to be repaired.
@@ -76,7 +77,15 @@ impl StartChecks {
         } else if self.servers.status().primary.is_some() {
             self.servers.admit();
         }
+        // A replica is enough for this, so clicks can wait in Redis while the primary is down.
+        let id = self.servers.deployment_id().await?;
+        if let Some((redis, id)) = self.redis.as_ref().zip(id) {
+            redis.set_deployment(id);
+        }
         check_code_key(&*self.store, &self.code_key).await?;
+        if id.is_none() {
+            return Err(Failure::NotYet("the database has no deployment ID yet".to_owned()));
+        }
         let repair = self.repair_at_ms.is_some();
         while let Some((source, rest)) = unchecked.split_first() {
             match source {

@@ -4,9 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use stint_idgen::Key;
-
-use crate::ports::id_source::{IdError, KeySource};
-use crate::ports::link_store::StoreError;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ports::link_store::StoreError;
 
 /// A source of link keys that is set once the checks have passed.
 #[derive(Debug, Default)]

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use stint_adapters::redis_server::{RedisServer, RedisState};
+use stint_process::metrics::Registry;
+use stint_service::cluster::{self, KnownServers, Replica, ReservedIds};
+use stint_service::health::{Allocators, Component, Condition, Health, Optional};
+use stint_storage::postgres::servers::{ReplicaStatus, Servers};
+
 use crate::app::Runtime;
 use crate::app::api::reserved_ids;
-use crate::metrics::Registry;
-use crate::redis_server::{RedisServer, RedisState};
-use crate::service::cluster::{self, KnownServers, Replica, ReservedIds};
-use crate::service::health::{Allocators, Component, Condition, Health, Optional};
-use crate::storage::postgres::servers::{ReplicaStatus, Servers};
 
 /// The servers of the database.
 #[derive(Debug)]

@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
+use stint_adapters::ids::blocks::{LaneKeys, LaneParts};
+use stint_adapters::ids::fallback::{FallbackKeys, NamedSource};
+use stint_adapters::ids::raft::RaftIds;
+use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
+use stint_adapters::redis_server::RedisServer;
+use stint_model::ports::coordination::Allocator;
+use stint_model::ports::id_source::KeySource;
+use stint_process::config::{Config, IdSourceKind};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{FallbackMetrics, IdMetrics, Registry, SnowflakeMetrics};
+use stint_storage::postgres::PgStore;
+use stint_storage::postgres::servers::Servers;
+
 use crate::app::Runtime;
 use crate::app::api::{block_options, id_options};
-use crate::config::{Config, IdSourceKind};
-use crate::ids::blocks::{LaneKeys, LaneParts};
-use crate::ids::fallback::{FallbackKeys, NamedSource};
-use crate::ids::raft::RaftIds;
-use crate::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
-use crate::lifecycle::Tasks;
-use crate::metrics::{FallbackMetrics, IdMetrics, Registry, SnowflakeMetrics};
-use crate::ports::coordination::Allocator;
-use crate::ports::id_source::KeySource;
-use crate::redis_server::RedisServer;
-use crate::storage::postgres::PgStore;
-use crate::storage::postgres::servers::Servers;
 
 /// What the sources of link keys need. They start after the database was checked.
 #[derive(Clone, Debug)]

@@ -5,8 +5,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use stint_adapters::cache::disabled::NoSharedCache;
+use stint_adapters::cache::redis::{RedisLinkCache, listen, prefix_of};
+use stint_adapters::ids::redis_blocks::RedisTimeline;
+use stint_adapters::redis_server::RedisServer;
+use stint_api::http;
+use stint_cli::args::ServeArgs;
 use stint_idgen::CodeKey;
 use stint_idgen::allocator::NamespaceName;
+use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ports::click_store::ClickStore;
+use stint_model::ports::coordination::{Allocator, Availability};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::shared_cache::SharedCache;
+use stint_model::ports::spawn::Spawn;
+use stint_model::ports::timeline::TimelineRegister;
+use stint_process::config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{CacheMetrics, DatabaseMetrics, IdMetrics, Registry};
+use stint_service::changes::FollowChanges;
+use stint_service::health::Allocators;
+use stint_service::tasks;
+use stint_service::tasks::changes::follow_changes;
+use stint_service::tiers::Tiers;
+use stint_storage::postgres::PgStore;
+use stint_storage::postgres::clicks::PgClickStore;
+use stint_storage::postgres::servers::{Adopts, Deployment, MAX_REPLICA_LAG, ServerOptions, Servers};
 use tokio::sync::Notify;
 
 use super::checks::StartChecks;
@@ -15,35 +39,11 @@ use super::health::{ServersOfNode, health};
 use super::ids::{IdSources, start_namespaces, start_snowflakes};
 use super::{Reserved, ServeNode, label};
 use crate::app::Runtime;
-use crate::app::api::{
-    IdParts, LinkParts, check_public_host, configured_keys, http_settings, link_api, local_cache, start_clicks,
-};
+use crate::app::api::{IdParts, configured_keys, http_settings};
 use crate::app::frontend::Ports;
 use crate::app::limits::rate_limits;
 use crate::app::link_settings::LinkSettings;
-use crate::cache::disabled::NoSharedCache;
-use crate::cache::redis::{RedisLinkCache, listen, prefix_of};
-use crate::cli::ServeArgs;
-use crate::config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
-use crate::ids::redis_blocks::RedisTimeline;
-use crate::lifecycle::Tasks;
-use crate::metrics::{CacheMetrics, DatabaseMetrics, IdMetrics, Registry};
-use crate::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
-use crate::ports::click_store::ClickStore;
-use crate::ports::coordination::{Allocator, Availability};
-use crate::ports::error_chain::Chain;
-use crate::ports::shared_cache::SharedCache;
-use crate::ports::spawn::Spawn;
-use crate::ports::timeline::TimelineRegister;
-use crate::redis_server::RedisServer;
-use crate::service::changes::FollowChanges;
-use crate::service::health::Allocators;
-use crate::service::tiers::Tiers;
-use crate::storage::postgres::PgStore;
-use crate::storage::postgres::clicks::PgClickStore;
-use crate::storage::postgres::servers::{Adopts, Deployment, MAX_REPLICA_LAG, ServerOptions, Servers};
-use crate::tasks::changes::follow_changes;
-use crate::{http, tasks};
+use crate::app::links::{LinkParts, check_public_host, link_api, local_cache, start_clicks};
 
 /// How long startup waits for the checks of the database before it continues without them.
 const CHECKED_WITHIN: Duration = Duration::from_secs(3);
@@ -73,7 +73,7 @@ pub(super) async fn start_shortener(
     let ports = Ports::bind(config)?;
     let settings = LinkSettings::read(config, ports.address)?;
     let code_key = configured_code_key(config)?;
-    // The fingerprint isn't secret. All nodes of a deployment have the same one, and no other deployment has it.
+    // The fingerprint isn't secret. It stays the same when a database is replaced, so the fence of timelines spans both.
     let deployment = code_key.fingerprint();
     let (label, background, has_allocators) = (label(&ports), Tasks::default(), !config.cluster.allocators.is_empty());
     let (redis, hints) = open_redis(config, &background).await?;
@@ -100,13 +100,12 @@ pub(super) async fn start_shortener(
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
     let allocators = has_allocators.then(|| Allocators::with_reserved_ids(availability, Arc::new(reserved)));
-    let shared = redis.as_ref().map(|server| (server, deployment.as_str()));
     let id_parts = IdParts {
         allocator,
         namespaces,
         snowflakes,
         health: health(&servers, redis.as_ref(), allocators, runtime),
-        clients: rate_limits(config, shared, &registry, runtime),
+        clients: rate_limits(config, redis.as_ref().zip(Some(deployment.as_str())), &registry, runtime),
         keys: configured_keys(config)?,
         warm: &config.ids.warm,
         settings: http_settings(config, Role::Serve, &ports.public_url)?,
@@ -116,7 +115,7 @@ pub(super) async fn start_shortener(
     };
     let links = LinkParts {
         code_key: &code_key,
-        database: store,
+        stores: store.stores(),
         link_keys: keys,
         tiers,
         write_batches: WRITE_BATCHES,
@@ -128,7 +127,8 @@ pub(super) async fn start_shortener(
     };
     let api = Arc::new(link_api(id_parts, links, runtime).await);
     check_public_host(&api)?;
-    ServeNode::open(ports, http::router(Arc::clone(&api)), &api.common, background, registry, runtime)
+    let routes = http::router(Arc::clone(&api), stint_pages::routes(&api));
+    ServeNode::open(ports, routes, &api.common, background, registry, runtime)
 }
 
 fn configured_code_key(config: &Config) -> anyhow::Result<CodeKey> {
@@ -229,6 +229,7 @@ async fn start_keys(
         servers: Arc::clone(&sources.servers),
         store: Arc::clone(&sources.store),
         allocator: Arc::clone(&sources.allocator),
+        redis: sources.redis.clone(),
         code_key,
         sources: std::iter::once(config.ids.source).chain(config.ids.fallback.iter().copied()).collect(),
         repair_at_ms: repair_ids.then(|| runtime.clock.unix_ms()),

@@ -2,15 +2,15 @@
 
 mod cuttable_allocator;
 
+use cuttable_allocator::{CuttableAllocator, send};
 use serde_json::{Value, json};
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_process::config::{Disk, Flag, Inputs, load};
+use stint_process::telemetry;
+use stint_process::telemetry::traces::Traces;
 
 use super::*;
-use crate::config::{Disk, Flag, Inputs, load};
-use crate::ports::clock::SystemClock;
-use crate::ports::entropy::OsEntropy;
-use crate::telemetry;
-use crate::telemetry::traces::Traces;
-use cuttable_allocator::{CuttableAllocator, send};
 
 const KEY: &str = "the-admin-key-of-the-tests";
 
@@ -34,7 +34,7 @@ fn start(allocator: &Arc<CuttableAllocator>) -> ServeNode {
         entropy: Arc::new(OsEntropy),
         log_level,
         traces: Traces::default(),
-        manual: crate::http::Manual::default(),
+        manual: stint_api::http::Manual::default(),
     };
     start_ids_only(
         &loaded.config,

@@ -1,15 +1,17 @@
 //! Changing and deleting links: versions, reuse, and the tombstone that keeps the name of a deleted link taken.
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::{Link, LinkContent, VisitLimit};
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::ports::link_store::EditRefusal::NotApplicable;
+use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, Rename, VisitOutcome};
+
 use super::{
     DELETE, Store, alias, at, create, disabled, found, insert, key, limited, made, new, reusable, tags, url,
     with_alias, with_everything,
 };
-use crate::domain::access::OwnerId;
-use crate::domain::disabled::Disabled;
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::on_domain::OnDomain;
-use crate::ports::link_store::EditRefusal::NotApplicable;
-use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, Rename, VisitOutcome};
+use crate::conformance::Content as _;
 
 /// A change, and its effect on the content of a link.
 type Case = (LinkChange, fn(&mut LinkContent));
@@ -40,7 +42,7 @@ fn expiry(offset_ms: Option<i64>) -> LinkChange {
     LinkChange { expires_at: Some(offset_ms.map(at)), ..LinkChange::default() }
 }
 
-pub(in crate::storage) async fn each_field_can_be_changed_alone(store: &dyn Store) {
+pub(crate) async fn each_field_can_be_changed_alone(store: &dyn Store) {
     let whole = with_alias(1, "a-name-of-its-own").limited_to(3, 0).tagged(&["a", "b"]).with(|content| {
         content.expires_at = Some(at(1_000));
         content.title = Some("Summer".parse().unwrap());
@@ -74,7 +76,7 @@ pub(in crate::storage) async fn each_field_can_be_changed_alone(store: &dyn Stor
     assert_eq!(found(store, 2).await, made(&new(2)));
 }
 
-pub(in crate::storage) async fn a_change_writes_every_field(store: &dyn Store) {
+pub(crate) async fn a_change_writes_every_field(store: &dyn Store) {
     insert(store, [with_alias(1, "first-name")]).await;
     store.edit(key(1), Edit::Delete { reclaim_until: Some(at(9)) }).await.unwrap().unwrap();
     let rename = Rename { to: alias("second-name"), code: alias("code") };
@@ -84,7 +86,7 @@ pub(in crate::storage) async fn a_change_writes_every_field(store: &dyn Store) {
     assert_eq!(found(store, 1).await, changed);
 }
 
-pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn Store) {
+pub(crate) async fn several_fields_change_in_one_version(store: &dyn Store) {
     insert(store, [new(1)]).await;
     let all = LinkChange {
         url: Some(url("https://b.example/")),
@@ -108,7 +110,7 @@ pub(in crate::storage) async fn several_fields_change_in_one_version(store: &dyn
     assert_eq!(change(store, 1, LinkChange::default()).await.version, 3);
 }
 
-pub(in crate::storage) async fn only_an_admin_can_disable_a_link_for_legal_reasons_and_enable_it(store: &dyn Store) {
+pub(crate) async fn only_an_admin_can_disable_a_link_for_legal_reasons_and_enable_it(store: &dyn Store) {
     let blocked = Some(disabled(true, None));
     insert(store, [new(1).with(|content| content.disabled.clone_from(&blocked)), new(2)]).await;
     assert_eq!(change(store, 2, disabling(blocked.clone())).await.content.unwrap().disabled, None);
@@ -120,7 +122,7 @@ pub(in crate::storage) async fn only_an_admin_can_disable_a_link_for_legal_reaso
     assert_eq!(change(store, 1, by_admin).await.content.unwrap().disabled, None);
 }
 
-pub(in crate::storage) async fn deleted_and_missing_links_can_not_be_changed(store: &dyn Store) {
+pub(crate) async fn deleted_and_missing_links_can_not_be_changed(store: &dyn Store) {
     insert(store, [new(1)]).await;
     let tombstone = store.edit(key(1), DELETE).await.unwrap().ok();
     for number in [1, 2] {
@@ -131,7 +133,7 @@ pub(in crate::storage) async fn deleted_and_missing_links_can_not_be_changed(sto
     assert_eq!(store.find(key(2)).await.unwrap(), None);
 }
 
-pub(in crate::storage) async fn changing_the_limit_keeps_the_visits_and_removing_it_resets_them(store: &dyn Store) {
+pub(crate) async fn changing_the_limit_keeps_the_visits_and_removing_it_resets_them(store: &dyn Store) {
     insert(store, [limited(1, 5)]).await;
     assert_eq!(store.count_visits(vec![key(1); 2]).await.unwrap(), [VisitOutcome::Counted; 2]);
     let limit_of = |link: Link| link.content.unwrap().limit;
@@ -149,7 +151,7 @@ async fn reused(store: &dyn Store, target: &str) -> i64 {
     }
 }
 
-pub(in crate::storage) async fn an_edit_of_url_expiry_or_limit_ends_reuse(store: &dyn Store) {
+pub(crate) async fn an_edit_of_url_expiry_or_limit_ends_reuse(store: &dyn Store) {
     let off = disabling(Some(disabled(false, None)));
     let edits = [target("https://elsewhere.example/"), expiry(Some(9_000)), limit(Some(9)), off];
     for (number, edit) in (0..).zip(edits) {
@@ -163,7 +165,7 @@ pub(in crate::storage) async fn an_edit_of_url_expiry_or_limit_ends_reuse(store:
     insert(store, [reusable(100, "https://elsewhere.example/")]).await;
 }
 
-pub(in crate::storage) async fn an_edit_of_title_or_tags_keeps_reuse(store: &dyn Store) {
+pub(crate) async fn an_edit_of_title_or_tags_keeps_reuse(store: &dyn Store) {
     let address = "https://a.example/";
     insert(store, [reusable(1, address)]).await;
     let relabel = LinkChange { tags: Some(tags(&["a"])), ..LinkChange::default() };
@@ -173,7 +175,7 @@ pub(in crate::storage) async fn an_edit_of_title_or_tags_keeps_reuse(store: &dyn
     }
 }
 
-pub(in crate::storage) async fn a_link_that_is_no_longer_reused_does_not_affect_its_successor(store: &dyn Store) {
+pub(crate) async fn a_link_that_is_no_longer_reused_does_not_affect_its_successor(store: &dyn Store) {
     let address = "https://a.example/";
     insert(store, [reusable(1, address)]).await;
     change(store, 1, limit(Some(9))).await;
@@ -183,7 +185,7 @@ pub(in crate::storage) async fn a_link_that_is_no_longer_reused_does_not_affect_
     assert_eq!(reused(store, address).await, 2);
 }
 
-pub(in crate::storage) async fn deleting_leaves_a_tombstone(store: &dyn Store) {
+pub(crate) async fn deleting_leaves_a_tombstone(store: &dyn Store) {
     let whole = with_everything(1);
     insert(store, [whole.clone()]).await;
     let mut tombstone = Link { version: 2, content: None, ..made(&whole) };
@@ -192,7 +194,7 @@ pub(in crate::storage) async fn deleting_leaves_a_tombstone(store: &dyn Store) {
     assert_eq!(found(store, 1).await, tombstone);
 }
 
-pub(in crate::storage) async fn a_tombstone_keeps_its_key_and_alias_taken(store: &dyn Store) {
+pub(crate) async fn a_tombstone_keeps_its_key_and_alias_taken(store: &dyn Store) {
     insert(store, [with_alias(1, "a-name-of-its-own")]).await;
     store.edit(key(1), DELETE).await.unwrap().unwrap();
     assert_eq!(create(store, new(1)).await, CreateOutcome::KeyTaken);
@@ -200,7 +202,7 @@ pub(in crate::storage) async fn a_tombstone_keeps_its_key_and_alias_taken(store:
     assert_eq!(store.find_alias(&alias("a-name-of-its-own")).await.unwrap(), Some(key(1)));
 }
 
-pub(in crate::storage) async fn a_deleted_link_is_neither_listed_nor_reused(store: &dyn Store) {
+pub(crate) async fn a_deleted_link_is_neither_listed_nor_reused(store: &dyn Store) {
     let address = "https://a.example/";
     insert(store, [reusable(1, address).tagged(&["a"])]).await;
     store.edit(key(1), DELETE).await.unwrap().unwrap();

@@ -1,13 +1,13 @@
 //! Clicks: each chunk is counted once, with everything that is known about its clicks.
 
 use stint_idgen::Key;
+use stint_model::domain::statistics::period::{Day, Period, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::{History, Tally};
+use stint_model::domain::statistics::values::Kind;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, Count, HistoryQuery, Part};
 
 use super::{at, key};
-use crate::domain::statistics::period::{Day, Period, Quarter};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::{History, Tally};
-use crate::domain::statistics::values::Kind;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, Count, HistoryQuery, Part};
 
 const TODAY: Day = Day(20_454);
 const YESTERDAY: Day = Day(20_453);
@@ -47,7 +47,7 @@ async fn total(store: &dyn ClickStore, number: i64) -> u64 {
     found.total
 }
 
-pub(in crate::storage) async fn clicks_are_counted_by_link_and_day(store: &dyn ClickStore) {
+pub(crate) async fn clicks_are_counted_by_link_and_day(store: &dyn ClickStore) {
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals::default());
     assert_eq!(add(store, &[]).await, 0);
     assert_eq!(add(store, &[chunk(1, 1, &[(5, YESTERDAY, 2), (5, TODAY, 3), (6, TODAY, 1)])]).await, 6);
@@ -61,7 +61,7 @@ pub(in crate::storage) async fn clicks_are_counted_by_link_and_day(store: &dyn C
     assert_eq!(totals, [(key(5), 9), (key(-9), 1)].into());
 }
 
-pub(in crate::storage) async fn a_chunk_counts_once_however_often_it_comes(store: &dyn ClickStore) {
+pub(crate) async fn a_chunk_counts_once_however_often_it_comes(store: &dyn ClickStore) {
     let one = chunk(7, 1, &[(5, TODAY, 3)]);
     assert_eq!(add(store, std::slice::from_ref(&one)).await, 3);
     assert_eq!(add(store, std::slice::from_ref(&one)).await, 0);
@@ -71,7 +71,7 @@ pub(in crate::storage) async fn a_chunk_counts_once_however_often_it_comes(store
     assert_eq!(total(store, 5).await, 13);
 }
 
-pub(in crate::storage) async fn each_process_has_its_own_chunk_numbers(store: &dyn ClickStore) {
+pub(crate) async fn each_process_has_its_own_chunk_numbers(store: &dyn ClickStore) {
     for process in [0, 1, u128::MAX, 1 << 127] {
         for seq in [1, 63, 64, 65, 4096, 1 << 40, i64::MAX.unsigned_abs()] {
             assert_eq!(add(store, &[chunk(process, seq, &[(5, TODAY, 1)])]).await, 1, "{process} {seq}");
@@ -80,7 +80,7 @@ pub(in crate::storage) async fn each_process_has_its_own_chunk_numbers(store: &d
     assert_eq!(total(store, 5).await, 28);
 }
 
-pub(in crate::storage) async fn a_chunk_added_many_times_at_once_counts_once(store: &dyn ClickStore) {
+pub(crate) async fn a_chunk_added_many_times_at_once_counts_once(store: &dyn ClickStore) {
     let chunks: Vec<_> = (1..=40).map(|seq| chunk(3, seq, &[(5, TODAY, 1), (6, YESTERDAY, 2)])).collect();
     let adding = (0..8).map(|first| {
         let mut mine = chunks.clone();
@@ -97,7 +97,7 @@ pub(in crate::storage) async fn a_chunk_added_many_times_at_once_counts_once(sto
     assert_eq!((counted, total(store, 5).await, total(store, 6).await), (120, 40, 80));
 }
 
-pub(in crate::storage) async fn many_chunks_can_be_added_together(store: &dyn ClickStore) {
+pub(crate) async fn many_chunks_can_be_added_together(store: &dyn ClickStore) {
     let links: Vec<i64> = (1..=50).collect();
     let chunks: Vec<_> = (1..=200)
         .map(|seq| {
@@ -109,7 +109,7 @@ pub(in crate::storage) async fn many_chunks_can_be_added_together(store: &dyn Cl
     assert_eq!((total(store, 1).await, total(store, 50).await, total(store, 51).await), (200, 200, 0));
 }
 
-pub(in crate::storage) async fn the_smallest_and_largest_keys_and_days_are_counted(store: &dyn ClickStore) {
+pub(crate) async fn the_smallest_and_largest_keys_and_days_are_counted(store: &dyn ClickStore) {
     let last = Day(2_932_896);
     for (seq, number) in (1..).zip([Key::MIN.get(), -1, 1, Key::MAX.get()]) {
         let clicks = [(number, Day(0), 1), (number, last, 1 << 40)];
@@ -119,7 +119,7 @@ pub(in crate::storage) async fn the_smallest_and_largest_keys_and_days_are_count
     }
 }
 
-pub(in crate::storage) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(store: &dyn ClickStore) {
+pub(crate) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(store: &dyn ClickStore) {
     let old = chunk(1, 1, &[(5, TODAY, 1)]);
     let new = chunk(1, 64, &[(5, TODAY, 1)]);
     store.add_chunks(std::slice::from_ref(&old), at(1000)).await.unwrap();
@@ -132,7 +132,7 @@ pub(in crate::storage) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(
     assert_eq!(add(store, &[old]).await, 1, "its number was deleted, so it counts again");
 }
 
-pub(in crate::storage) async fn a_chunk_number_is_kept_as_long_as_a_newer_one_in_the_same_row(store: &dyn ClickStore) {
+pub(crate) async fn a_chunk_number_is_kept_as_long_as_a_newer_one_in_the_same_row(store: &dyn ClickStore) {
     store.add_chunks(&[chunk(1, 1, &[(5, TODAY, 1)])], at(1000)).await.unwrap();
     store.add_chunks(&[chunk(1, 2, &[(5, TODAY, 1)])], at(3000)).await.unwrap();
     store.add_chunks(&[chunk(1, 3, &[(5, TODAY, 1)])], at(2000)).await.unwrap();
@@ -140,7 +140,7 @@ pub(in crate::storage) async fn a_chunk_number_is_kept_as_long_as_a_newer_one_in
     assert_eq!(add(store, &[chunk(1, 1, &[(5, TODAY, 1)])]).await, 0);
 }
 
-pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(store: &dyn ClickStore) {
+pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(store: &dyn ClickStore) {
     let (early, late) = (TODAY.start(), Quarter(TODAY.end().0 - 1));
     let programs = Tally { bots: 3, ..Tally::default() };
     let clicks = [
@@ -184,7 +184,7 @@ pub(in crate::storage) async fn visitors_and_details_are_merged_by_day_and_quart
     assert_eq!(quarters.iter().map(|(_, tally)| tally.visitors.count()).collect::<Vec<_>>(), [2, 1]);
 }
 
-pub(in crate::storage) async fn old_counts_are_deleted_and_totals_kept(store: &dyn ClickStore) {
+pub(crate) async fn old_counts_are_deleted_and_totals_kept(store: &dyn ClickStore) {
     let counts = [YESTERDAY, TODAY].map(|day| click(link(5), day.noon(), 1, "news.example")).to_vec();
     add(store, &[ClickChunk { id: ChunkId { process: 1, seq: 1 }, counts }]).await;
     assert_eq!(store.forget_counts_before(YESTERDAY, YESTERDAY.noon(), 9).await.unwrap(), 0);
@@ -199,7 +199,7 @@ pub(in crate::storage) async fn old_counts_are_deleted_and_totals_kept(store: &d
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals { total: 2, days: vec![(TODAY, 1)] });
 }
 
-pub(in crate::storage) async fn all_nodes_get_the_same_salts_and_old_ones_are_deleted(store: &dyn ClickStore) {
+pub(crate) async fn all_nodes_get_the_same_salts_and_old_ones_are_deleted(store: &dyn ClickStore) {
     let first = store.visitor_salts(TODAY, [[1; 16], [2; 16]]).await.unwrap();
     assert_eq!(first, [[1; 16], [2; 16]]);
     assert_eq!(store.visitor_salts(TODAY, [[3; 16], [4; 16]]).await.unwrap(), first);
@@ -208,7 +208,7 @@ pub(in crate::storage) async fn all_nodes_get_the_same_salts_and_old_ones_are_de
     assert_eq!(store.visitor_salts(TODAY, [[7; 16], [8; 16]]).await.unwrap(), [[7; 16], [2; 16]], "it was deleted");
 }
 
-pub(in crate::storage) async fn old_rows_are_deleted_in_batches_of_the_given_size(store: &dyn ClickStore) {
+pub(crate) async fn old_rows_are_deleted_in_batches_of_the_given_size(store: &dyn ClickStore) {
     for number in 1..=3 {
         let counts = vec![click(link(number), YESTERDAY.noon(), 1, "news.example")];
         add(store, &[ClickChunk { id: ChunkId { process: number.unsigned_abs().into(), seq: 1 }, counts }]).await;
@@ -219,7 +219,7 @@ pub(in crate::storage) async fn old_rows_are_deleted_in_batches_of_the_given_siz
     }
 }
 
-pub(in crate::storage) async fn a_chunk_counts_either_whole_or_in_pieces(store: &dyn ClickStore) {
+pub(crate) async fn a_chunk_counts_either_whole_or_in_pieces(store: &dyn ClickStore) {
     let [whole, divided] = [1, 2].map(|seq| chunk(1, seq, &[(5, TODAY, 1)]));
     let mark = |process| ChunkId { process, seq: 0 };
     assert_eq!(add(store, std::slice::from_ref(&whole)).await, 1);

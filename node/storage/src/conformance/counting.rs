@@ -1,16 +1,16 @@
 //! Visits of links with a limit: the count is exact.
 
 use futures_util::future::join_all;
+use stint_model::domain::link::VisitLimit;
+use stint_model::ports::link_store::{Edit, LinkChange, VisitOutcome};
 
 use super::{DELETE, Store, found, insert, key, limited, new};
-use crate::domain::link::VisitLimit;
-use crate::ports::link_store::{Edit, LinkChange, VisitOutcome};
 
 async fn limit_of(store: &dyn Store, number: i64) -> Option<VisitLimit> {
     found(store, number).await.content.unwrap().limit
 }
 
-pub(in crate::storage) async fn a_visit_is_counted_until_none_is_left(store: &dyn Store) {
+pub(crate) async fn a_visit_is_counted_until_none_is_left(store: &dyn Store) {
     use VisitOutcome::{Counted, NotLimited, UsedUp};
     insert(store, [limited(1, 2), limited(2, 1), new(3)]).await;
     let keys = [1, 2, 1, 3, 1, 2, 4].map(key).to_vec();
@@ -21,7 +21,7 @@ pub(in crate::storage) async fn a_visit_is_counted_until_none_is_left(store: &dy
     assert_eq!(found(store, 1).await.version, 1, "a visit is no change of the link");
 }
 
-pub(in crate::storage) async fn concurrent_visits_are_counted_exactly(store: &dyn Store) {
+pub(crate) async fn concurrent_visits_are_counted_exactly(store: &dyn Store) {
     insert(store, [limited(1, 50), limited(2, 1_000)]).await;
     let outcomes = join_all((0..20).map(|_| store.count_visits([1, 2, 1, 1, 2, 1].map(key).to_vec()))).await;
     let outcomes: Vec<VisitOutcome> = outcomes.into_iter().flat_map(Result::unwrap).collect();
@@ -31,7 +31,7 @@ pub(in crate::storage) async fn concurrent_visits_are_counted_exactly(store: &dy
     assert_eq!(limit_of(store, 2).await, Some(VisitLimit { max: 1_000, visits: 40 }));
 }
 
-pub(in crate::storage) async fn visits_of_links_without_a_limit_are_not_counted(store: &dyn Store) {
+pub(crate) async fn visits_of_links_without_a_limit_are_not_counted(store: &dyn Store) {
     insert(store, [new(1), limited(2, 5), limited(3, 5)]).await;
     store.edit(key(2), DELETE).await.unwrap().unwrap();
     let unlimited = LinkChange { max_visits: Some(None), ..LinkChange::default() };
@@ -41,7 +41,7 @@ pub(in crate::storage) async fn visits_of_links_without_a_limit_are_not_counted(
     assert_eq!(limit_of(store, 3).await, None);
 }
 
-pub(in crate::storage) async fn a_raised_limit_lets_visitors_in_again(store: &dyn Store) {
+pub(crate) async fn a_raised_limit_lets_visitors_in_again(store: &dyn Store) {
     use VisitOutcome::{Counted, UsedUp};
     insert(store, [limited(1, 1)]).await;
     assert_eq!(store.count_visits(vec![key(1); 2]).await.unwrap(), [Counted, UsedUp]);

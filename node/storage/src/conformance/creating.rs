@@ -1,15 +1,17 @@
 //! Creating links: what is stored, and how conflicts are resolved, within a batch and with existing links.
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::{Link, MAX_RESTORED_CLICKS};
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+
 use super::{
     Store, alias, at, create, disabled, found, insert, key, made, new, repeatable, reusable, with_alias,
     with_everything,
 };
-use crate::domain::access::OwnerId;
-use crate::domain::link::{Link, MAX_RESTORED_CLICKS};
-use crate::domain::on_domain::OnDomain;
-use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::conformance::Content as _;
 
-pub(in crate::storage) async fn a_created_link_is_found_as_it_was_given(store: &dyn Store) {
+pub(crate) async fn a_created_link_is_found_as_it_was_given(store: &dyn Store) {
     let whole = with_everything(7);
     assert_eq!(create(store, whole.clone()).await, CreateOutcome::Created(made(&whole)));
     assert_eq!(found(store, 7).await, made(&whole));
@@ -20,7 +22,7 @@ pub(in crate::storage) async fn a_created_link_is_found_as_it_was_given(store: &
     assert_eq!(store.find_alias(&alias("another-name")).await.unwrap(), None);
 }
 
-pub(in crate::storage) async fn a_link_is_created_with_all_its_pointers_or_not_at_all(store: &dyn Store) {
+pub(crate) async fn a_link_is_created_with_all_its_pointers_or_not_at_all(store: &dyn Store) {
     let pointer = |number, name| NewLink { content: None, ..with_alias(number, name) };
     let first = NewLink { pointers: vec![pointer(2, "old-name"), pointer(3, "older-name")], ..with_alias(1, "a-name") };
     insert(store, [first]).await;
@@ -35,12 +37,12 @@ pub(in crate::storage) async fn a_link_is_created_with_all_its_pointers_or_not_a
     insert(store, [with_alias(4, "another-name"), with_alias(5, "free-name")]).await;
 }
 
-pub(in crate::storage) async fn an_empty_batch_does_nothing(store: &dyn Store) {
+pub(crate) async fn an_empty_batch_does_nothing(store: &dyn Store) {
     assert_eq!(store.create(Vec::new()).await.unwrap(), []);
     assert_eq!(store.count_visits(Vec::new()).await.unwrap(), []);
 }
 
-pub(in crate::storage) async fn of_equal_urls_the_first_is_created_and_the_others_reuse_it(store: &dyn Store) {
+pub(crate) async fn of_equal_urls_the_first_is_created_and_the_others_reuse_it(store: &dyn Store) {
     let first = reusable(1, "https://a.example/");
     let batch = vec![first.clone(), reusable(2, "https://a.example/"), reusable(3, "https://b.example/")];
     let expected = [
@@ -55,7 +57,7 @@ pub(in crate::storage) async fn of_equal_urls_the_first_is_created_and_the_other
     }
 }
 
-pub(in crate::storage) async fn only_the_same_owner_and_url_are_reused(store: &dyn Store) {
+pub(crate) async fn only_the_same_owner_and_url_are_reused(store: &dyn Store) {
     let target = "https://a.example/";
     let of = |owner, number| NewLink { owner: OwnerId(owner), ..reusable(number, target) };
     insert(store, [of(1, 1), of(2, 2)]).await;
@@ -65,7 +67,7 @@ pub(in crate::storage) async fn only_the_same_owner_and_url_are_reused(store: &d
     assert_eq!(create(store, of(2, 7)).await, CreateOutcome::Reused(made(&of(2, 2))));
 }
 
-pub(in crate::storage) async fn a_reused_link_is_returned_with_its_latest_changes(store: &dyn Store) {
+pub(crate) async fn a_reused_link_is_returned_with_its_latest_changes(store: &dyn Store) {
     insert(store, [reusable(1, "https://a.example/")]).await;
     let change = LinkChange { title: Some(Some("New".parse().unwrap())), ..LinkChange::default() };
     let now = store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
@@ -73,7 +75,7 @@ pub(in crate::storage) async fn a_reused_link_is_returned_with_its_latest_change
     assert_eq!(create(store, reusable(2, "https://a.example/")).await, CreateOutcome::Reused(now));
 }
 
-pub(in crate::storage) async fn of_equal_aliases_the_first_wins(store: &dyn Store) {
+pub(crate) async fn of_equal_aliases_the_first_wins(store: &dyn Store) {
     let outcomes =
         store.create(vec![with_alias(1, "our-summer-sale"), with_alias(2, "our-summer-sale")]).await.unwrap();
     assert_eq!(outcomes, [CreateOutcome::Created(made(&with_alias(1, "our-summer-sale"))), CreateOutcome::AliasTaken]);
@@ -81,7 +83,7 @@ pub(in crate::storage) async fn of_equal_aliases_the_first_wins(store: &dyn Stor
     assert_eq!(store.find_alias(&alias("our-summer-sale")).await.unwrap(), Some(key(1)));
 }
 
-pub(in crate::storage) async fn of_equal_keys_the_first_wins(store: &dyn Store) {
+pub(crate) async fn of_equal_keys_the_first_wins(store: &dyn Store) {
     let other = new(1).leading_to("https://other.example/");
     let outcomes = store.create(vec![new(1), other.clone()]).await.unwrap();
     assert_eq!(outcomes, [CreateOutcome::Created(made(&new(1))), CreateOutcome::KeyTaken]);
@@ -89,7 +91,7 @@ pub(in crate::storage) async fn of_equal_keys_the_first_wins(store: &dyn Store) 
     assert_eq!(found(store, 1).await, made(&new(1)));
 }
 
-pub(in crate::storage) async fn an_entry_that_fails_takes_neither_key_nor_alias(store: &dyn Store) {
+pub(crate) async fn an_entry_that_fails_takes_neither_key_nor_alias(store: &dyn Store) {
     insert(store, [with_alias(1, "taken-already")]).await;
     let batch =
         vec![with_alias(2, "taken-already"), with_alias(1, "free-until-now"), new(2), with_alias(3, "free-until-now")];
@@ -104,7 +106,7 @@ pub(in crate::storage) async fn an_entry_that_fails_takes_neither_key_nor_alias(
     assert_eq!(store.find_alias(&alias("free-until-now")).await.unwrap(), Some(key(3)));
 }
 
-pub(in crate::storage) async fn a_failing_entry_does_not_affect_the_others(store: &dyn Store) {
+pub(crate) async fn a_failing_entry_does_not_affect_the_others(store: &dyn Store) {
     insert(store, [new(10), with_alias(11, "taken-already")]).await;
     let batch = vec![new(1), new(10), with_alias(2, "taken-already"), new(3), new(3), with_alias(4, "my-own-name")];
     let outcomes = store.create(batch).await.unwrap();
@@ -123,7 +125,7 @@ pub(in crate::storage) async fn a_failing_entry_does_not_affect_the_others(store
     }
 }
 
-pub(in crate::storage) async fn a_large_batch_is_created_whole(store: &dyn Store) {
+pub(crate) async fn a_large_batch_is_created_whole(store: &dyn Store) {
     let batch: Vec<NewLink> = (1..=512)
         .map(|number| NewLink {
             alias: Some(alias(&format!("the-link-{number}"))),
@@ -139,13 +141,13 @@ pub(in crate::storage) async fn a_large_batch_is_created_whole(store: &dyn Store
     }
 }
 
-pub(in crate::storage) async fn aliases_are_case_sensitive(store: &dyn Store) {
+pub(crate) async fn aliases_are_case_sensitive(store: &dyn Store) {
     insert(store, [with_alias(1, "our-summer-sale"), with_alias(2, "Our-Summer-Sale")]).await;
     assert_eq!(store.find_alias(&alias("Our-Summer-Sale")).await.unwrap(), Some(key(2)));
     assert_eq!(store.find_alias(&alias("OUR-SUMMER-SALE")).await.unwrap(), None);
 }
 
-pub(in crate::storage) async fn a_restored_link_keeps_its_creation_time_and_visits(store: &dyn Store) {
+pub(crate) async fn a_restored_link_keeps_its_creation_time_and_visits(store: &dyn Store) {
     let restored = NewLink { created_at: at(-9_000), ..repeatable(new(1).limited_to(3, 2), "again", 1) };
     insert(store, [restored.clone(), new(2).limited_to(3, 3), new(3).limited_to(3, 9)]).await;
     assert_eq!(found(store, 1).await, made(&restored));
@@ -154,7 +156,7 @@ pub(in crate::storage) async fn a_restored_link_keeps_its_creation_time_and_visi
     assert_eq!(store.forget_idempotency_before(at(0)).await.unwrap(), 0, "the request is not as old as the link");
 }
 
-pub(in crate::storage) async fn starting_clicks_count_once_and_only_for_a_link_that_is_created(store: &dyn Store) {
+pub(crate) async fn starting_clicks_count_once_and_only_for_a_link_that_is_created(store: &dyn Store) {
     let clicked = |clicks, link| NewLink { clicks, ..link };
     let first = clicked(17, repeatable(new(1), "again", 1));
     let (most, deleted) = (clicked(MAX_RESTORED_CLICKS, new(2)), NewLink { content: None, ..clicked(9, new(3)) });
@@ -170,7 +172,7 @@ pub(in crate::storage) async fn starting_clicks_count_once_and_only_for_a_link_t
     }
 }
 
-pub(in crate::storage) async fn a_deleted_link_can_be_restored_as_deleted(store: &dyn Store) {
+pub(crate) async fn a_deleted_link_can_be_restored_as_deleted(store: &dyn Store) {
     let deleted = NewLink { content: None, ..with_alias(2, "a-name-of-its-own") };
     insert(store, [new(1), deleted.clone(), new(3)]).await;
     assert_eq!(found(store, 2).await, made(&deleted));

@@ -1,12 +1,13 @@
 //! Further short domains, and the names on them.
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::short_domain::{DomainId, DomainSettings, Logo, Place, ShortDomain};
+use stint_model::ports::link_store::{AliasForm, Codes, CreateOutcome, NewLink, Parent, Sharing};
+
 use super::{Store, alias, create, insert, key, new, reusable, url, with_alias};
-use crate::domain::access::OwnerId;
-use crate::domain::short_domain::{DomainId, DomainSettings, Logo, Place, ShortDomain};
-use crate::ports::link_store::{AliasForm, Codes, CreateOutcome, NewLink, Parent, Sharing};
 
 async fn register(store: &dyn Store, host: &str) -> DomainId {
-    store.put_short_domain(&host.parse().unwrap(), &DomainSettings::default()).await.unwrap()
+    store.stores().domains.put_short_domain(&host.parse().unwrap(), &DomainSettings::default()).await.unwrap()
 }
 
 fn domain(number: i32) -> DomainId {
@@ -24,14 +25,14 @@ fn after(number: i32, new: NewLink) -> NewLink {
     NewLink { place: Place::first(Some(domain(number))), ..new }
 }
 
-pub(in crate::storage) async fn a_domain_keeps_its_settings_and_each_change_has_a_new_version(store: &dyn Store) {
-    let empty = store.changed_short_domains(None).await.unwrap().unwrap();
+pub(crate) async fn a_domain_keeps_its_settings_and_each_change_has_a_new_version(store: &dyn Store) {
+    let empty = store.stores().domains.changed_short_domains(None).await.unwrap().unwrap();
     assert_eq!((empty.domains.len(), empty.newest), (0, None));
-    assert_eq!(store.changed_short_domains(Some(&empty.version)).await.unwrap(), None);
+    assert_eq!(store.stores().domains.changed_short_domains(Some(&empty.version)).await.unwrap(), None);
     let id = register(store, "go.example").await;
     let logo = Logo::new(b"\x89PNG\0\xff").unwrap();
-    store.set_domain_logo(id, Some(&logo)).await.unwrap();
-    store.set_domain_ready(id, true).await.unwrap();
+    store.stores().domains.set_domain_logo(id, Some(&logo)).await.unwrap();
+    store.stores().domains.set_domain_ready(id, true).await.unwrap();
     let mut version = empty.version;
     for teams in [None, Some(Vec::new()), Some(vec![OwnerId(1), OwnerId(20)])] {
         let settings = DomainSettings {
@@ -44,35 +45,38 @@ pub(in crate::storage) async fn a_domain_keeps_its_settings_and_each_change_has_
             unknown_url: Some(url("https://example.com/unknown")),
             expired_url: Some(url("https://example.com/expired")),
         };
-        assert_eq!(store.put_short_domain(&"go.example".parse().unwrap(), &settings).await.unwrap(), id);
-        let found = store.changed_short_domains(Some(&version)).await.unwrap().unwrap();
+        assert_eq!(
+            store.stores().domains.put_short_domain(&"go.example".parse().unwrap(), &settings).await.unwrap(),
+            id
+        );
+        let found = store.stores().domains.changed_short_domains(Some(&version)).await.unwrap().unwrap();
         assert_eq!(found.domains, [ShortDomain::new(id, "go.example".to_owned(), true, settings, Some(logo.clone()))]);
-        assert_eq!(store.recent_short_domains().await.unwrap(), found);
+        assert_eq!(store.stores().domains.recent_short_domains().await.unwrap(), found);
         version = found.version;
     }
-    assert_eq!(store.changed_short_domains(Some(&version)).await.unwrap(), None);
-    store.set_domain_logo(id, None).await.unwrap();
-    assert_eq!(store.recent_short_domains().await.unwrap().domains[0].logo, None);
+    assert_eq!(store.stores().domains.changed_short_domains(Some(&version)).await.unwrap(), None);
+    store.stores().domains.set_domain_logo(id, None).await.unwrap();
+    assert_eq!(store.stores().domains.recent_short_domains().await.unwrap().domains[0].logo, None);
 }
 
-pub(in crate::storage) async fn only_a_domain_without_names_is_removed_and_its_number_is_not_reused(store: &dyn Store) {
+pub(crate) async fn only_a_domain_without_names_is_removed_and_its_number_is_not_reused(store: &dyn Store) {
     let hosts: Vec<_> = (1..=10).map(|number| format!("d{number}.example")).collect();
     let mut ids = futures_util::future::join_all(hosts.iter().map(|host| register(store, host))).await;
     ids.sort_unstable();
     assert_eq!(ids, (1..=10).map(domain).collect::<Vec<_>>());
     insert(store, [on(1, new(1))]).await;
-    store.set_domain_ready(domain(2), true).await.unwrap();
+    store.stores().domains.set_domain_ready(domain(2), true).await.unwrap();
     for (number, has_names, is_removed) in [(1, true, false), (2, false, false), (10, false, true)] {
-        assert_eq!(store.domain_has_names(domain(number)).await.unwrap(), has_names, "{number}");
-        assert_eq!(store.remove_short_domain(domain(number)).await.unwrap(), is_removed, "{number}");
+        assert_eq!(store.stores().domains.domain_has_names(domain(number)).await.unwrap(), has_names, "{number}");
+        assert_eq!(store.stores().domains.remove_short_domain(domain(number)).await.unwrap(), is_removed, "{number}");
     }
-    let left = store.recent_short_domains().await.unwrap();
+    let left = store.stores().domains.recent_short_domains().await.unwrap();
     assert_eq!((left.domains.len(), left.newest), (9, Some(domain(10))));
     let removed = hosts.iter().find(|host| left.domains.iter().all(|domain| domain.host != **host)).unwrap();
     assert_eq!(register(store, removed).await, domain(11));
 }
 
-pub(in crate::storage) async fn a_name_is_taken_on_its_domain_and_on_those_that_are_newer(store: &dyn Store) {
+pub(crate) async fn a_name_is_taken_on_its_domain_and_on_those_that_are_newer(store: &dyn Store) {
     insert(store, [with_alias(1, "old-name"), after(1, with_alias(2, "later-name")), after(1, new(3))]).await;
     let for_key = |mut new: NewLink| {
         new.codes.as_mut().unwrap().key_of_alias = Some(key(3));
@@ -103,7 +107,7 @@ pub(in crate::storage) async fn a_name_is_taken_on_its_domain_and_on_those_that_
     assert_eq!(store.find_alias(&alias("later-name")).await.unwrap(), Some(key(2)));
 }
 
-pub(in crate::storage) async fn forms_and_parents_count_where_their_names_answer(store: &dyn Store) {
+pub(crate) async fn forms_and_parents_count_where_their_names_answer(store: &dyn Store) {
     let form = AliasForm { name: alias("shop").look_alike_form(), sharing: Sharing::Owner, is_stored: true };
     let similar =
         |owner, number, name| NewLink { owner: OwnerId(owner), forms: vec![form.clone()], ..with_alias(number, name) };
@@ -123,7 +127,7 @@ pub(in crate::storage) async fn forms_and_parents_count_where_their_names_answer
     insert(store, [on(1, below(5, old())), on(2, below(6, own())), after(2, below(7, Parent::Key(key(2))))]).await;
 }
 
-pub(in crate::storage) async fn a_url_is_reused_only_on_the_same_domain(store: &dyn Store) {
+pub(crate) async fn a_url_is_reused_only_on_the_same_domain(store: &dyn Store) {
     let link = |number| reusable(number, "https://example.com/");
     insert(store, [link(1), on(1, link(2)), on(2, link(3))]).await;
     for (new, reused) in [(after(2, link(4)), link(1)), (on(1, link(5)), on(1, link(2)))] {

@@ -1,17 +1,18 @@
 //! Extreme values: everything that the domain types allow is stored and read back unchanged.
 
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::VisitLimit;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::target_url::MAX_TARGET_LENGTH;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
 
 use super::{Store, alias, create, found, insert, key, limited, made, new, reusable, url, with_alias};
-use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
-use crate::domain::link::VisitLimit;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::target_url::MAX_TARGET_LENGTH;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{CreateOutcome, Edit, LinkChange, ListQuery, NewLink, VisitOutcome};
+use crate::conformance::Content as _;
 
-pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &dyn Store) {
+pub(crate) async fn the_smallest_and_largest_keys_are_kept(store: &dyn Store) {
     // 2^53 + 1 is the first number that changes if it is converted to floating point and back.
     let keys = [Key::MAX, key((1 << 53) + 1), key(1), key(-1), key(-(1 << 53) - 1), Key::MIN];
     let whole = |(number, key): (usize, Key)| NewLink {
@@ -35,7 +36,7 @@ pub(in crate::storage) async fn the_smallest_and_largest_keys_are_kept(store: &d
     }
 }
 
-pub(in crate::storage) async fn the_earliest_and_latest_times_are_kept(store: &dyn Store) {
+pub(crate) async fn the_earliest_and_latest_times_are_kept(store: &dyn Store) {
     let moments = [UnixMs::MAX, UnixMs::new(0).unwrap()];
     for (number, moment) in (1..).zip(moments) {
         let link = NewLink { created_at: moment, ..new(number).tagged(&["a"]).with(|it| it.expires_at = Some(moment)) };
@@ -50,7 +51,7 @@ pub(in crate::storage) async fn the_earliest_and_latest_times_are_kept(store: &d
     }
 }
 
-pub(in crate::storage) async fn the_longest_url_is_kept_and_reused(store: &dyn Store) {
+pub(crate) async fn the_longest_url_is_kept_and_reused(store: &dyn Store) {
     let start = "https://a.example/?q=%F0%9F%8F%96&";
     let longest = format!("{start}{}", "x".repeat(MAX_TARGET_LENGTH - start.len()));
     let nearly = format!("{}y", &longest[..MAX_TARGET_LENGTH - 1]);
@@ -60,7 +61,7 @@ pub(in crate::storage) async fn the_longest_url_is_kept_and_reused(store: &dyn S
     assert_eq!(create(store, reusable(3, &longest)).await, CreateOutcome::Reused(made(&first)));
 }
 
-pub(in crate::storage) async fn titles_and_tags_keep_every_character(store: &dyn Store) {
+pub(crate) async fn titles_and_tags_keep_every_character(store: &dyn Store) {
     let texts = [
         "été 🏖️ 中文 עברית",
         "\"quotes\" and \\backslashes\\",
@@ -97,14 +98,14 @@ pub(in crate::storage) async fn titles_and_tags_keep_every_character(store: &dyn
     }
 }
 
-pub(in crate::storage) async fn the_largest_limit_is_kept(store: &dyn Store) {
+pub(crate) async fn the_largest_limit_is_kept(store: &dyn Store) {
     insert(store, [limited(1, i64::MAX)]).await;
     assert_eq!(store.count_visits(vec![key(1)]).await.unwrap(), [VisitOutcome::Counted]);
     let limit = found(store, 1).await.content.unwrap().limit;
     assert_eq!(limit, Some(VisitLimit { max: i64::MAX, visits: 1 }));
 }
 
-pub(in crate::storage) async fn aliases_that_look_like_numbers_are_kept(store: &dyn Store) {
+pub(crate) async fn aliases_that_look_like_numbers_are_kept(store: &dyn Store) {
     let texts = ["123456789012", "0123456789012", "9223372036854775808", "1e400000000000", "-", "-1"];
     insert(store, (1..).zip(texts).map(|(number, text)| with_alias(number, text))).await;
     for (number, text) in (1..).zip(texts) {

@@ -1,22 +1,22 @@
 //! Fences: the database remembers its code key, and the source and mark of each lane.
 
 use stint_idgen::Lane;
+use stint_model::ports::link_store::LaneMark;
 
 use super::Store;
-use crate::ports::link_store::LaneMark;
 
 async fn claimed(store: &dyn Store, lane: Lane, source: &str) -> (String, u64) {
     let LaneMark { source, mark } = store.claim_lane(lane, source).await.unwrap();
     (source, mark)
 }
 
-pub(in crate::storage) async fn the_first_code_key_wins(store: &dyn Store) {
+pub(crate) async fn the_first_code_key_wins(store: &dyn Store) {
     for fingerprint in ["aa11", "aa11", "bb22", "aa11"] {
         assert_eq!(store.claim_code_key(fingerprint).await.unwrap(), "aa11");
     }
 }
 
-pub(in crate::storage) async fn a_lane_is_found_once_it_was_claimed(store: &dyn Store) {
+pub(crate) async fn a_lane_is_found_once_it_was_claimed(store: &dyn Store) {
     assert_eq!(store.find_lane(Lane::Raft).await.unwrap(), None);
     assert_eq!(store.find_lane(Lane::Raft).await.unwrap(), None, "reading doesn't claim the lane");
     claimed(store, Lane::Raft, "one").await;
@@ -26,13 +26,13 @@ pub(in crate::storage) async fn a_lane_is_found_once_it_was_claimed(store: &dyn 
     assert_eq!(store.find_lane(Lane::Redis).await.unwrap(), None);
 }
 
-pub(in crate::storage) async fn the_first_source_of_a_lane_wins(store: &dyn Store) {
+pub(crate) async fn the_first_source_of_a_lane_wins(store: &dyn Store) {
     assert_eq!(claimed(store, Lane::Raft, "one").await, ("one".to_owned(), 0));
     assert_eq!(claimed(store, Lane::Raft, "two").await, ("one".to_owned(), 0));
     assert_eq!(claimed(store, Lane::Redis, "two").await, ("two".to_owned(), 0));
 }
 
-pub(in crate::storage) async fn a_mark_only_rises(store: &dyn Store) {
+pub(crate) async fn a_mark_only_rises(store: &dyn Store) {
     claimed(store, Lane::Raft, "one").await;
     claimed(store, Lane::Postgres, "one").await;
     for (raised_to, mark) in [(10, 10), (5, 10), (10, 10), (11, 11), (0, 11), (Lane::CAPACITY, Lane::CAPACITY)] {
@@ -42,7 +42,7 @@ pub(in crate::storage) async fn a_mark_only_rises(store: &dyn Store) {
     assert_eq!(claimed(store, Lane::Postgres, "one").await.1, 0, "lanes have marks of their own");
 }
 
-pub(in crate::storage) async fn only_the_source_of_a_lane_can_raise_its_mark(store: &dyn Store) {
+pub(crate) async fn only_the_source_of_a_lane_can_raise_its_mark(store: &dyn Store) {
     assert!(!store.raise_mark(Lane::Raft, "one", 10).await.unwrap(), "the lane was not claimed yet");
     assert_eq!(claimed(store, Lane::Raft, "one").await.1, 0);
     assert!(store.raise_mark(Lane::Raft, "one", 10).await.unwrap());
@@ -51,7 +51,7 @@ pub(in crate::storage) async fn only_the_source_of_a_lane_can_raise_its_mark(sto
     assert_eq!(claimed(store, Lane::Raft, "two").await, ("one".to_owned(), 10));
 }
 
-pub(in crate::storage) async fn a_lane_keeps_its_mark_when_its_source_is_replaced(store: &dyn Store) {
+pub(crate) async fn a_lane_keeps_its_mark_when_its_source_is_replaced(store: &dyn Store) {
     claimed(store, Lane::Raft, "one").await;
     claimed(store, Lane::Redis, "one").await;
     assert!(store.raise_mark(Lane::Raft, "one", 10).await.unwrap());

@@ -1,9 +1,10 @@
 //! API keys and their owners.
 
+use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
+use stint_model::domain::identity::Namespaces;
+use stint_model::ports::key_store::{KeyRecord, NewKey};
+
 use super::{Store, at};
-use crate::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
-use crate::domain::identity::Namespaces;
-use crate::ports::key_store::{KeyRecord, NewKey};
 
 fn new_key(text: &str, owner: &str) -> NewKey {
     NewKey {
@@ -18,10 +19,10 @@ fn new_key(text: &str, owner: &str) -> NewKey {
 }
 
 async fn inserted(store: &dyn Store, text: &str, owner: &str) -> KeyRecord {
-    store.insert_key(new_key(text, owner)).await.unwrap()
+    store.stores().keys.insert_key(new_key(text, owner)).await.unwrap()
 }
 
-pub(in crate::storage) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
+pub(crate) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
     let kept = inserted(store, "one", "ann").await;
     let new = new_key("one", "ann");
     let expected = KeyRecord {
@@ -37,12 +38,12 @@ pub(in crate::storage) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
         last_used_at: None,
     };
     assert_eq!(kept, expected);
-    assert_eq!(store.list_keys(0, 10).await.unwrap(), [expected]);
-    assert_eq!(store.find_key(ApiKeyHash::of("one")).await.unwrap(), Some(kept));
-    assert_eq!(store.find_key(ApiKeyHash::of("two")).await.unwrap(), None);
+    assert_eq!(store.stores().keys.list_keys(0, 10).await.unwrap(), [expected]);
+    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("one")).await.unwrap(), Some(kept));
+    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("two")).await.unwrap(), None);
 }
 
-pub(in crate::storage) async fn keys_of_one_owner_name_share_the_owner(store: &dyn Store) {
+pub(crate) async fn keys_of_one_owner_name_share_the_owner(store: &dyn Store) {
     let ann = inserted(store, "one", "ann").await.owner;
     let bob = inserted(store, "two", "bob").await.owner;
     assert_eq!(inserted(store, "three", "ann").await.owner, ann);
@@ -51,7 +52,7 @@ pub(in crate::storage) async fn keys_of_one_owner_name_share_the_owner(store: &d
     assert_eq!(inserted(store, "four", "admin").await.owner, OwnerId::ADMIN);
 }
 
-pub(in crate::storage) async fn keys_are_listed_by_number_in_pages(store: &dyn Store) {
+pub(crate) async fn keys_are_listed_by_number_in_pages(store: &dyn Store) {
     let mut all = Vec::new();
     for (text, owner) in [("one", "bob"), ("two", "ann"), ("three", "bob"), ("four", "cem"), ("five", "ann")] {
         all.push(inserted(store, text, owner).await);
@@ -61,7 +62,7 @@ pub(in crate::storage) async fn keys_are_listed_by_number_in_pages(store: &dyn S
         let mut listed: Vec<KeyRecord> = Vec::new();
         loop {
             let after = listed.last().map_or(0, |key| key.id);
-            let page = store.list_keys(after, limit).await.unwrap();
+            let page = store.stores().keys.list_keys(after, limit).await.unwrap();
             assert!(page.len() <= limit);
             if page.is_empty() {
                 break;
@@ -72,30 +73,42 @@ pub(in crate::storage) async fn keys_are_listed_by_number_in_pages(store: &dyn S
     }
 }
 
-pub(in crate::storage) async fn a_revoked_key_is_not_accepted_but_still_listed(store: &dyn Store) {
+pub(crate) async fn a_revoked_key_is_not_accepted_but_still_listed(store: &dyn Store) {
     let kept = inserted(store, "one", "ann").await;
     let other = inserted(store, "two", "ann").await;
     let revoked = KeyRecord { revoked_at: Some(at(5)), ..kept.clone() };
-    assert_eq!(store.revoke_key(kept.id, at(5)).await.unwrap(), Some(revoked.clone()));
-    assert_eq!(store.revoke_key(kept.id, at(9)).await.unwrap(), Some(revoked.clone()), "the first time is kept");
-    assert_eq!(store.revoke_key(other.id + 1, at(5)).await.unwrap(), None);
-    assert_eq!(store.find_key(ApiKeyHash::of("one")).await.unwrap(), None);
-    assert_eq!(store.find_key(ApiKeyHash::of("two")).await.unwrap(), Some(other.clone()));
-    assert_eq!(store.list_keys(0, 10).await.unwrap(), [revoked, other]);
+    assert_eq!(store.stores().keys.revoke_key(kept.id, at(5)).await.unwrap(), Some(revoked.clone()));
+    assert_eq!(
+        store.stores().keys.revoke_key(kept.id, at(9)).await.unwrap(),
+        Some(revoked.clone()),
+        "the first time is kept"
+    );
+    assert_eq!(store.stores().keys.revoke_key(other.id + 1, at(5)).await.unwrap(), None);
+    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("one")).await.unwrap(), None);
+    assert_eq!(store.stores().keys.find_key(ApiKeyHash::of("two")).await.unwrap(), Some(other.clone()));
+    assert_eq!(store.stores().keys.list_keys(0, 10).await.unwrap(), [revoked, other]);
     let admin = NewKey { scopes: Scopes::only(Scope::Admin), ..new_key("three", "ann") };
-    assert!(store.insert_key(admin).await.unwrap().scopes.allow(Scope::LinksWrite));
+    assert!(store.stores().keys.insert_key(admin).await.unwrap().scopes.allow(Scope::LinksWrite));
 }
 
-pub(in crate::storage) async fn the_keys_for_tokens_are_found_by_number_and_by_last_use(store: &dyn Store) {
+pub(crate) async fn the_keys_for_tokens_are_found_by_number_and_by_last_use(store: &dyn Store) {
     let mut keys = Vec::new();
     for text in ["used", "older", "newer", "revoked", "expired"] {
         keys.push((inserted(store, text, "ann").await.id, ApiKeyHash::of(text)));
     }
-    let other = store.insert_key(NewKey { scopes: Scopes::only(Scope::Ids), ..new_key("ids", "bob") }).await.unwrap();
-    store.note_key_use(keys[0].0, at(5)).await.unwrap();
-    store.revoke_key(keys[3].0, at(5)).await.unwrap();
-    store.expire_key(keys[4].0, at(9)).await.unwrap();
-    assert_eq!(store.latest_keys(Scopes::only(Scope::LinksRead), at(9), 2).await.unwrap(), [keys[0], keys[2]]);
-    assert_eq!(store.key_hash(keys[1].0).await.unwrap(), Some(keys[1].1));
-    assert_eq!(store.key_hash(other.id + 1).await.unwrap(), None);
+    let other = store
+        .stores()
+        .keys
+        .insert_key(NewKey { scopes: Scopes::only(Scope::Ids), ..new_key("ids", "bob") })
+        .await
+        .unwrap();
+    store.stores().keys.note_key_use(keys[0].0, at(5)).await.unwrap();
+    store.stores().keys.revoke_key(keys[3].0, at(5)).await.unwrap();
+    store.stores().keys.expire_key(keys[4].0, at(9)).await.unwrap();
+    assert_eq!(
+        store.stores().keys.latest_keys(Scopes::only(Scope::LinksRead), at(9), 2).await.unwrap(),
+        [keys[0], keys[2]]
+    );
+    assert_eq!(store.stores().keys.key_hash(keys[1].0).await.unwrap(), Some(keys[1].1));
+    assert_eq!(store.stores().keys.key_hash(other.id + 1).await.unwrap(), None);
 }

@@ -1,13 +1,15 @@
 //! Lists of links: their order, their pages, and which links each owner sees.
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::search_text::search_terms;
+use stint_model::domain::short_domain::{DomainId, Place};
+use stint_model::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+
 use super::searching::index_all;
 use super::{DELETE, Store, at, insert, key, new, tags, with_tags};
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::search_terms;
-use crate::domain::short_domain::{DomainId, Place};
-use crate::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use crate::conformance::Content as _;
 
 /// The keys of a list, read in pages of `limit`.
 async fn pages(store: &dyn Store, owner: Option<i64>, tag: Option<&str>, limit: usize) -> Vec<i64> {
@@ -51,7 +53,7 @@ fn many() -> Vec<NewLink> {
         .collect()
 }
 
-pub(in crate::storage) async fn links_are_listed_newest_first_whatever_the_page_size(store: &dyn Store) {
+pub(crate) async fn links_are_listed_newest_first_whatever_the_page_size(store: &dyn Store) {
     insert(store, many()).await;
     assert_eq!(store.count_links(OwnerId(1), 100).await.unwrap(), 9);
     assert_eq!(store.count_links(OwnerId(1), 4).await.unwrap(), 4);
@@ -64,7 +66,7 @@ pub(in crate::storage) async fn links_are_listed_newest_first_whatever_the_page_
     assert_eq!(pages(store, Some(1), None, 0).await, [0; 0]);
 }
 
-pub(in crate::storage) async fn a_tag_lists_its_links_in_the_same_order(store: &dyn Store) {
+pub(crate) async fn a_tag_lists_its_links_in_the_same_order(store: &dyn Store) {
     insert(store, many()).await;
     for tag in ["a", "b"] {
         let has_tag = |link: &NewLink| {
@@ -80,7 +82,7 @@ pub(in crate::storage) async fn a_tag_lists_its_links_in_the_same_order(store: &
     assert_eq!(pages(store, Some(1), Some("c"), 10).await, [0; 0]);
 }
 
-pub(in crate::storage) async fn without_an_owner_all_links_are_listed_newest_first(store: &dyn Store) {
+pub(crate) async fn without_an_owner_all_links_are_listed_newest_first(store: &dyn Store) {
     insert(store, many()).await;
     let expected = sorted_by(many(), |link| (link.created_at, link.key));
     for limit in 1..=expected.len() + 1 {
@@ -88,7 +90,7 @@ pub(in crate::storage) async fn without_an_owner_all_links_are_listed_newest_fir
     }
 }
 
-pub(in crate::storage) async fn a_link_is_listed_only_under_its_current_tags(store: &dyn Store) {
+pub(crate) async fn a_link_is_listed_only_under_its_current_tags(store: &dyn Store) {
     insert(store, [with_tags(1, &["a", "b"]), with_tags(2, &["a"])]).await;
     let change = LinkChange { tags: Some(tags(&["b", "c"])), ..LinkChange::default() };
     store.edit(key(1), Edit::Change(change)).await.unwrap().unwrap();
@@ -96,14 +98,14 @@ pub(in crate::storage) async fn a_link_is_listed_only_under_its_current_tags(sto
     assert_eq!((listed("a").await, listed("b").await, listed("c").await), (vec![2], vec![1], vec![1]));
 }
 
-pub(in crate::storage) async fn tags_are_case_sensitive(store: &dyn Store) {
+pub(crate) async fn tags_are_case_sensitive(store: &dyn Store) {
     insert(store, [with_tags(1, &["News"]), with_tags(2, &["news"]), with_tags(3, &["News", "news"])]).await;
     assert_eq!(pages(store, Some(1), Some("News"), 10).await, [3, 1]);
     assert_eq!(pages(store, Some(1), Some("news"), 10).await, [3, 2]);
     assert_eq!(pages(store, Some(1), Some("NEWS"), 10).await, [0; 0]);
 }
 
-pub(in crate::storage) async fn an_owner_sees_only_its_own_links(store: &dyn Store) {
+pub(crate) async fn an_owner_sees_only_its_own_links(store: &dyn Store) {
     let of = |owner, number| NewLink { owner: OwnerId(owner), ..with_tags(number, &["a"]) };
     insert(store, [of(0, 1), of(1, 2), of(2, 3)]).await;
     for (owner, number) in [(0, 1), (1, 2), (2, 3)] {
@@ -114,7 +116,7 @@ pub(in crate::storage) async fn an_owner_sees_only_its_own_links(store: &dyn Sto
 }
 
 /// Domain 1 has more links than the tests' stores compare one by one, and domain 2 has fewer.
-pub(in crate::storage) async fn every_list_and_search_can_be_limited_to_a_domain(store: &dyn Store) {
+pub(crate) async fn every_list_and_search_can_be_limited_to_a_domain(store: &dyn Store) {
     let link = |number: i64| NewLink {
         created_at: at(number),
         owner: OwnerId(if number % 5 == 0 { 2 } else { 1 }),

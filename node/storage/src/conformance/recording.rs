@@ -3,22 +3,23 @@
 use std::time::Duration;
 
 use serde_json::json;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::bin::KEPT_FOR;
+use stint_model::domain::history::{Action, Actor};
+use stint_model::domain::identity::Identity;
+use stint_model::domain::link::{Link, LinkContent, Naming};
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{
+    CreateOutcome, Edit, EditRefusal, Editor, Expected, LinkChange, ListQuery, NewLink, Records, Rename,
+};
+use stint_model::ports::record_store::BinQuery;
 
 use super::searching::{self, index_all};
 use super::{
     Store, alias, at, create, found, insert, key, made, new, repeatable, reusable, with_alias, with_everything,
 };
-use crate::domain::access::OwnerId;
-use crate::domain::bin::KEPT_FOR;
-use crate::domain::history::{Action, Actor};
-use crate::domain::identity::Identity;
-use crate::domain::link::{Link, LinkContent, Naming};
-use crate::domain::on_domain::OnDomain;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{
-    CreateOutcome, Edit, EditRefusal, Editor, Expected, LinkChange, ListQuery, NewLink, Records, Rename,
-};
-use crate::ports::record_store::BinQuery;
+use crate::conformance::Content as _;
 
 const BIN: Edit = Edit::Bin { reclaim_until: Some(UnixMs::MAX) };
 const RESTORE: Edit = Edit::Restore { by_admin: false };
@@ -40,14 +41,14 @@ async fn edit(store: &dyn Store, number: i64, edit: Edit) -> Result<Link, EditRe
 }
 
 async fn records(store: &dyn Store, number: i64) -> Records {
-    store.find_records(key(number)).await.unwrap()
+    store.stores().records.find_records(key(number)).await.unwrap()
 }
 
 /// The pages of the bin.
 async fn pages(store: &dyn Store, owner: Option<i64>, now: UnixMs, limit: usize) -> Vec<Vec<i64>> {
     let (mut pages, mut query) = (Vec::new(), BinQuery { owner: owner.map(OwnerId), after: None, now, limit });
     loop {
-        let page = store.list_bin(query).await.unwrap();
+        let page = store.stores().records.list_bin(query).await.unwrap();
         pages.push(page.links.iter().map(|(key, _)| key.get()).collect());
         query.after = page.next;
         if query.after.is_none() {
@@ -75,7 +76,7 @@ async fn listed(store: &dyn Store, owner: i64) -> [usize; 4] {
     ]
 }
 
-pub(in crate::storage) async fn an_edit_for_another_version_or_owner_changes_nothing(store: &dyn Store) {
+pub(crate) async fn an_edit_for_another_version_or_owner_changes_nothing(store: &dyn Store) {
     insert(store, [new(1).limited_to(5, 0)]).await;
     store.count_visits(vec![key(1)]).await.unwrap();
     let first = Editor { expected: Expected::version(1), ..by(at(100)) };
@@ -91,10 +92,10 @@ pub(in crate::storage) async fn an_edit_for_another_version_or_owner_changes_not
     assert_eq!(records(store, 1).await.history.entries.len(), 1);
 }
 
-pub(in crate::storage) async fn the_history_is_written_with_each_edit_and_erased_with_the_link(store: &dyn Store) {
+pub(crate) async fn the_history_is_written_with_each_edit_and_erased_with_the_link(store: &dyn Store) {
     insert(store, (1..=4).map(new)).await;
     for number in 1..=4 {
-        store.note_creator(key(number), admin()).await.unwrap();
+        store.stores().records.note_creator(key(number), admin()).await.unwrap();
         edit(store, number, retitle("Spring")).await.unwrap();
     }
     let history = records(store, 1).await.history;
@@ -106,7 +107,7 @@ pub(in crate::storage) async fn the_history_is_written_with_each_edit_and_erased
     for number in [1, 2] {
         let erased = edit(store, number, Edit::Delete { reclaim_until: Some(UnixMs::MAX) }).await.unwrap();
         assert_eq!(erased.naming.reclaim_until, Some(UnixMs::MAX));
-        store.note_creator(key(number), admin()).await.unwrap();
+        store.stores().records.note_creator(key(number), admin()).await.unwrap();
         assert_eq!(records(store, number).await, Records::default());
         assert_eq!(edit(store, number, RESTORE).await, Err(EditRefusal::NotApplicable));
     }
@@ -123,7 +124,7 @@ pub(in crate::storage) async fn the_history_is_written_with_each_edit_and_erased
     assert_eq!(records(store, 4).await.history.entries.len(), 1, "other links keep theirs");
 }
 
-pub(in crate::storage) async fn a_link_comes_back_from_the_bin_with_everything(store: &dyn Store) {
+pub(crate) async fn a_link_comes_back_from_the_bin_with_everything(store: &dyn Store) {
     let blocked = NewLink { clicks: 7, ..with_everything(1) };
     insert(store, [blocked.clone()]).await;
     assert_eq!(edit(store, 1, BIN).await.unwrap().content, None);
@@ -144,7 +145,7 @@ pub(in crate::storage) async fn a_link_comes_back_from_the_bin_with_everything(s
     assert_eq!(edit(store, 2, Edit::Restore { by_admin: true }).await.unwrap().content, new(2).content);
 }
 
-pub(in crate::storage) async fn the_bin_is_listed_in_pages_and_emptied_after_30_days(store: &dyn Store) {
+pub(crate) async fn the_bin_is_listed_in_pages_and_emptied_after_30_days(store: &dyn Store) {
     let long = format!("https://example.com/{}", "x".repeat(65_000));
     for (number, owner, deleted_at) in [(1, 1, 30), (2, 1, 10), (3, 2, 20), (4, 1, 10)] {
         insert(store, [NewLink { owner: OwnerId(owner), ..new(number) }]).await;
@@ -154,10 +155,13 @@ pub(in crate::storage) async fn the_bin_is_listed_in_pages_and_emptied_after_30_
     assert_eq!(pages(store, None, at(99), 9).await, [[1, 3, 4, 2]]);
 
     let end = at(10).plus(KEPT_FOR);
-    assert!(!store.erase_expired(at(9).plus(KEPT_FOR)).await.unwrap());
+    assert!(!store.stores().records.erase_expired(at(9).plus(KEPT_FOR)).await.unwrap());
     assert_eq!(pages(store, None, end, 9).await, [[1, 3]]);
     assert_eq!(store.edit_as(by(end), key(2), RESTORE).await.unwrap(), Err(EditRefusal::NotApplicable));
-    assert!(store.erase_expired(end).await.unwrap() && !store.erase_expired(end).await.unwrap());
+    assert!(
+        store.stores().records.erase_expired(end).await.unwrap()
+            && !store.stores().records.erase_expired(end).await.unwrap()
+    );
     assert_eq!(records(store, 2).await, Records::default());
     assert!(store.edit_as(by(end), key(1), RESTORE).await.unwrap().is_ok());
 
@@ -170,7 +174,7 @@ pub(in crate::storage) async fn the_bin_is_listed_in_pages_and_emptied_after_30_
     assert_eq!(sizes, [33, 2], "a page ends at 2 MiB");
 }
 
-pub(in crate::storage) async fn a_hand_over_moves_everything_that_names_the_owner(store: &dyn Store) {
+pub(crate) async fn a_hand_over_moves_everything_that_names_the_owner(store: &dyn Store) {
     let address = "https://example.com/";
     let request = repeatable(NewLink { clicks: 7, ..reusable(1, address).tagged(&["a", "b"]) }, "request", 1);
     let naming = Naming { points_to: Some(key(1)), ..Naming::default() }.into();
@@ -188,5 +192,5 @@ pub(in crate::storage) async fn a_hand_over_moves_everything_that_names_the_owne
     assert_eq!(again, CreateOutcome::Reused(found(store, 3).await));
 
     insert(store, [with_alias(5, "team-x"), with_alias(6, "team0"), with_alias(7, "team/весна")]).await;
-    assert_eq!(store.keys_below(&alias("team"), 9).await.unwrap(), [key(2), key(7)]);
+    assert_eq!(store.stores().records.keys_below(&alias("team"), 9).await.unwrap(), [key(2), key(7)]);
 }

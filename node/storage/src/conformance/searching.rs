@@ -1,14 +1,15 @@
 //! The search: what is found, in which order, and that no link is missing before or after it is indexed.
 
 use parking_lot::Mutex;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::search_text::{Words, search_terms, search_text};
+use stint_model::ports::link_search::{Clues, IndexBatch, PAGE_BYTES, is_full_page};
+use stint_model::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
 
 use super::{DELETE, Store, at, insert, key, new, url, with_tags};
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::{Words, search_terms, search_text};
-use crate::ports::link_search::{Clues, IndexBatch, PAGE_BYTES, is_full_page};
-use crate::ports::link_store::{Edit, LinkChange, ListPosition, ListQuery, NewLink};
+use crate::conformance::Content as _;
 
 fn text_of(link: &Link) -> Option<String> {
     search_text(link, &format!("Code{}", link.key))
@@ -74,7 +75,7 @@ pub(super) async fn found(
     }
 }
 
-pub(in crate::storage) async fn any_part_of_any_field_is_found_in_any_script(store: &dyn Store) {
+pub(crate) async fn any_part_of_any_field_is_found_in_any_script(store: &dyn Store) {
     let targets = [
         "https://a.example/x/?b=%22c%22&d=100%25",
         "https://例え.jp/東京",
@@ -127,7 +128,7 @@ pub(in crate::storage) async fn any_part_of_any_field_is_found_in_any_script(sto
     }
 }
 
-pub(in crate::storage) async fn matches_are_paged_newest_first(store: &dyn Store) {
+pub(crate) async fn matches_are_paged_newest_first(store: &dyn Store) {
     // Many more than are compared without the index. Some have the same time.
     let links = (1..=40).map(|number| NewLink {
         created_at: at(number * 7 % 20),
@@ -156,7 +157,7 @@ pub(in crate::storage) async fn matches_are_paged_newest_first(store: &dyn Store
     }
 }
 
-pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: &dyn Store) {
+pub(crate) async fn a_link_is_found_only_by_its_current_text(store: &dyn Store) {
     let title = |text: &str| LinkChange { title: Some(Some(text.parse().unwrap())), ..LinkChange::default() };
     insert(store, [new(1), new(2), NewLink { owner: OwnerId(2), ..new(3) }]).await;
     assert_eq!((unindexed(store, None).await, unindexed(store, Some(2)).await), (vec![1, 2, 3], vec![3]));
@@ -175,7 +176,7 @@ pub(in crate::storage) async fn a_link_is_found_only_by_its_current_text(store: 
 }
 
 /// So a new field that the search finds needs no change to the trigger `queue_changed_link`.
-pub(in crate::storage) async fn a_link_is_indexed_again_whichever_field_has_changed(store: &dyn Store) {
+pub(crate) async fn a_link_is_indexed_again_whichever_field_has_changed(store: &dyn Store) {
     insert(store, [new(1)]).await;
     index_all(store).await;
     let change = LinkChange { max_visits: Some(Some(1)), ..LinkChange::default() };
@@ -184,7 +185,7 @@ pub(in crate::storage) async fn a_link_is_indexed_again_whichever_field_has_chan
 }
 
 /// Postgres looks up only the rare parts of a text, unless too many links have them.
-pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
+pub(crate) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
     let target = |number| match number {
         1 | 2 => "https://common.example/rare",
         3 => "https://other.example/rare",
@@ -201,9 +202,7 @@ pub(in crate::storage) async fn a_text_with_common_and_rare_parts_must_match_as_
     assert_eq!(found(store, None, Some("tag"), "common.example/rare", 100).await, [0; 0]);
 }
 
-pub(in crate::storage) async fn a_batch_of_the_index_ends_at_its_cost_and_can_leave_out_the_first_entry(
-    store: &dyn Store,
-) {
+pub(crate) async fn a_batch_of_the_index_ends_at_its_cost_and_can_leave_out_the_first_entry(store: &dyn Store) {
     let long = |number| new(number).leading_to(&format!("https://a.example/{}", "x".repeat(5000)));
     insert(store, [new(1)]).await;
     store.create((2..=11).map(long).collect()).await.unwrap();
@@ -217,7 +216,7 @@ pub(in crate::storage) async fn a_batch_of_the_index_ends_at_its_cost_and_can_le
     assert_eq!(found(store, None, None, "example", 100).await.len(), 11);
 }
 
-pub(in crate::storage) async fn pages_of_large_links_end_at_their_bytes_and_miss_none(store: &dyn Store) {
+pub(crate) async fn pages_of_large_links_end_at_their_bytes_and_miss_none(store: &dyn Store) {
     let target = |number| url(&format!("https://a.example/{number}/{}", "x".repeat(65_000)));
     let links = (1..=100).map(|number| new(number).with(|content| content.url = target(number)));
     store.create(links.collect()).await.unwrap();

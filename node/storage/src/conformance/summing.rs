@@ -3,15 +3,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use jiff::tz::TimeZone;
+use stint_model::domain::statistics::calendar::{Calendar, Interval};
+use stint_model::domain::statistics::period::{Day, Period, Quarter, Window};
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::domain::statistics::values::Kind;
+use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore, Count, Depth, HistoryQuery, Summing, Within};
 
 use super::{at, key};
-use crate::domain::statistics::calendar::{Calendar, Interval};
-use crate::domain::statistics::period::{Day, Period, Quarter, Window};
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::Tally;
-use crate::domain::statistics::values::Kind;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, Count, Depth, HistoryQuery, Summing, Within};
 
 /// 1 January 2026.
 const TODAY: Day = Day(20_454);
@@ -95,7 +95,7 @@ async fn read(store: &dyn ClickStore, query: &HistoryQuery, calendar: &Calendar,
     report
 }
 
-pub(in crate::storage) async fn sums_change_no_number_whatever_happens_to_their_links(store: &dyn ClickStore) {
+pub(crate) async fn sums_change_no_number_whatever_happens_to_their_links(store: &dyn ClickStore) {
     let (mut dice, mut today, mut links) = (Dice(1), TODAY.back(30), vec![1, 2, 3, 4, 8]);
     add(store, (0..1500).map(|_| dice.click(today, 130)).collect()).await;
     for round in 0..90 {
@@ -129,7 +129,7 @@ pub(in crate::storage) async fn sums_change_no_number_whatever_happens_to_their_
     }
 }
 
-pub(in crate::storage) async fn sums_are_read_until_a_link_leaves_or_its_past_changes(store: &dyn ClickStore) {
+pub(crate) async fn sums_are_read_until_a_link_leaves_or_its_past_changes(store: &dyn ClickStore) {
     let (old, yesterday, both) = (TODAY.back(400), TODAY.back(1), work([1, 2], TODAY.back(1)));
     // Only the sums have this click, so it shows whether they are read.
     let sum_up_and_mark = async || {
@@ -164,7 +164,7 @@ pub(in crate::storage) async fn sums_are_read_until_a_link_leaves_or_its_past_ch
     assert_eq!(total(store, &third).await, (2, 0), "late clicks that restore the total after a reset");
 }
 
-pub(in crate::storage) async fn sums_grow_by_new_days_and_links_without_beginning_again(store: &dyn ClickStore) {
+pub(crate) async fn sums_grow_by_new_days_and_links_without_beginning_again(store: &dyn ClickStore) {
     let of_links = |links: &[i32], back| Summing { needs_tallies: false, ..work(links.to_vec(), TODAY.back(back)) };
     for back in [2, 200, 400] {
         add_people(store, link(1), TODAY.back(back), 1).await;
@@ -182,7 +182,7 @@ pub(in crate::storage) async fn sums_grow_by_new_days_and_links_without_beginnin
     assert_eq!(found, [(link(1), 2), (link(2), 5)].into());
 }
 
-pub(in crate::storage) async fn nodes_that_add_up_at_the_same_time_count_each_click_once(store: &dyn ClickStore) {
+pub(crate) async fn nodes_that_add_up_at_the_same_time_count_each_click_once(store: &dyn ClickStore) {
     let (mut dice, work) = (Dice(2), work(1..=7, TODAY));
     add(store, (0..300).map(|_| dice.click(TODAY, 200)).collect()).await;
     let expected = total(store, &work).await;
@@ -190,9 +190,7 @@ pub(in crate::storage) async fn nodes_that_add_up_at_the_same_time_count_each_cl
     assert_eq!((sum_up(store, &work).await, total(store, &work).await), (0, expected));
 }
 
-pub(in crate::storage) async fn a_small_campaign_keeps_its_clicks_however_many_others_there_are(
-    store: &dyn ClickStore,
-) {
+pub(crate) async fn a_small_campaign_keeps_its_clicks_however_many_others_there_are(store: &dyn ClickStore) {
     let calendar = Calendar::new(&TimeZone::UTC, TODAY.to_string().parse().unwrap(), 1, Interval::Hour).unwrap();
     // The campaigns are too many for the values of a day, for those of a quarter hour, and for a row of `summed_days`.
     for (links, quarters) in [(1..=20, 96), (21..=40, 1), (41..=130, 96)] {

@@ -2,27 +2,27 @@
 
 use async_trait::async_trait;
 use stint_idgen::Key;
+use stint_model::domain::hosts::HostPattern;
+use stint_model::domain::label::Title;
+use stint_model::ports::abuse_store::{AbuseStore, DomainEntry, Report};
+use stint_model::ports::link_store::StoreError;
 
-use super::{Statements, Value, number, text};
-use crate::domain::hosts::HostPattern;
-use crate::domain::label::Title;
-use crate::ports::abuse_store::{AbuseStore, DomainEntry, Report};
-use crate::ports::link_store::StoreError;
-use crate::storage::columns::{key, moment};
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::{key, moment};
 
 #[async_trait]
-impl<S: Statements> AbuseStore for S {
+impl<S: Statements> AbuseStore for Portable<S> {
     async fn domains_version(&self) -> Result<String, StoreError> {
         // Older nodes are recognised by this statement without its `AS`.
         let find = "SELECT value AS version FROM settings WHERE name = 'domains_version'";
-        let (version,) = self.read("look for changed domains", find, &[]).await?.pop().unwrap_or_default();
+        let (version,) = self.0.read("look for changed domains", find, &[]).await?.pop().unwrap_or_default();
         Ok(version)
     }
 
     async fn list_domains(&self) -> Result<(Vec<DomainEntry>, String), StoreError> {
         let list = "SELECT value, pattern, allowed FROM settings LEFT JOIN domains ON true
                     WHERE name = 'domains_version' ORDER BY pattern";
-        let rows: Vec<(String, Option<String>, Option<bool>)> = self.read("list domains", list, &[]).await?;
+        let rows: Vec<(String, Option<String>, Option<bool>)> = self.0.read("list domains", list, &[]).await?;
         let version = rows.first().map(|(version, ..)| version.clone()).unwrap_or_default();
         let entries =
             rows.into_iter().filter_map(|(_, pattern, allowed)| pattern.zip(allowed)).map(|(pattern, is_allowed)| {
@@ -36,12 +36,12 @@ impl<S: Statements> AbuseStore for S {
         let put =
             "INSERT INTO domains (pattern, allowed) VALUES ($1, $2) ON CONFLICT (pattern) DO UPDATE SET allowed = $2";
         let values = [text(entry.pattern.as_str()), Value::Flag(entry.is_allowed)];
-        self.write::<()>("save a domain", put, &values).await.map(drop)
+        self.0.write::<()>("save a domain", put, &values).await.map(drop)
     }
 
     async fn remove_domain(&self, pattern: &HostPattern) -> Result<bool, StoreError> {
         let delete = "DELETE FROM domains WHERE pattern = $1 RETURNING pattern";
-        Ok(self.write::<()>("remove a domain", delete, &[text(pattern.as_str())]).await?.is_some())
+        Ok(self.0.write::<()>("remove a domain", delete, &[text(pattern.as_str())]).await?.is_some())
     }
 
     async fn add_report(&self, report: &Report) -> Result<(), StoreError> {
@@ -51,7 +51,7 @@ impl<S: Statements> AbuseStore for S {
         let Report { link, reason, comment, count, reported_at } = report;
         let comment = Value::Text(comment.as_ref().map(Title::as_str));
         let values = [number(link.get()), text(reason), comment, number(*count), number(reported_at.get())];
-        self.write::<()>("save a report", add, &values).await.map(drop)
+        self.0.write::<()>("save a report", add, &values).await.map(drop)
     }
 
     async fn list_reports(&self, limit: usize) -> Result<Vec<Report>, StoreError> {
@@ -60,10 +60,13 @@ impl<S: Statements> AbuseStore for S {
             let comment = comment.map(Title::from_stored);
             Ok(Report { link: key(link)?, reason, comment, count, reported_at: moment(at)? })
         };
-        self.read("list reports", list, &[number(limit)]).await?.into_iter().map(report).collect()
+        self.0.read("list reports", list, &[number(limit)]).await?.into_iter().map(report).collect()
     }
 
     async fn remove_reports(&self, link: Key) -> Result<(), StoreError> {
-        self.write::<()>("remove reports", "DELETE FROM reports WHERE key = $1", &[number(link.get())]).await.map(drop)
+        self.0
+            .write::<()>("remove reports", "DELETE FROM reports WHERE key = $1", &[number(link.get())])
+            .await
+            .map(drop)
     }
 }

@@ -1,26 +1,26 @@
 //! The audit log.
 
 use async_trait::async_trait;
+use stint_model::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
+use stint_model::ports::link_store::StoreError;
 
-use super::{Statements, Value, number, text};
-use crate::ports::audit_store::{AuditEntry, AuditEvent, AuditStore};
-use crate::ports::link_store::StoreError;
-use crate::storage::columns::moment;
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::moment;
 
 #[async_trait]
-impl<S: Statements> AuditStore for S {
+impl<S: Statements> AuditStore for Portable<S> {
     async fn append_event(&self, event: &AuditEvent) -> Result<i64, StoreError> {
         let insert = "INSERT INTO audit_events (at, key_id, key_name, action, details) VALUES ($1, $2, $3, $4, $5)
                       RETURNING id";
         let AuditEvent { at, key_name, key_id, action, details } = event;
         let values = [number(at.get()), Value::Number(*key_id), text(key_name), text(action), text(details)];
-        let row = self.write("write to the audit log", insert, &values).await?;
+        let row = self.0.write("write to the audit log", insert, &values).await?;
         row.map(|(id,)| id).ok_or(StoreError::Corrupt { what: "audit_events.id" })
     }
 
     async fn append_outcome(&self, id: i64, succeeded: bool) -> Result<(), StoreError> {
         let insert = "INSERT INTO audit_outcomes (id, succeeded) VALUES ($1, $2)";
-        self.write::<()>("write to the audit log", insert, &[number(id), Value::Flag(succeeded)]).await.map(drop)
+        self.0.write::<()>("write to the audit log", insert, &[number(id), Value::Flag(succeeded)]).await.map(drop)
     }
 
     async fn list_events(&self, before: i64, limit: usize) -> Result<Vec<AuditEntry>, StoreError> {
@@ -29,6 +29,11 @@ impl<S: Statements> AuditStore for S {
         let entry = |(id, at, key_id, key_name, action, details, succeeded)| {
             Ok(AuditEntry { id, event: AuditEvent { at: moment(at)?, key_name, key_id, action, details }, succeeded })
         };
-        self.read("read the audit log", list, &[number(before), number(limit)]).await?.into_iter().map(entry).collect()
+        self.0
+            .read("read the audit log", list, &[number(before), number(limit)])
+            .await?
+            .into_iter()
+            .map(entry)
+            .collect()
     }
 }

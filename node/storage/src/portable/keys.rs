@@ -1,15 +1,15 @@
 //! API keys and their owners.
 
 use async_trait::async_trait;
+use stint_model::domain::access::{ApiKeyHash, OwnerId, Scopes};
+use stint_model::domain::identity::Namespaces;
+use stint_model::domain::label::Title;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::key_store::{KeyRecord, KeyStore, NewKey};
+use stint_model::ports::link_store::StoreError;
 
-use super::{Statements, Value, number, text};
-use crate::domain::access::{ApiKeyHash, OwnerId, Scopes};
-use crate::domain::identity::Namespaces;
-use crate::domain::label::Title;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::key_store::{KeyRecord, KeyStore, NewKey};
-use crate::ports::link_store::StoreError;
-use crate::storage::columns::moment;
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::moment;
 
 /// The columns of a [`KeyRow`].
 macro_rules! columns {
@@ -55,21 +55,21 @@ fn hash(stored: Vec<u8>) -> Result<ApiKeyHash, StoreError> {
 }
 
 #[async_trait]
-impl<S: Statements> KeyStore for S {
+impl<S: Statements> KeyStore for Portable<S> {
     /// While the primary is down, a key that was revoked in the last seconds before may still work.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1 AND revoked_at IS NULL");
-        self.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+        self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
     }
 
     async fn find_any_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1");
-        self.read("find a revoked API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
+        self.0.read("find a revoked API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()
     }
 
     async fn key_hash(&self, id: i64) -> Result<Option<ApiKeyHash>, StoreError> {
         let find = "SELECT hash FROM api_keys WHERE id = $1";
-        let mut rows: Vec<(Vec<u8>,)> = self.read("find the API key of a token", find, &[number(id)]).await?;
+        let mut rows: Vec<(Vec<u8>,)> = self.0.read("find the API key of a token", find, &[number(id)]).await?;
         rows.pop().map(|(stored,)| hash(stored)).transpose()
     }
 
@@ -83,14 +83,14 @@ impl<S: Statements> KeyStore for S {
                     WHERE revoked_at IS NULL AND (scopes & $1) <> 0 AND (expires_at IS NULL OR expires_at > $2)
                     ORDER BY coalesce(last_used_at, created_at) DESC, id DESC LIMIT $3";
         let values = [number(scopes.bits()), number(at.get()), number(limit)];
-        let rows: Vec<(i64, Vec<u8>)> = self.read("list the API keys that were used last", list, &values).await?;
+        let rows: Vec<(i64, Vec<u8>)> = self.0.read("list the API keys that were used last", list, &values).await?;
         rows.into_iter().map(|(id, stored)| Ok((id, hash(stored)?))).collect()
     }
 
     async fn insert_key(&self, key: NewKey) -> Result<KeyRecord, StoreError> {
         let owner = text(key.owner_name.as_str());
         let insert = "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO NOTHING";
-        self.write::<()>("create an owner", insert, &[owner]).await?;
+        self.0.write::<()>("create an owner", insert, &[owner]).await?;
         let insert = concat!(
             "INSERT INTO api_keys (owner_id, name, hash, scopes, created_at, namespaces, expires_at)
              SELECT id, $2, $3, $4, $5, $6, $7 FROM owners WHERE name = $1 RETURNING ",
@@ -106,12 +106,12 @@ impl<S: Statements> KeyStore for S {
             Value::Text(namespaces.as_deref()),
             Value::Number(key.expires_at.map(UnixMs::get)),
         ];
-        record(self.write("save an API key", insert, &values).await?.ok_or(StoreError::Corrupt { what: "owners" })?)
+        record(self.0.write("save an API key", insert, &values).await?.ok_or(StoreError::Corrupt { what: "owners" })?)
     }
 
     async fn list_keys(&self, after: i64, limit: usize) -> Result<Vec<KeyRecord>, StoreError> {
         let list = concat!("SELECT ", columns!(), " FROM api_keys WHERE id > $1 ORDER BY id LIMIT $2");
-        self.read("list API keys", list, &[number(after), number(limit)]).await?.into_iter().map(record).collect()
+        self.0.read("list API keys", list, &[number(after), number(limit)]).await?.into_iter().map(record).collect()
     }
 
     async fn working_keys(&self, owner: OwnerId, at: UnixMs, limit: usize) -> Result<Vec<KeyRecord>, StoreError> {
@@ -122,22 +122,22 @@ impl<S: Statements> KeyStore for S {
               ORDER BY id DESC LIMIT $3"
         );
         let values = [number(owner.0), number(at.get()), number(limit)];
-        self.read("list the API keys of a team", list, &values).await?.into_iter().map(record).collect()
+        self.0.read("list the API keys of a team", list, &values).await?.into_iter().map(record).collect()
     }
 
     async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {
         let update = "UPDATE api_keys SET expires_at = $2 WHERE id = $1 AND (expires_at IS NULL OR expires_at > $2)";
-        self.write::<()>("let an API key expire", update, &[number(id), number(at.get())]).await.map(drop)
+        self.0.write::<()>("let an API key expire", update, &[number(id), number(at.get())]).await.map(drop)
     }
 
     async fn note_key_use(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {
         let update = "UPDATE api_keys SET last_used_at = $2 WHERE id = $1 AND coalesce(last_used_at, 0) < $2";
-        self.write::<()>("record the use of an API key", update, &[number(id), number(at.get())]).await.map(drop)
+        self.0.write::<()>("record the use of an API key", update, &[number(id), number(at.get())]).await.map(drop)
     }
 
     async fn revoke_key(&self, id: i64, at: UnixMs) -> Result<Option<KeyRecord>, StoreError> {
         let update =
             concat!("UPDATE api_keys SET revoked_at = coalesce(revoked_at, $2) WHERE id = $1 RETURNING ", columns!());
-        self.write("revoke an API key", update, &[number(id), number(at.get())]).await?.map(record).transpose()
+        self.0.write("revoke an API key", update, &[number(id), number(at.get())]).await?.map(record).transpose()
     }
 }

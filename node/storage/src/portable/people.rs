@@ -3,16 +3,16 @@
 //! A change that takes several statements takes rights away in the first ones, and gives them in the last ones.
 
 use async_trait::async_trait;
+use stint_model::domain::access::{ApiKeyHash, OwnerId};
+use stint_model::domain::color::DarkColor;
+use stint_model::domain::label::Title;
+use stint_model::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::{Invitation, Inviter, NewPerson, PeopleStore};
 
-use super::{Statements, Value, number, text};
-use crate::domain::access::{ApiKeyHash, OwnerId};
-use crate::domain::color::DarkColor;
-use crate::domain::label::Title;
-use crate::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::StoreError;
-use crate::ports::people_store::{Invitation, Inviter, NewPerson, PeopleStore};
-use crate::storage::columns::moment;
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::moment;
 
 /// A query for the [`PersonRow`]s of the people who meet a condition.
 macro_rules! people_where {
@@ -120,10 +120,10 @@ async fn run<S: Statements>(
 }
 
 #[async_trait]
-impl<S: Statements> PeopleStore for S {
+impl<S: Statements> PeopleStore for Portable<S> {
     async fn team_color(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError> {
         let find = "SELECT color FROM team_colors WHERE owner_id = $1";
-        let mut rows: Vec<(String,)> = self.read("find a team's colour", find, &[number(team.0)]).await?;
+        let mut rows: Vec<(String,)> = self.0.read("find a team's colour", find, &[number(team.0)]).await?;
         Ok(rows.pop().and_then(|(color,)| color.parse().ok()))
     }
 
@@ -131,43 +131,44 @@ impl<S: Statements> PeopleStore for S {
         let set =
             "INSERT INTO team_colors (owner_id, color) VALUES ($1, $2) ON CONFLICT (owner_id) DO UPDATE SET color = $2";
         let color = color.to_string();
-        self.write::<()>("save a team's colour", set, &[number(team.0), text(&color)]).await.map(drop)
+        self.0.write::<()>("save a team's colour", set, &[number(team.0), text(&color)]).await.map(drop)
     }
 
     async fn teams(&self) -> Result<Vec<Team>, StoreError> {
         let list = "SELECT id, name FROM owners WHERE id > 0 ORDER BY name";
-        Ok(self.read("list teams", list, &[]).await?.into_iter().map(team).collect())
+        Ok(self.0.read("list teams", list, &[]).await?.into_iter().map(team).collect())
     }
 
     async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError> {
         let find = "SELECT id, name FROM owners WHERE id = $1";
-        Ok(self.read("find a team", find, &[number(id.0)]).await?.pop().map(|row| team(row).name))
+        Ok(self.0.read("find a team", find, &[number(id.0)]).await?.pop().map(|row| team(row).name))
     }
 
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError> {
         let name = [text(name.as_str())];
         // An insert uses up a number even if the team exists, and single sign-on asks for it at each sign-in.
-        if let Some(row) = self.read("find a team", "SELECT id, name FROM owners WHERE name = $1", &name).await?.pop() {
+        if let Some(row) = self.0.read("find a team", "SELECT id, name FROM owners WHERE name = $1", &name).await?.pop()
+        {
             return Ok(team(row));
         }
         let insert = "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO UPDATE SET name = excluded.name
                       RETURNING id, name";
-        self.write("create a team", insert, &name).await?.map(team).ok_or(StoreError::Corrupt { what: "owners" })
+        self.0.write("create a team", insert, &name).await?.map(team).ok_or(StoreError::Corrupt { what: "owners" })
     }
 
     async fn has_passwords(&self) -> Result<bool, StoreError> {
         let find = "SELECT id FROM people WHERE password_hash IS NOT NULL LIMIT 1";
-        Ok(!self.read::<(i64,)>("find anybody with a password", find, &[]).await?.is_empty())
+        Ok(!self.0.read::<(i64,)>("find anybody with a password", find, &[]).await?.is_empty())
     }
 
     /// While the primary is down, somebody who was removed in the last seconds before may still be found.
     async fn find_person(&self, id: PersonId) -> Result<Option<Person>, StoreError> {
-        Ok(people(self.read("find a person", people_where!("people.id = $1"), &[number(id.0)]).await?)?.pop())
+        Ok(people(self.0.read("find a person", people_where!("people.id = $1"), &[number(id.0)]).await?)?.pop())
     }
 
     async fn find_by_address(&self, address: &Address) -> Result<Option<Person>, StoreError> {
         let find = people_where!("address = $1 AND password_hash IS NOT NULL");
-        Ok(people(self.read("find a person", find, &[text(address.as_str())]).await?)?.pop())
+        Ok(people(self.0.read("find a person", find, &[text(address.as_str())]).await?)?.pop())
     }
 
     async fn list_people(&self, team: OwnerId, for_operator: bool) -> Result<Vec<Person>, StoreError> {
@@ -175,7 +176,7 @@ impl<S: Statements> PeopleStore for S {
             "people.id IN (SELECT own.person_id FROM memberships AS own WHERE own.owner_id = $1)
              OR ($2 AND (is_operator OR is_removed))"
         );
-        people(self.read("list people", list, &[number(team.0), Value::Flag(for_operator)]).await?)
+        people(self.0.read("list people", list, &[number(team.0), Value::Flag(for_operator)]).await?)
     }
 
     async fn insert_person(&self, new: NewPerson<'_>, password_hash: &str) -> Result<Option<PersonId>, StoreError> {
@@ -189,7 +190,7 @@ impl<S: Statements> PeopleStore for S {
             number(stamp.0),
             text(password_hash),
         ];
-        Ok(self.write("save a person", insert, &values).await?.map(|(id,)| PersonId(id)))
+        Ok(self.0.write("save a person", insert, &values).await?.map(|(id,)| PersonId(id)))
     }
 
     async fn put_vouched(
@@ -211,12 +212,12 @@ impl<S: Statements> PeopleStore for S {
             text(issuer),
             text(subject),
         ];
-        Ok(self.write("save a person", put, &values).await?.map(|(id,)| PersonId(id)))
+        Ok(self.0.write("save a person", put, &values).await?.map(|(id,)| PersonId(id)))
     }
 
     async fn rename_person(&self, id: PersonId, name: &Title) -> Result<(), StoreError> {
         let update = "UPDATE people SET name = $2 WHERE id = $1";
-        run(self, "rename a person", update, &[number(id.0), text(name.as_str())]).await
+        run(&self.0, "rename a person", update, &[number(id.0), text(name.as_str())]).await
     }
 
     async fn set_password(&self, person: &Person, password_hash: &str, stamp: Stamp) -> Result<bool, StoreError> {
@@ -229,42 +230,42 @@ impl<S: Statements> PeopleStore for S {
             text(password_hash),
             number(stamp.0),
         ];
-        Ok(self.write::<(i64,)>("change a password", update, &values).await?.is_some())
+        Ok(self.0.write::<(i64,)>("change a password", update, &values).await?.is_some())
     }
 
     async fn set_operator(&self, id: PersonId, is_operator: bool) -> Result<(), StoreError> {
         let update = "UPDATE people SET is_operator = $2 WHERE id = $1";
-        run(self, "change a role", update, &[number(id.0), Value::Flag(is_operator)]).await
+        run(&self.0, "change a role", update, &[number(id.0), Value::Flag(is_operator)]).await
     }
 
     async fn set_role(&self, id: PersonId, team: OwnerId, role: Option<Role>) -> Result<(), StoreError> {
         let Some(role) = role else {
             let delete = "DELETE FROM memberships WHERE person_id = $1 AND owner_id = $2 AND role IS NOT NULL";
-            return run(self, "change a role", delete, &[number(id.0), number(team.0)]).await;
+            return run(&self.0, "change a role", delete, &[number(id.0), number(team.0)]).await;
         };
         let put = "INSERT INTO memberships (person_id, owner_id, role) VALUES ($1, $2, $3)
                    ON CONFLICT (person_id, owner_id) DO UPDATE SET role = excluded.role
                    WHERE memberships.role IS NOT NULL";
-        run(self, "change a role", put, &[number(id.0), number(team.0), text(role.as_str())]).await
+        run(&self.0, "change a role", put, &[number(id.0), number(team.0), text(role.as_str())]).await
     }
 
     async fn remove_person(&self, person: &Person, team: Option<OwnerId>, stamp: Stamp) -> Result<(), StoreError> {
         const REMOVE: &str = "remove a person";
         let id = number(person.id.0);
         match (team, person.is_from_provider()) {
-            (None, false) => run(self, REMOVE, "DELETE FROM people WHERE id = $1", &[id]).await?,
+            (None, false) => run(&self.0, REMOVE, "DELETE FROM people WHERE id = $1", &[id]).await?,
             (None, true) => {
                 let mark = "UPDATE people SET is_removed = true, is_operator = false WHERE id = $1";
-                run(self, REMOVE, mark, &[id]).await?;
+                run(&self.0, REMOVE, mark, &[id]).await?;
             }
             (Some(team), false) => self.set_role(person.id, team, None).await?,
             (Some(team), true) => {
                 let mark = "INSERT INTO memberships (person_id, owner_id) VALUES ($1, $2)
                             ON CONFLICT (person_id, owner_id) DO UPDATE SET role = NULL";
-                run(self, REMOVE, mark, &[id, number(team.0)]).await?;
+                run(&self.0, REMOVE, mark, &[id, number(team.0)]).await?;
             }
         }
-        run(self, REMOVE, "UPDATE people SET stamp = $2 WHERE id = $1", &[id, number(stamp.0)]).await
+        run(&self.0, REMOVE, "UPDATE people SET stamp = $2 WHERE id = $1", &[id, number(stamp.0)]).await
     }
 
     async fn let_back_in(&self, id: PersonId, team: Option<OwnerId>) -> Result<(), StoreError> {
@@ -272,9 +273,9 @@ impl<S: Statements> PeopleStore for S {
         let id = number(id.0);
         if let Some(team) = team {
             let delete = "DELETE FROM memberships WHERE person_id = $1 AND owner_id = $2 AND role IS NULL";
-            return run(self, LET_IN, delete, &[id, number(team.0)]).await;
+            return run(&self.0, LET_IN, delete, &[id, number(team.0)]).await;
         }
-        run(self, LET_IN, "DELETE FROM people WHERE id = $1 AND is_removed", &[id]).await
+        run(&self.0, LET_IN, "DELETE FROM people WHERE id = $1 AND is_removed", &[id]).await
     }
 
     async fn tidy_person(&self, id: PersonId) -> Result<(), StoreError> {
@@ -285,14 +286,15 @@ impl<S: Statements> PeopleStore for S {
               AND (role = 'operator' OR owner_id NOT IN (
                   SELECT own.owner_id FROM memberships AS own JOIN people ON people.id = own.person_id
                   WHERE own.person_id = $1 AND own.role = 'admin' AND NOT is_removed))";
-        run(self, "withdraw invitations", withdraw, &id).await?;
+        run(&self.0, "withdraw invitations", withdraw, &id).await?;
         let forget = "DELETE FROM people WHERE id = $1 AND NOT is_operator AND NOT is_removed
                       AND NOT EXISTS (SELECT 1 FROM memberships WHERE person_id = $1)";
-        run(self, "forget a person", forget, &id).await
+        run(&self.0, "forget a person", forget, &id).await
     }
 
     async fn put_invitation(&self, invitation: &Invitation, now: UnixMs) -> Result<(), StoreError> {
-        run(self, "forget invitations", "DELETE FROM invitations WHERE expires_at <= $1", &[number(now.get())]).await?;
+        run(&self.0, "forget invitations", "DELETE FROM invitations WHERE expires_at <= $1", &[number(now.get())])
+            .await?;
         let put = "INSERT INTO invitations (hash, owner_id, address, role, inviter_id, inviter_key, expires_at)
                    VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (owner_id, address) DO UPDATE
                    SET hash = excluded.hash, role = excluded.role, inviter_id = excluded.inviter_id,
@@ -310,12 +312,13 @@ impl<S: Statements> PeopleStore for S {
             Value::Text(key.as_deref()),
             number(invitation.expires_at.get()),
         ];
-        run(self, "save an invitation", put, &values).await
+        run(&self.0, "save an invitation", put, &values).await
     }
 
     async fn find_invitation(&self, hash: &[u8; 32], now: UnixMs) -> Result<Option<Invitation>, StoreError> {
         let values = [Value::Bytes(hash), number(now.get())];
-        self.read("find an invitation", invitations_where!("hash = $1"), &values)
+        self.0
+            .read("find an invitation", invitations_where!("hash = $1"), &values)
             .await?
             .pop()
             .map(invitation)
@@ -324,17 +327,17 @@ impl<S: Statements> PeopleStore for S {
 
     async fn list_invitations(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Invitation>, StoreError> {
         let (list, values) = (invitations_where!("owner_id = $1"), [number(team.0), number(now.get())]);
-        self.read("list invitations", list, &values).await?.into_iter().map(invitation).collect()
+        self.0.read("list invitations", list, &values).await?.into_iter().map(invitation).collect()
     }
 
     async fn use_invitation(&self, hash: &[u8; 32]) -> Result<bool, StoreError> {
         let delete = "DELETE FROM invitations WHERE hash = $1 RETURNING expires_at";
-        Ok(self.write::<(i64,)>("use an invitation", delete, &[Value::Bytes(hash)]).await?.is_some())
+        Ok(self.0.write::<(i64,)>("use an invitation", delete, &[Value::Bytes(hash)]).await?.is_some())
     }
 
     async fn withdraw_invitations(&self, address: &Address, team: Option<OwnerId>) -> Result<(), StoreError> {
         let delete = "DELETE FROM invitations WHERE address = $1 AND owner_id = coalesce($2, owner_id)";
         let values = [text(address.as_str()), Value::Number(team.map(|team| team.0))];
-        run(self, "withdraw invitations", delete, &values).await
+        run(&self.0, "withdraw invitations", delete, &values).await
     }
 }

@@ -4,29 +4,29 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stint_idgen::Key;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::bin::Binned;
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::history::{Actor, History};
+use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::link::{Link, LinkContent, VisitLimit};
+use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_search::PAGE_BYTES;
+use stint_model::ports::link_store::{Edit, ListPosition, Records, StoreError};
+use stint_model::ports::record_store::{BinPage, BinQuery, RecordStore};
 
-use super::{Statements, Value, number, text};
-use crate::domain::alias::Alias;
-use crate::domain::bin::Binned;
-use crate::domain::disabled::Disabled;
-use crate::domain::history::{Actor, History};
-use crate::domain::label::{Tags, Title};
-use crate::domain::link::{Link, LinkContent, VisitLimit};
-use crate::domain::redirect::RedirectOptions;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_search::PAGE_BYTES;
-use crate::ports::link_store::{Edit, ListPosition, Records, StoreError};
-use crate::ports::record_store::{BinPage, BinQuery, RecordStore};
-use crate::storage::columns::{key, moment};
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::{key, moment};
 
 /// Returns one [`RecordsRow`] for the link `$1`.
-pub(in crate::storage) const FIND: &str = "
+pub(crate) const FIND: &str = "
     SELECT (SELECT entries FROM link_history WHERE key = $1), deleted_at, deleted_by, content
     FROM (SELECT 1) AS one LEFT JOIN link_bin ON link_bin.key = $1";
 
 /// The history, and the columns of the bin.
-pub(in crate::storage) type RecordsRow = (Option<String>, Option<i64>, Option<String>, Option<String>);
+pub(crate) type RecordsRow = (Option<String>, Option<i64>, Option<String>, Option<String>);
 
 /// A page of the bin, up to `$5` bytes. Both databases know the length of a value without reading it.
 macro_rules! bin_page {
@@ -57,7 +57,7 @@ struct StoredContent {
 }
 
 /// What an edit writes after the link's row, whose trigger may have erased the old records.
-pub(in crate::storage) struct EditWrites<'a> {
+pub(crate) struct EditWrites<'a> {
     before: &'a Link,
     edit: &'a Edit,
     history: Option<String>,
@@ -65,9 +65,9 @@ pub(in crate::storage) struct EditWrites<'a> {
 }
 
 #[async_trait]
-impl<S: Statements> RecordStore for S {
+impl<S: Statements> RecordStore for Portable<S> {
     async fn find_records(&self, key: Key) -> Result<Records, StoreError> {
-        let row: Option<RecordsRow> = self.read("read a link's history", FIND, &[number(key.get())]).await?.pop();
+        let row: Option<RecordsRow> = self.0.read("read a link's history", FIND, &[number(key.get())]).await?.pop();
         records(row.unwrap_or_default())
     }
 
@@ -76,7 +76,7 @@ impl<S: Statements> RecordStore for S {
                       SELECT key, $2 FROM links WHERE key = $1 AND coalesce(version, 1) = 1
                       ON CONFLICT (key) DO NOTHING RETURNING key";
         let history = History::created_by(creator).to_stored();
-        self.write::<()>("record who created a link", insert, &[number(key.get()), text(&history)]).await.map(drop)
+        self.0.write::<()>("record who created a link", insert, &[number(key.get()), text(&history)]).await.map(drop)
     }
 
     async fn list_bin(&self, query: BinQuery) -> Result<BinPage<Key>, StoreError> {
@@ -86,7 +86,7 @@ impl<S: Statements> RecordStore for S {
         let mut values = vec![number(at), number(last), number(expired), number(limit), number(PAGE_BYTES)];
         values.extend(owner.map(|owner| number(owner.0)));
         let sql = if owner.is_some() { bin_page!("AND owner_id = $6") } else { bin_page!("") };
-        let rows: Vec<(i64, i64, Option<String>, String)> = self.read("list the bin", sql, &values).await?;
+        let rows: Vec<(i64, i64, Option<String>, String)> = self.0.read("list the bin", sql, &values).await?;
         let is_full = rows.len() >= limit || rows.iter().map(|row| row.3.len()).sum::<usize>() >= PAGE_BYTES;
         let mut links = Vec::with_capacity(rows.len());
         for (link, at, by, content) in rows {
@@ -103,7 +103,7 @@ impl<S: Statements> RecordStore for S {
                           (SELECT key FROM link_bin WHERE deleted_at <= $1 ORDER BY deleted_at, key LIMIT 100)
                       RETURNING key";
         let expired = number(Binned::expired_up_to(now).get());
-        Ok(self.write::<()>("erase old links in the bin", delete, &[expired]).await?.is_some())
+        Ok(self.0.write::<()>("erase old links in the bin", delete, &[expired]).await?.is_some())
     }
 
     async fn keys_below(&self, name: &Alias, limit: usize) -> Result<Vec<Key>, StoreError> {
@@ -111,14 +111,14 @@ impl<S: Statements> RecordStore for S {
         let (first, end) = (format!("{name}/"), format!("{name}0"));
         let list = "SELECT key FROM aliases WHERE alias > $1 AND alias < $2 ORDER BY alias LIMIT $3";
         let values = [text(&first), text(&end), number(limit)];
-        let rows: Vec<(i64,)> = self.read("find the names below a link", list, &values).await?;
+        let rows: Vec<(i64,)> = self.0.read("find the names below a link", list, &values).await?;
         rows.into_iter().map(|(found,)| key(found)).collect()
     }
 }
 
 impl<'a> EditWrites<'a> {
     /// For an edit of the link `before`, which has these `records` afterwards.
-    pub(in crate::storage) fn new(before: &'a Link, edit: &'a Edit, records: Option<Records>) -> Self {
+    pub(crate) fn new(before: &'a Link, edit: &'a Edit, records: Option<Records>) -> Self {
         let history = records.as_ref().map(|records| records.history.to_stored());
         let binned = records.and_then(|records| records.binned).map(|binned| {
             let content = json!(StoredContent::new(&binned.content)).to_string();
@@ -128,7 +128,7 @@ impl<'a> EditWrites<'a> {
     }
 
     /// The statements with their parameters.
-    pub(in crate::storage) fn statements(&self) -> Vec<(&'static str, Vec<Value<'_>>)> {
+    pub(crate) fn statements(&self) -> Vec<(&'static str, Vec<Value<'_>>)> {
         let (link, owner) = (number(self.before.key.get()), number(self.before.owner.0));
         let mut all = Vec::new();
         if let Some(history) = &self.history {
@@ -175,7 +175,7 @@ impl StoredContent {
 }
 
 /// Converts the result of [`FIND`].
-pub(in crate::storage) fn records((history, at, by, content): RecordsRow) -> Result<Records, StoreError> {
+pub(crate) fn records((history, at, by, content): RecordsRow) -> Result<Records, StoreError> {
     let binned = at.zip(content).map(|(at, content)| binned(at, by, &content)).transpose()?;
     Ok(Records { history: History::from_stored(history.as_deref()), binned })
 }

@@ -1,16 +1,16 @@
 //! Statistics that can be seen without signing in.
 
 use async_trait::async_trait;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
 
-use super::{Statements, Value, number, text};
-use crate::domain::access::OwnerId;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::StoreError;
-use crate::ports::shared_stats::{About, Shareable, SharedStatsStore};
-use crate::storage::columns::key;
+use super::{Portable, Statements, Value, number, text};
+use crate::columns::key;
 
 #[async_trait]
-impl<S: Statements> SharedStatsStore for S {
+impl<S: Statements> SharedStatsStore for Portable<S> {
     async fn share(&self, what: &Shareable, secret: &str, now: UnixMs) -> Result<(), StoreError> {
         // After a hand-over, the row is that of the former team.
         let put = "INSERT INTO shared_statistics (key, owner_id, secret, tag, created_at) VALUES ($1, $2, $3, $4, $5)
@@ -18,30 +18,30 @@ impl<S: Statements> SharedStatsStore for S {
                    WHERE shared_statistics.owner_id <> $2";
         let tag = Value::Text(if let About::Tag(tag) = &what.about { Some(tag) } else { None });
         let values = [number(what.subject().number()), number(what.owner.0), text(secret), tag, number(now.get())];
-        self.write::<()>("share statistics", put, &values).await.map(drop)
+        self.0.write::<()>("share statistics", put, &values).await.map(drop)
     }
 
     async fn stop_sharing(&self, what: &Shareable) -> Result<(), StoreError> {
         let delete = "DELETE FROM shared_statistics WHERE key = $1 AND owner_id = $2";
         let values = [number(what.subject().number()), number(what.owner.0)];
-        self.write::<()>("stop sharing statistics", delete, &values).await.map(drop)
+        self.0.write::<()>("stop sharing statistics", delete, &values).await.map(drop)
     }
 
     async fn secret_of(&self, what: &Shareable) -> Result<Option<String>, StoreError> {
         let find = "SELECT secret FROM shared_statistics WHERE key = $1 AND owner_id = $2";
         let values = [number(what.subject().number()), number(what.owner.0)];
-        Ok(self.read::<(String,)>("find shared statistics", find, &values).await?.pop().map(|(secret,)| secret))
+        Ok(self.0.read::<(String,)>("find shared statistics", find, &values).await?.pop().map(|(secret,)| secret))
     }
 
     async fn shared_under(&self, secret: &str) -> Result<Option<Shareable>, StoreError> {
         let find = "SELECT key, owner_id, tag FROM shared_statistics WHERE secret = $1";
-        self.read("find shared statistics", find, &[text(secret)]).await?.pop().map(shareable).transpose()
+        self.0.read("find shared statistics", find, &[text(secret)]).await?.pop().map(shareable).transpose()
     }
 
     async fn shared_by(&self, owner: OwnerId, limit: usize) -> Result<Vec<Shareable>, StoreError> {
         let list =
             "SELECT key, owner_id, tag FROM shared_statistics WHERE owner_id = $1 ORDER BY created_at DESC LIMIT $2";
-        let rows = self.read("list shared statistics", list, &[number(owner.0), number(limit)]).await?;
+        let rows = self.0.read("list shared statistics", list, &[number(owner.0), number(limit)]).await?;
         rows.into_iter().map(shareable).collect()
     }
 }

@@ -1,15 +1,15 @@
 //! Further short domains.
 
 use async_trait::async_trait;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::label::Title;
+use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
 
-use super::{Row, Statements, Value, number, text};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::label::Title;
-use crate::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
-use crate::domain::target_url::TargetUrl;
-use crate::ports::link_store::StoreError;
-use crate::ports::short_domain_store::{Registered, ShortDomainStore};
+use super::{Portable, Row, Statements, Value, number, text};
 
 const CORRUPT: StoreError = StoreError::Corrupt { what: "short_domains" };
 /// How often a registration is tried. Each failure means that another one has succeeded.
@@ -36,7 +36,7 @@ const REMOVE: &str = "
     WHERE id = $1 AND NOT is_ready AND NOT EXISTS (SELECT 1 FROM aliases WHERE alias > $2 AND alias < $3) RETURNING id";
 
 /// What differs between the database of one node and that of several.
-pub(in crate::storage) trait Nodes: Statements {
+pub(crate) trait Nodes: Statements {
     /// Runs a query that no replica may answer.
     fn read_latest<R: Row>(
         &self,
@@ -67,14 +67,14 @@ struct DomainRow {
 }
 
 #[async_trait]
-impl<S: Nodes> ShortDomainStore for S {
+impl<S: Nodes> ShortDomainStore for Portable<S> {
     async fn changed_short_domains(&self, version: Option<&str>) -> Result<Option<Registered>, StoreError> {
-        let found = registered(self.read_latest("look for changed domains", LIST, &[Value::Text(version)]).await?)?;
+        let found = registered(self.0.read_latest("look for changed domains", LIST, &[Value::Text(version)]).await?)?;
         Ok((version != Some(found.version.as_str())).then_some(found))
     }
 
     async fn recent_short_domains(&self) -> Result<Registered, StoreError> {
-        registered(self.read("list short domains", LIST, &[Value::Text(None)]).await?)
+        registered(self.0.read("list short domains", LIST, &[Value::Text(None)]).await?)
     }
 
     async fn put_short_domain(&self, host: &DomainName, settings: &DomainSettings) -> Result<DomainId, StoreError> {
@@ -94,7 +94,7 @@ impl<S: Nodes> ShortDomainStore for S {
         ];
         for _ in 0..TRIES {
             for statement in [UPDATE, INSERT] {
-                if let Some((id,)) = self.write::<(i64,)>("save a short domain", statement, &values).await? {
+                if let Some((id,)) = self.0.write::<(i64,)>("save a short domain", statement, &values).await? {
                     return domain_id(id);
                 }
             }
@@ -104,30 +104,34 @@ impl<S: Nodes> ShortDomainStore for S {
 
     async fn set_domain_ready(&self, domain: DomainId, is_ready: bool) -> Result<(), StoreError> {
         let set = "UPDATE short_domains SET is_ready = $2 WHERE id = $1";
-        self.write::<()>("save a short domain", set, &[number(domain.get()), Value::Flag(is_ready)]).await.map(drop)
+        self.0.write::<()>("save a short domain", set, &[number(domain.get()), Value::Flag(is_ready)]).await.map(drop)
     }
 
     async fn set_domain_logo(&self, domain: DomainId, logo: Option<&Logo>) -> Result<(), StoreError> {
         let set = "UPDATE short_domains SET logo = CASE WHEN $2 THEN $3 END WHERE id = $1";
         let image: &[u8] = logo.map_or(&[][..], |logo| &logo.image()[..]);
         let values = [number(domain.get()), Value::Flag(logo.is_some()), Value::Bytes(image)];
-        self.write::<()>("save a logo", set, &values).await.map(drop)
+        self.0.write::<()>("save a logo", set, &values).await.map(drop)
     }
 
     async fn domain_has_names(&self, domain: DomainId) -> Result<bool, StoreError> {
         let find = "SELECT key FROM aliases WHERE alias > $1 AND alias < $2 LIMIT 1";
         let (above, below) = Alias::bounds_on(domain);
-        Ok(!self.read_latest::<()>("look for a domain's links", find, &[text(&above), text(&below)]).await?.is_empty())
+        Ok(!self
+            .0
+            .read_latest::<()>("look for a domain's links", find, &[text(&above), text(&below)])
+            .await?
+            .is_empty())
     }
 
     async fn remove_short_domain(&self, domain: DomainId) -> Result<bool, StoreError> {
         let (above, below) = Alias::bounds_on(domain);
         let values = [number(domain.get()), text(&above), text(&below)];
-        Ok(self.write::<()>("remove a short domain", REMOVE, &values).await?.is_some())
+        Ok(self.0.write::<()>("remove a short domain", REMOVE, &values).await?.is_some())
     }
 
     async fn has_older_nodes(&self) -> Result<bool, StoreError> {
-        self.find_older_nodes().await
+        self.0.find_older_nodes().await
     }
 }
 

@@ -3,19 +3,19 @@
 
 use sqlx::{PgConnection, Postgres};
 use stint_idgen::Key;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::{Edit, EditRefusal, Editor, StoreError};
 use tokio::time::Instant;
 
 use super::create::{create_pointer, has_lost_race};
 use super::row::{self, LinkRow, Statement, owner_id, select_links};
 use super::statements::MAX_RETRY_TIME;
 use super::{PgStore, PgTransaction, failed};
-use crate::domain::label::Tags;
-use crate::domain::link::Link;
-use crate::ports::link_store::{Edit, EditRefusal, Editor, StoreError};
-use crate::storage::link_row::{self, Cell};
-use crate::storage::new_links::target_hash;
-use crate::storage::portable::bind;
-use crate::storage::portable::records::{self, EditWrites};
+use crate::link_row::{self, Cell};
+use crate::new_links::target_hash;
+use crate::portable::bind;
+use crate::portable::records::{self, EditWrites};
 
 static LOCK: Statement = Statement::new(|| select_links("FROM links WHERE key = $1 FOR UPDATE"));
 static WRITE: Statement = Statement::new(|| {

@@ -1,11 +1,11 @@
 //! The change record, which every node reads twice a second.
 
 use async_trait::async_trait;
+use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
+use stint_model::ports::link_store::StoreError;
 
 use super::{PgStore, failed};
-use crate::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
-use crate::ports::link_store::StoreError;
-use crate::storage::columns::key;
+use crate::columns::key;
 
 /// `$1` the last number read, `$2` numbers that were missing before it, `$3` the limit. The first part only needs
 /// missing numbers up to `$1`, because the second part finds all later ones.

@@ -12,20 +12,22 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::statistics::leaders::Leaders;
+use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::History;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{
+    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
+};
+use stint_model::ports::link_store::StoreError;
 
 use super::connection::was_rolled_back;
 use super::failed;
 use super::servers::Servers;
-use crate::domain::access::OwnerId;
-use crate::domain::statistics::leaders::Leaders;
-use crate::domain::statistics::period::{Day, Quarter};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::History;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
-use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{Span, spans, sums, totals, was_added_whole};
-use crate::storage::summed::{self, Step};
+use crate::click_sums::{Span, spans, sums, totals, was_added_whole};
+use crate::summed::{self, Step};
 
 /// How often a transaction is tried if Postgres cancels it in favour of another one.
 const ATTEMPTS: usize = 5;

@@ -12,18 +12,18 @@ mod streak;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use sqlx::PgConnection;
+use stint_model::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
 use tokio::time::{Instant, sleep};
 
+use self::streak::Plan;
 pub(super) use self::streak::Streak;
 use super::connection::{code, is_broken, is_contended, is_server_failure};
 use super::servers::Primary;
 use super::statements::MAX_RETRY_TIME;
 use super::{PgStore, failed};
-use crate::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
 
 /// The pause between attempts while there is no primary.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -72,22 +72,21 @@ impl PgStore {
         earlier: &mut Earlier,
     ) -> Result<Vec<CreateOutcome>, sqlx::Error> {
         let (began, before) = (Instant::now(), *earlier);
-        let tries_plain =
-            before == Earlier::None && !self.has_reused.load(Relaxed) && batch.iter().all(plain::is_plain);
+        let plan = if before == Earlier::None { self.streak.plan(batch) } else { Plan::ReadFirst };
         let creating = async {
             let mut connection = primary.pool.acquire().await?;
-            if tries_plain && let Some(outcomes) = plain::create(&mut connection, batch).await? {
+            if matches!(plan, Plan::Plain)
+                && let Some(outcomes) = plain::create(&mut connection, batch).await?
+            {
                 return Ok((outcomes, true));
             }
-            let assumed = if before == Earlier::None { self.streak.assume_new(batch) } else { None };
-            let (outcomes, inserts) = if let Some(decided) = assumed {
-                decided
+            let (outcomes, inserts) = if let Plan::AssumeNew(outcomes, inserts) = plan {
+                (outcomes, inserts)
             } else {
                 let found = existing::find(&mut connection, batch, before).await?;
                 self.streak.note(batch, &found);
                 found.decide(batch)
             };
-            self.has_reused.store(outcomes.iter().any(|it| matches!(it, CreateOutcome::Reused(_))), Relaxed);
             Ok((outcomes, insert::run(&mut connection, &inserts).await?))
         };
         let (outcomes, has_written) = self.servers.run_on(primary, creating).await.inspect_err(|error| {

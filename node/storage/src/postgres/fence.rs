@@ -8,11 +8,11 @@
 use async_trait::async_trait;
 use sqlx::postgres::PgPool;
 use stint_idgen::{IdRange, Lane};
+use stint_model::ports::block_store::BlockStore;
+use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 use super::PgStore;
 use super::servers::JUMP;
-use crate::ports::block_store::BlockStore;
-use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 /// `$1` lane, `$2` source, `$3` timeline, `$4` the jump. Only lanes 1 and 2 rely on their marks to avoid repeating
 /// keys.

@@ -11,11 +11,11 @@ mod checks;
 use futures_util::TryStreamExt as _;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection};
+use stint_model::ports::link_store::LaneMark;
 
-use super::SchemaError;
+use super::MigrateError;
 use super::servers::{MOVING, Writable, connect_writable};
-use crate::ports::link_store::LaneMark;
-use crate::storage::transfer::{COPIED, Digest, Rows, Schema, Source, Table, TransferError, own_rows};
+use crate::transfer::{COPIED, Digest, Rows, Schema, Source, Table, TransferError, own_rows};
 
 /// How many bytes of rows are sent at once.
 const CHUNK: usize = 256 << 10;
@@ -34,39 +34,39 @@ const BEGIN: &str = "
 
 /// A connection to the primary.
 #[derive(Debug)]
-pub(crate) struct Intake {
+pub struct Intake {
     connection: PgConnection,
     /// `host:port/name`.
-    pub(crate) database: String,
+    pub database: String,
     /// What the operator should know, one line each.
-    pub(crate) warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// What a database records about moves.
 #[derive(Debug, Default)]
-pub(crate) struct Record {
+pub struct Record {
     /// Its random identity, which it keeps if its address changes.
-    pub(crate) database_id: Option<String>,
+    pub database_id: Option<String>,
     /// The move that has claimed it.
-    pub(crate) claimed_by: Option<String>,
+    pub claimed_by: Option<String>,
     /// The fingerprint of the code key, or [`MOVING`].
     code_key: Option<String>,
 }
 
 impl Record {
-    pub(crate) fn is_finished(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.claimed_by.is_some() && self.code_key.as_deref() != Some(MOVING)
     }
 }
 
 impl Intake {
-    pub(crate) async fn connect(urls: &[&str]) -> Result<Self, SchemaError> {
+    pub async fn connect(urls: &[&str]) -> Result<Self, MigrateError> {
         let Writable { connection, database, warnings } =
-            connect_writable(urls).await.map_err(SchemaError::NoPrimary)?;
+            connect_writable(urls).await.map_err(MigrateError::NoPrimary)?;
         Ok(Self { connection, database, warnings })
     }
 
-    pub(crate) async fn record(&mut self) -> Result<Record, TransferError> {
+    pub async fn record(&mut self) -> Result<Record, TransferError> {
         if !self.has_table("lanes").await? {
             return Ok(Record::default());
         }
@@ -75,7 +75,7 @@ impl Intake {
         Ok(Record { database_id: value("database_id"), claimed_by: value("move"), code_key: value("code_key") })
     }
 
-    pub(crate) async fn schema(&mut self) -> Result<Schema, TransferError> {
+    pub async fn schema(&mut self) -> Result<Schema, TransferError> {
         let query = format!(
             "SELECT name, attname::text, format_type(atttypid, atttypmod) FROM {}, pg_attribute
              WHERE attrelid = to_regclass(name) AND attnum > 0 AND NOT attisdropped ORDER BY attnum",
@@ -89,7 +89,7 @@ impl Intake {
     }
 
     /// Returns the identity of the database. If it has none, it gets this one.
-    pub(crate) async fn identify(&mut self, random: &str) -> Result<String, TransferError> {
+    pub async fn identify(&mut self, random: &str) -> Result<String, TransferError> {
         let identify = format!(
             "INSERT INTO settings (name, value) VALUES ('database_id', {})
              ON CONFLICT (name) DO UPDATE SET value = settings.value RETURNING value",
@@ -99,7 +99,7 @@ impl Intake {
     }
 
     /// Claims the database if it has neither data nor running nodes, in a transaction that [`Self::commit`] ends.
-    pub(crate) async fn begin_claim(&mut self, id: &str) -> Result<(), TransferError> {
+    pub async fn begin_claim(&mut self, id: &str) -> Result<(), TransferError> {
         self.execute(BEGIN).await?;
         let record = self.record().await?;
         if record.claimed_by.as_deref() == Some(id) {
@@ -119,7 +119,7 @@ impl Intake {
     }
 
     /// Begins a step that no other run of this move makes at the same time. [`Self::commit`] ends it.
-    pub(crate) async fn begin_step(&mut self) -> Result<(), TransferError> {
+    pub async fn begin_step(&mut self) -> Result<(), TransferError> {
         self.execute(BEGIN).await?;
         if self.record().await?.is_finished() {
             return Err(self.refusal("has got all data meanwhile, from another run of `stint move`"));
@@ -127,12 +127,12 @@ impl Intake {
         Ok(())
     }
 
-    pub(crate) async fn commit(&mut self) -> Result<(), TransferError> {
+    pub async fn commit(&mut self) -> Result<(), TransferError> {
         self.execute("COMMIT").await
     }
 
     /// Copies a table, unless an earlier run has. In both cases, reads it back and compares it with the source.
-    pub(crate) async fn copy(
+    pub async fn copy(
         &mut self,
         source: &mut Source,
         table: &Table,
@@ -175,7 +175,7 @@ impl Intake {
     }
 
     /// Opens the database for nodes with this code key. `links` is the lane of the allocators.
-    pub(crate) async fn finish(&mut self, fingerprint: &str, links: &LaneMark) -> Result<(), TransferError> {
+    pub async fn finish(&mut self, fingerprint: &str, links: &LaneMark) -> Result<(), TransferError> {
         self.begin_step().await?;
         for (table, column, sequence) in self.sequences().await? {
             self.execute(&format!("SELECT setval({}, max({column})) FROM {table}", literal(&sequence))).await?;

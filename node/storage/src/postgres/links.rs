@@ -7,23 +7,23 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+};
 
 use super::connection::ANSWERED_WITHIN;
 use super::row::{self, LinkRow, Statement, decode_error, owner_id, select_links, select_page};
 use super::servers::Servers;
 use super::statements::within;
 use super::{PgStore, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{
-    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
-};
-use crate::storage::new_links::earlier_request;
-use crate::storage::on_domain::{FEW, on_domain};
-use crate::storage::{columns, page};
+use crate::new_links::earlier_request;
+use crate::on_domain::{FEW, on_domain};
+use crate::{columns, page};
 
 /// Deletes old idempotency keys. The limit keeps each transaction to some tens of milliseconds.
 const FORGET: &str = "

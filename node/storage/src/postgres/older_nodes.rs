@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use sqlx::postgres::PgPool;
+use stint_model::ports::link_store::StoreError;
 
 use super::PgStore;
-use crate::ports::link_store::StoreError;
-use crate::storage::portable::short_domains::Nodes;
-use crate::storage::portable::{Row, Value, bind};
+use crate::portable::short_domains::Nodes;
+use crate::portable::{Row, Value, bind};
 
 /// Such a node calls itself `stint`, and later ones `stint node`. If its operator has chosen another name, it is still
 /// recognised by the statement that it sends every 400 ms. A pooler keeps the connections of a node that has stopped, so

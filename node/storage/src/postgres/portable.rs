@@ -1,11 +1,11 @@
 //! Runs the statements that are the same in both databases.
 
 use sqlx::postgres::PgPool;
+use stint_model::ports::link_store::StoreError;
 
 use super::connection::was_rolled_back;
 use super::{PgStore, failed};
-use crate::ports::link_store::StoreError;
-use crate::storage::portable::{Row, Statements, Value, bind};
+use crate::portable::{Row, Statements, Value, bind};
 
 impl Statements for PgStore {
     async fn read<R: Row>(

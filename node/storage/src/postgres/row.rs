@@ -4,12 +4,13 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use crate::domain::access::OwnerId;
-use crate::domain::label::Tags;
-use crate::domain::link::Link;
-use crate::ports::link_search::PAGE_BYTES;
-use crate::ports::link_store::StoreError;
-use crate::storage::link_row::{self, BOOKKEEPING, Cell, Row, StoredTags};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_search::PAGE_BYTES;
+use stint_model::ports::link_store::StoreError;
+
+use crate::link_row::{self, BOOKKEEPING, Cell, Row, StoredTags};
 
 /// A statement that is built from the list of columns when it is first used.
 pub(super) type Statement = LazyLock<String>;

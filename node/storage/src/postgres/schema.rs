@@ -1,43 +1,24 @@
-//! Migrates the schema, and checks whether a node can work with it.
+//! Checks whether a node can work with the schema.
 //!
 //! A newer schema than this program's is accepted if it only adds things. The setting `schema_min_version` in the
 //! database says so. Each error is one line. `is_unreachable` distinguishes unreachable servers from those that
 //! reject the node.
 
 mod access;
-mod apply;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
-use sqlx::{Connection as _, Executor as _, FromRow as _};
+use sqlx::{Executor as _, FromRow as _};
 
 pub(super) use self::access::{exposure, lacking, tables_elsewhere};
-
 use super::connection::code;
 use super::refusal::is_permanent;
-use super::servers::{ProbeError, Writable, connect_writable};
-use crate::storage::migrations;
+use crate::migrations;
 
-const READING: &str = "reading the schema's version";
-
-/// The result of a migration.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MigrateReport {
-    /// The database, without its password.
-    pub server: String,
-    /// The schema version before; `None` if there was no schema.
-    pub before: Option<i64>,
-    /// The schema version now.
-    pub now: i64,
-    /// What the operator should know, one line each.
-    pub warnings: Vec<String>,
-}
+pub(super) const READING: &str = "reading the schema's version";
 
 /// Why a database can't be used or migrated.
 #[derive(Debug, thiserror::Error)]
 pub enum SchemaError {
-    /// No server accepts writes, or a URL can't be used. Has the error of each server.
-    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
-    NoPrimary(Vec<ProbeError>),
     /// The server can't be reached, or doesn't accept connections now.
     #[error("the database server {server} can't be reached")]
     Unreachable {
@@ -157,44 +138,9 @@ pub enum SchemaError {
 
 impl SchemaError {
     /// Whether the server is only unreachable and may recover. If false, it answered and rejected the node.
-    pub const fn is_unreachable(&self) -> bool {
+    pub(crate) const fn is_unreachable(&self) -> bool {
         matches!(self, Self::Unreachable { .. })
     }
-}
-
-/// Migrates the database at `url`. See [`migrate_primary`].
-///
-/// # Errors
-/// [`SchemaError`]
-pub async fn migrate(url: &str) -> Result<MigrateReport, SchemaError> {
-    migrate_primary(&[url]).await
-}
-
-/// Migrates the database on the server that accepts writes. If several processes do this at the same time, each
-/// migration is applied by one of them while the others wait.
-///
-/// # Errors
-/// [`SchemaError`]. Each migration is applied completely or not at all.
-pub async fn migrate_primary(urls: &[&str]) -> Result<MigrateReport, SchemaError> {
-    let Writable { mut connection, database: server, mut warnings } =
-        connect_writable(urls).await.map_err(SchemaError::NoPrimary)?;
-    let before = fitting(&mut connection, &server).await?;
-    if let Some(schema) = tables_elsewhere(&mut connection).await.map_err(explain(&server, READING))? {
-        warnings.push(format!(
-            "the schema {schema} has Stint's tables too: this is a second deployment, without its links"
-        ));
-    }
-    for migration in migrations::postgres().iter() {
-        if before.iter().all(|made| made.version != migration.version) {
-            let applied = apply::apply(&mut connection, migration, before.is_empty()).await;
-            applied.map_err(|error| explain_migration(&server, error))?;
-        }
-    }
-    let now = fitting(&mut connection, &server).await?;
-    warnings.extend(exposure(&mut connection).await);
-    // An error while closing doesn't matter, because everything is done.
-    drop(connection.close().await);
-    Ok(MigrateReport { server, before: newest(&before), now: newest(&now).unwrap_or_default(), warnings })
 }
 
 /// Whether a node can work with the schema.
@@ -220,7 +166,7 @@ pub async fn check_schema(pool: &PgPool) -> Result<(), SchemaError> {
 
 /// The migrations that were applied. Rejects a schema that other migrations created under the same version numbers, and
 /// a newer one that this program can't work with.
-async fn fitting(connection: &mut PgConnection, server: &str) -> Result<Vec<Applied>, SchemaError> {
+pub(super) async fn fitting(connection: &mut PgConnection, server: &str) -> Result<Vec<Applied>, SchemaError> {
     let applied = applied(connection).await.map_err(explain(server, READING))?;
     let Some(version) = newest(&applied) else { return Ok(applied) };
     let migrations = migrations::postgres();
@@ -249,13 +195,13 @@ async fn least_version(connection: &mut PgConnection) -> Result<Option<i64>, sql
 
 /// A migration that was applied.
 #[derive(sqlx_macros::FromRow)]
-struct Applied {
-    version: i64,
+pub(super) struct Applied {
+    pub(super) version: i64,
     /// The checksum of its text.
     checksum: Vec<u8>,
 }
 
-fn newest(applied: &[Applied]) -> Option<i64> {
+pub(super) fn newest(applied: &[Applied]) -> Option<i64> {
     applied.last().map(|made| made.version)
 }
 
@@ -288,7 +234,7 @@ fn explain_connecting(options: &PgConnectOptions, source: sqlx::Error) -> Schema
 }
 
 /// Explains why a statement failed.
-fn explain(server: &str, operation: &'static str) -> impl Fn(sqlx::Error) -> SchemaError {
+pub(super) fn explain(server: &str, operation: &'static str) -> impl Fn(sqlx::Error) -> SchemaError {
     move |source| {
         let server = server.to_owned();
         if code(&source) == Some("42501") {
@@ -300,21 +246,6 @@ fn explain(server: &str, operation: &'static str) -> impl Fn(sqlx::Error) -> Sch
             SchemaError::Unreachable { server, source }
         }
     }
-}
-
-/// Explains why a migration failed.
-fn explain_migration(server: &str, source: sqlx::Error) -> SchemaError {
-    let (server, operation) = (server.to_owned(), "a migration");
-    let message = source.as_database_error().map(sqlx::error::DatabaseError::message).unwrap_or_default();
-    let remedy = match code(&source) {
-        _ if message.contains("extension") => return SchemaError::Extension { server, source },
-        _ if message.contains("gin_trgm_ops") => "grant the role USAGE on the schema of the extension pg_trgm",
-        _ if message.contains("statement pooling mode") => "set pool_mode = session for this database in pgbouncer.ini",
-        Some("3F000") => "create the first schema of the role's search_path, and grant the role USAGE and CREATE on it",
-        Some("42501") => "run `stint migrate` as the owner of the tables, who needs CREATE on their schema",
-        _ => return SchemaError::Failed { server, operation, source: source.into() },
-    };
-    SchemaError::Refused { server, operation, remedy, source }
 }
 
 /// The database's name in messages: `host:port/name`.

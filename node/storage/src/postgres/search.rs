@@ -13,20 +13,20 @@ use std::time::Duration;
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgPool;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::search_text::{Words, tag_term};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_search::{ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf};
+use stint_model::ports::link_store::{ListQuery, StoreError};
 
 use super::row::{self, LinkRow, Statement, owner_id, select_page};
 use super::{PgStore, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::{Words, tag_term};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_search::{ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf};
-use crate::ports::link_store::{ListQuery, StoreError};
-use crate::storage::letters::to_letters;
-use crate::storage::on_domain::{key_on_domain, on_domain, total_on_domain};
-use crate::storage::page::{read_links, read_page};
-use crate::storage::portable::counts::{count_links, tags_in_use};
+use crate::letters::to_letters;
+use crate::on_domain::{key_on_domain, on_domain, total_on_domain};
+use crate::page::{read_links, read_page};
+use crate::portable::counts::{count_links, tags_in_use};
 
 /// How many links a search compares before it uses the index. Tests have few links, and should reach the index.
 const COMPARED: i64 = if cfg!(test) { 5 } else { 20_000 };

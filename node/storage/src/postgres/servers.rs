@@ -8,6 +8,7 @@ mod address;
 mod admission;
 mod candidates;
 mod check;
+mod deployment_id;
 mod parameters;
 mod pool;
 mod primary;
@@ -32,27 +33,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use sqlx::postgres::{PgConnectOptions, PgPool};
-use tokio::sync::watch as channel;
-
-use super::failed;
-use crate::metrics::DatabaseMetrics;
-use crate::ports::link_store::StoreError;
-use crate::ports::spawn::Spawn;
-use pool::Pool;
-use server::Server;
-use tracker::Tracker;
-
 pub use admission::CheckError;
 use admission::NotAdmitted;
 pub(super) use check::Commits;
 pub use check::StuckCommits;
+use pool::Pool;
 pub use primary::Deployment;
 pub use probe_error::ProbeError;
 pub(super) use record::{JUMP, MOVING};
+use server::Server;
+use sqlx::postgres::{PgConnectOptions, PgPool};
 pub use status::{NoPrimary, ReplicaStatus, ServersStatus};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::spawn::Spawn;
+use stint_process::metrics::DatabaseMetrics;
 pub use succession::Adopts;
+use tokio::sync::watch as channel;
+use tracker::Tracker;
 pub(super) use writable::{Writable, connect_writable};
+
+use super::failed;
 
 /// The maximum lag of a replica, unless it is configured otherwise. Caches remember changes for twice as long.
 pub const MAX_REPLICA_LAG: Duration = Duration::from_secs(30);

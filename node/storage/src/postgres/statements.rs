@@ -12,12 +12,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use sqlx::postgres::PgPool;
+use stint_model::ports::link_store::StoreError;
 use tokio::time::{Instant, Timeout, timeout};
 
 use super::connection::{ANSWERED_WITHIN, is_broken, is_server_failure, no_answer};
 use super::servers::{Commits, Primary, Servers};
 use super::{PgTransaction, failed};
-use crate::ports::link_store::StoreError;
 
 /// How long a statement is repeated after its connection broke. Other connections may have died with the primary too,
 /// and then a new primary must take over. Callers wait only a little longer than for a commit.

@@ -8,20 +8,22 @@ mod sharding;
 
 use std::time::Duration;
 
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{LinkStore as _, NewLink};
+use stint_process::lifecycle::Tasks;
+use stint_testbed::postgres::{migrated_database, shared};
 use tokio::time::Instant;
 
 use super::*;
-use crate::domain::timestamp::UnixMs;
-use crate::lifecycle::Tasks;
-use crate::ports::link_store::{LinkStore as _, NewLink};
-use crate::storage::conformance::{DELETE, conforms, new, with_everything};
-use crate::storage::test_postgres::{migrated_database, shared};
+use crate::conformance::Content as _;
+use crate::conformance::Store as _;
+use crate::conformance::{DELETE, conforms, new, with_everything};
 
 /// Ends all other connections to the database.
 pub(super) const KILL_OTHERS: &str = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
                                       WHERE datname = current_database() AND pid <> pg_backend_pid()";
 
-conforms!(crate::storage::postgres::tests::fresh);
+conforms!(crate::postgres::tests::fresh);
 
 /// A store over a database of its own.
 pub(super) async fn fresh() -> (PgStore, ()) {

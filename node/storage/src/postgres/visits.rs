@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use stint_idgen::Key;
+use stint_model::ports::link_store::{StoreError, VisitOutcome};
 
 use super::PgStore;
-use crate::ports::link_store::{StoreError, VisitOutcome};
 
 /// Locks the links in the order of their keys, then adds as many visits to each as are wanted and left. If a lock had
 /// to wait, both parts use the row as it is once it is locked.

@@ -8,18 +8,20 @@ use std::collections::{BTreeMap, HashMap};
 use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::statistics::leaders::Leaders;
+use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::History;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{
+    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
+};
+use stint_model::ports::link_store::StoreError;
 
 use super::{SqliteStore, begin, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::statistics::leaders::Leaders;
-use crate::domain::statistics::period::{Day, Quarter};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::tally::History;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
-use crate::ports::link_store::StoreError;
-use crate::storage::click_sums::{Span, spans, sums, totals, was_added_whole};
-use crate::storage::summed::{self, Step};
+use crate::click_sums::{Span, spans, sums, totals, was_added_whole};
+use crate::summed::{self, Step};
 
 #[async_trait]
 impl ClickStore for SqliteStore {

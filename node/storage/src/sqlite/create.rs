@@ -7,18 +7,16 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sqlx::{Sqlite, SqliteConnection, Transaction};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::target_url::UrlHash;
+use stint_model::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
 
 use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::domain::target_url::UrlHash;
-use crate::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
-use crate::storage::new_links::{
-    Existing, Inserts, earlier_request, keys_to_find, names_to_find, starting_clicks, target_hash,
-};
-use crate::storage::{columns, link_row};
+use crate::new_links::{Existing, Inserts, earlier_request, keys_to_find, names_to_find, starting_clicks, target_hash};
+use crate::{columns, link_row};
 
 type Transact<'a> = Transaction<'a, Sqlite>;
 

@@ -2,10 +2,10 @@
 
 use async_trait::async_trait;
 use stint_idgen::Lane;
+use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 use super::SqliteStore;
-use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
-use crate::storage::portable::{Statements as _, number, text};
+use crate::portable::{Statements as _, number, text};
 
 #[async_trait]
 impl FenceStore for SqliteStore {

@@ -6,22 +6,22 @@ use async_trait::async_trait;
 use serde_json::Value;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::Link;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::{
+    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
+};
 
 use super::create::create_pointer;
 use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::label::Tags;
-use crate::domain::link::Link;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_store::{
-    CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, LinkStore, ListQuery, NewLink, StoreError, VisitOutcome,
-};
-use crate::storage::new_links::earlier_request;
-use crate::storage::portable::bind;
-use crate::storage::portable::records::{self, EditWrites};
-use crate::storage::{columns, link_row};
+use crate::new_links::earlier_request;
+use crate::portable::bind;
+use crate::portable::records::{self, EditWrites};
+use crate::{columns, link_row};
 
 /// How many idempotency keys are deleted in one transaction. It blocks other writes for a few milliseconds.
 const FORGOTTEN_AT_ONCE: i64 = 1000;

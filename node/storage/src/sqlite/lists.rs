@@ -4,16 +4,16 @@
 //! tag. The statements here say which one to go through.
 
 use sqlx::{AssertSqlSafe, SqlitePool};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_search::ClickPosition;
+use stint_model::ports::link_store::ListQuery;
 
 use super::row::{LinkRow, link};
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_search::ClickPosition;
-use crate::ports::link_store::ListQuery;
-use crate::storage::on_domain::{FEW, on_domain, total_on_domain};
-use crate::storage::page::{read_links, read_page};
+use crate::on_domain::{FEW, on_domain, total_on_domain};
+use crate::page::{read_links, read_page};
 
 #[derive(sqlx_macros::FromRow)]
 struct ClickedRow {

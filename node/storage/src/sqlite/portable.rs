@@ -1,9 +1,10 @@
 //! Runs the statements that are the same in both databases.
 
+use stint_model::ports::link_store::StoreError;
+
 use super::{SqliteStore, failed};
-use crate::ports::link_store::StoreError;
-use crate::storage::portable::short_domains::Nodes;
-use crate::storage::portable::{Row, Statements, Value, bind};
+use crate::portable::short_domains::Nodes;
+use crate::portable::{Row, Statements, Value, bind};
 
 impl Statements for SqliteStore {
     async fn read<R: Row>(

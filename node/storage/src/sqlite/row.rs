@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 
 use serde_json::Value;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::StoreError;
 
-use crate::domain::label::Tags;
-use crate::domain::link::Link;
-use crate::ports::link_store::StoreError;
-use crate::storage::link_row::{Cell, Cells, Row, StoredTags};
+use crate::link_row::{Cell, Cells, Row, StoredTags};
 
 /// One row of `links`.
 pub(super) type LinkRow = Row<i64, String>;

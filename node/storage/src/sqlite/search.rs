@@ -9,24 +9,24 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, Sqlite, SqliteConnection, Transaction};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::search_text::{Words, tag_term};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_search::{
+    ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
+};
+use stint_model::ports::link_store::{ListQuery, StoreError};
 use tokio::time::Instant;
 
 use super::lists::{by_clicks, live_links};
 use super::row::{LinkRow, link};
 use super::{SqliteStore, begin, failed};
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::{Words, tag_term};
-use crate::domain::timestamp::UnixMs;
-use crate::ports::link_search::{
-    ClickPosition, Clues, EachLink, IndexBatch, Indexed, LinkSearch, TextOf, is_full_page, keep_newest,
-};
-use crate::ports::link_store::{ListQuery, StoreError};
-use crate::storage::letters::to_letters;
-use crate::storage::on_domain::key_on_domain;
-use crate::storage::page::read_links;
-use crate::storage::portable::counts::{count_links, tags_in_use};
+use crate::letters::to_letters;
+use crate::on_domain::key_on_domain;
+use crate::page::read_links;
+use crate::portable::counts::{count_links, tags_in_use};
 
 /// After this time, SQLite gives up a search.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);

@@ -5,23 +5,25 @@ use std::path::PathBuf;
 
 use sqlx::{Column, Row as _, ValueRef as _};
 use stint_idgen::{Key, Lane};
+use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
+use stint_model::domain::identity::Namespaces;
+use stint_model::domain::label::Tags;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::key_store::NewKey;
+use stint_model::ports::link_store::{
+    CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
+};
 use tempfile::TempDir;
 
 use super::*;
-use crate::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
-use crate::domain::identity::Namespaces;
-use crate::domain::label::Tags;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::key_store::{KeyStore as _, NewKey};
-use crate::ports::link_store::{
-    CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
-};
-use crate::storage::conformance::{DELETE, clicks_conform, conforms, new, with_everything};
+use crate::conformance::Content as _;
+use crate::conformance::Store as _;
+use crate::conformance::{DELETE, clicks_conform, conforms, new, with_everything};
 
-conforms!(crate::storage::sqlite::tests::fresh);
-clicks_conform!(crate::storage::sqlite::tests::fresh);
+conforms!(crate::sqlite::tests::fresh);
+clicks_conform!(crate::sqlite::tests::fresh);
 
 async fn fresh() -> (SqliteStore, TempDir) {
     let dir = tempfile::tempdir().unwrap();
@@ -98,7 +100,7 @@ async fn everything_survives_reopening() {
         created_at: UnixMs::MAX,
         expires_at: None,
     };
-    let kept = store.insert_key(new).await.unwrap();
+    let kept = store.stores().keys.insert_key(new).await.unwrap();
     Arc::new(store).close().await;
 
     let store = SqliteStore::open(&file(&dir)).await.unwrap();
@@ -119,7 +121,7 @@ async fn everything_survives_reopening() {
     assert_eq!(store.list(tagged).await.unwrap().len(), 1);
     assert_eq!(store.claim_code_key("bb22").await.unwrap(), "aa11");
     assert_eq!(store.claim_lane(Lane::Raft, "two").await.unwrap().mark, 77);
-    assert_eq!(store.list_keys(0, 9).await.unwrap(), [kept]);
+    assert_eq!(store.stores().keys.list_keys(0, 9).await.unwrap(), [kept]);
 }
 
 #[tokio::test]

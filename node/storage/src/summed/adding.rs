@@ -3,14 +3,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use stint_model::domain::statistics::period::{Day, QUARTERS_KEPT};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::values::Kind;
+use stint_model::ports::click_store::{HistoryQuery, HistoryRow, Part, Summing};
+
 use super::by_link::ByLink;
 use super::{ClickStatements, Summed, decoded, encoded, stored_state};
-use crate::domain::statistics::period::{Day, QUARTERS_KEPT};
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::values::Kind;
-use crate::ports::click_store::{HistoryQuery, HistoryRow, Part, Summing};
-use crate::storage::click_sums::{Sums, numbers};
-use crate::storage::portable::{Value, number};
+use crate::click_sums::{Sums, numbers};
+use crate::portable::{Value, number};
 
 /// How many days a step has at most.
 const MAX_DAYS: u16 = 16;
@@ -21,7 +22,7 @@ const MAX_AGE: u16 = 31;
 
 /// Some days that were added up, and are ready to be stored.
 #[derive(Debug)]
-pub(in crate::storage) struct Step {
+pub(crate) struct Step {
     sums: Subject,
     /// The stored state on which it builds.
     before: Option<Vec<u8>>,
@@ -31,12 +32,12 @@ pub(in crate::storage) struct Step {
     /// For each day, the clicks of each link.
     by_link: BTreeMap<i32, ByLink>,
     /// The rows for the days and quarter hours.
-    pub(in crate::storage) tallies: Sums,
+    pub(crate) tallies: Sums,
 }
 
 impl Step {
     /// Reads the next step, unless there is none. `db` must be in a snapshot.
-    pub(in crate::storage) async fn next(db: &mut dyn ClickStatements, work: &Summing) -> sqlx::Result<Option<Self>> {
+    pub(crate) async fn next(db: &mut dyn ClickStatements, work: &Summing) -> sqlx::Result<Option<Self>> {
         let (before, links) = (stored_state(db, work.sums).await?, numbers(&work.links));
         let held = before.as_ref().and_then(|state| decoded::<Summed>(state).ok());
         let fitting = match held.filter(|held| held.last >= work.last.back(MAX_AGE).0) {
@@ -98,7 +99,7 @@ impl Step {
     }
 
     /// Stores all but the tallies, within a transaction. Returns false if another step was stored since this was read.
-    pub(in crate::storage) async fn store(&self, db: &mut dyn ClickStatements) -> sqlx::Result<bool> {
+    pub(crate) async fn store(&self, db: &mut dyn ClickStatements) -> sqlx::Result<bool> {
         let (key, state) = (number(self.sums.number()), encoded(&self.after)?);
         let replace = "INSERT INTO summed_links AS held (key, day, state) VALUES ($1, $2, $3)
                        ON CONFLICT (key) DO UPDATE SET day = $2, state = $3 WHERE held.state = $4 RETURNING day, state";

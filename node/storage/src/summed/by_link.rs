@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use stint_model::domain::label::caseless;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::values::{Kind, Values};
+
 use super::{ClickStatements, decoded, encoded};
-use crate::domain::label::caseless;
-use crate::domain::statistics::period::Day;
-use crate::domain::statistics::subject::Subject;
-use crate::domain::statistics::values::{Kind, Values};
-use crate::storage::portable::{Value, number};
+use crate::portable::{Value, number};
 
 /// About how many bytes the campaigns of a day may take. Visitors can make them up.
 const MAX_CAMPAIGN_BYTES: usize = 32 << 10;

@@ -7,22 +7,22 @@ use futures_util::stream::BoxStream;
 use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteRow, SqliteSynchronous};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, SqliteConnection};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::target_url::UrlHash;
 
 use super::text::Written;
 use super::{COPIED, SETTINGS, Schema, Table, TransferError, is_known_table, own_rows};
-use crate::domain::access::OwnerId;
-use crate::domain::target_url::UrlHash;
-use crate::storage::new_links::target_hash;
+use crate::new_links::target_hash;
 
 /// How many rows of `targets` are converted at once.
 const TARGETS_AT_ONCE: u32 = 5_000;
 
 /// A copy of the database with the current schema. Reading changes it.
 #[derive(Debug)]
-pub(crate) struct Source(SqliteConnection);
+pub struct Source(SqliteConnection);
 
 /// The rows of a table, as lines for `COPY`.
-pub(in crate::storage) struct Lines<'a> {
+pub struct Lines<'a> {
     rows: BoxStream<'a, sqlx::Result<SqliteRow>>,
     table: &'a Table,
     /// For each column, in how many rows its text was repaired.
@@ -30,7 +30,7 @@ pub(in crate::storage) struct Lines<'a> {
 }
 
 impl Source {
-    pub(crate) async fn open(copy: &Path) -> Result<Self, TransferError> {
+    pub async fn open(copy: &Path) -> Result<Self, TransferError> {
         let options = SqliteConnectOptions::new()
             .filename(copy)
             .journal_mode(SqliteJournalMode::Off)
@@ -41,7 +41,7 @@ impl Source {
     }
 
     /// Reads all tables once. So everything that can't be moved is found before the move begins.
-    pub(crate) async fn read(&mut self, schema: &Schema, progress: &dyn Fn(u64)) -> Result<Vec<Table>, TransferError> {
+    pub async fn read(&mut self, schema: &Schema, progress: &dyn Fn(u64)) -> Result<Vec<Table>, TransferError> {
         let tables = self.texts("SELECT name FROM sqlite_schema WHERE type = 'table'".to_owned()).await?;
         if let Some(name) = tables.iter().find(|name| !is_known_table(name)) {
             return Err(TransferError::Unknown(format!("the table {name}")));
@@ -69,7 +69,7 @@ impl Source {
         Ok(tables)
     }
 
-    pub(in crate::storage) fn lines<'a>(&'a mut self, table: &'a Table) -> Lines<'a> {
+    pub fn lines<'a>(&'a mut self, table: &'a Table) -> Lines<'a> {
         let values = table.columns.iter().map(|(column, _)| match (table.name, column.as_str()) {
             // In Postgres, a link that was never changed has no version.
             ("links", "version") => "nullif(version, 1)".to_owned(),
@@ -124,7 +124,7 @@ impl Source {
 
 impl Lines<'_> {
     /// Appends the next line. Returns false if there is none.
-    pub(in crate::storage) async fn write_next(&mut self, out: &mut Vec<u8>) -> Result<bool, TransferError> {
+    pub(crate) async fn write_next(&mut self, out: &mut Vec<u8>) -> Result<bool, TransferError> {
         let Some(row) = self.rows.try_next().await.map_err(TransferError::Source)? else { return Ok(false) };
         for (index, (column, kind)) in self.table.columns.iter().enumerate() {
             let damaged = || TransferError::Damaged { table: self.table.name, column: column.clone() };

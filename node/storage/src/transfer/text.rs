@@ -30,13 +30,13 @@ pub(super) enum Written {
 
 /// The number of rows, and a hash of them that doesn't depend on their order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::storage) struct Digest {
-    pub(in crate::storage) rows: u64,
+pub struct Digest {
+    pub rows: u64,
     sum: u128,
 }
 
 impl Digest {
-    pub(in crate::storage) fn add(&mut self, line: &[u8]) {
+    pub fn add(&mut self, line: &[u8]) {
         self.rows += 1;
         self.sum = self.sum.wrapping_add(SipHasher13::new().hash(line).as_u128());
     }

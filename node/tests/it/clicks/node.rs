@@ -7,26 +7,28 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint::clicks::{self, ClickOptions, Collector, Target, Visit};
-use stint::domain::access::OwnerId;
-use stint::domain::link::Link;
-use stint::domain::short_domain::Place;
-use stint::domain::sparse::Sparse;
-use stint::domain::statistics::leaders::Leaders;
-use stint::domain::statistics::period::{Day, Quarter};
-use stint::domain::statistics::subject::Subject;
-use stint::domain::statistics::tally::History;
-use stint::domain::timestamp::UnixMs;
-use stint::lifecycle::Tasks;
-use stint::metrics::{ClickMetrics, Registry};
-use stint::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within};
-use stint::ports::clock::{Clock, SystemClock};
-use stint::ports::entropy::OsEntropy;
-use stint::ports::link_store::StoreError;
-use stint::redis_server::RedisServer;
-use stint::storage::postgres::clicks::PgClickStore;
-use stint::storage::postgres::servers::Servers;
+use stint_adapters::clicks::{self, ClickOptions, Collector, Target, Visit};
+use stint_adapters::redis_server::RedisServer;
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::statistics::leaders::Leaders;
+use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::History;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::{
+    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
+};
+use stint_model::ports::clock::{Clock, SystemClock};
+use stint_model::ports::entropy::OsEntropy;
+use stint_model::ports::link_store::StoreError;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{ClickMetrics, Registry};
+use stint_storage::postgres::clicks::PgClickStore;
+use stint_storage::postgres::servers::Servers;
 use tokio::runtime::Runtime;
 
 use crate::support::{DEADLINE, Redis, eventually};
@@ -39,7 +41,7 @@ pub(super) async fn fresh_database() -> String {
 }
 
 pub(super) async fn migrate(url: &str) {
-    stint::storage::postgres::migrate(url).await.unwrap();
+    stint_storage::postgres::migrate(url).await.unwrap();
 }
 
 pub(super) fn options(max_waiting: usize) -> ClickOptions {
@@ -200,7 +202,9 @@ impl Node {
             let _inside = runtime.enter();
             clicks::start(
                 options,
-                redis.map(|redis| RedisServer::open(&redis.url().parse().unwrap()).unwrap()),
+                redis
+                    .map(|redis| RedisServer::open(&redis.url().parse().unwrap()).unwrap())
+                    .inspect(|server| server.set_deployment(stint_model::domain::deployment::DeploymentId(1))),
                 // Connections end with the runtime that opened them, so the node needs its own.
                 Database::connect(&database.url, Arc::clone(&database.fault)),
                 clock,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stint::clicks::ClickOptions;
+use stint_adapters::clicks::ClickOptions;
 
 use super::node::{Database, Fault, Node, fresh_database, migrate, options};
 use crate::support::{Postgres, Redis, eventually};

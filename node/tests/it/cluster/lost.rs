@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::create_orders;
 use crate::support::fleet::{Fleet, FleetOptions, create, followed, ready};
-use crate::support::{Client, Cluster, commands, draw, eventually, in_parallel};
+use crate::support::{Client, Cluster, commands, draw, eventually, in_parallel, last_line, run_client};
 
 fn documented(name: &str) -> String {
     commands("allocator.md", name)
@@ -49,29 +49,70 @@ async fn after_a_majority_was_lost_a_new_group_repeats_no_code_and_no_id() {
         fleet.allocators.take(node_id).kill().await;
     }
     assert_eq!(fleet.nodes.remove(0).terminate().await, Some(0));
-    let shown = fleet.allocators.shell(&documented("list the namespaces")).await;
-    let orders = shown.lines().find(|line| line.starts_with("orders ")).unwrap_or_else(|| panic!("{shown}"));
-    let floor: u64 = orders.split_whitespace().nth(3).unwrap().parse().unwrap();
-    assert!((1_001..100_000_000).contains(&floor), "the page's example wouldn't fit {floor}");
+    fleet.allocators.shell(&documented("export from the remaining member")).await;
     fleet.allocators.take(1).kill().await;
     for node_id in 1..=3 {
         fs::remove_dir_all(fleet.allocators.data(node_id)).unwrap();
         fleet.allocators.start(node_id, &["--bootstrap"]).await;
     }
     fleet.allocators.wait_for_leader().await;
+    fleet.allocators.shell(&documented("import into the new group")).await;
 
     let database = fleet.database_url();
     let settings = [("DATABASE_URL", database.as_str())];
     let node = fleet.allocators.serve_links_with(&["--repair-ids"], 2, &settings).await;
     ready(&node).await;
     let client = node.client();
-    let port = node.base.rsplit(':').next().unwrap();
-    let create_again = documented("create a namespace again").replace("127.0.0.1:8080", &format!("127.0.0.1:{port}"));
-    let made = fleet.allocators.shell(&create_again).await;
-    assert!(made.contains("\"start\":1000001001"), "{made}");
     assert!(draw(&client, 10_000).await.into_iter().all(|id| ids.insert(id)), "an ID was repeated");
     assert!(links(&client, 2).await.into_iter().all(|code| codes.insert(code)), "a code was repeated");
     assert_eq!(followed(&client, &kept).await, leads_to);
+}
+
+#[tokio::test]
+async fn an_import_keeps_all_settings_and_refuses_what_could_repeat_ids() {
+    let (mut old, new) = (Cluster::of(1).start_all().await, Cluster::of(1).start_all().await);
+    let node = old.serve(1, &[]).await;
+    let script = [
+        "namespaces create orders --ordered --stride 8 --remainder 3 --quota 1000000",
+        "namespaces create tickets --max 999999 --max-block 50",
+        "pools create java --first 64 --size 32",
+    ];
+    for command in script.iter().chain(&["pools set snowflake --epoch-ms 1288834974657"]) {
+        assert!(run_client(&node, &command.split(' ').collect::<Vec<_>>()).await.status.success(), "{command}");
+    }
+    let pools = run_client(&node, &["pools", "list"]).await.stdout;
+    let export = String::from_utf8(old.command(&["export", "-"]).await.stdout).unwrap();
+    let issued = draw(&node.client(), 100_000).await[99_999];
+    let import = async |into: &Cluster, bytes: &[u8], code| {
+        let file = into.dir.path().join("allocators.json");
+        fs::write(&file, bytes).unwrap();
+        last_line(&into.command(&["import", file.to_str().unwrap()]).await, code)
+    };
+    for (into, text, reason) in [
+        (&old, export.clone(), "this is the group that was exported"),
+        (&new, export.clone(), "the exported group still answers"),
+        (&new, export.replace("\"stride\": 8", "\"stride\": 9"), "its checksum doesn't match"),
+        (&new, export[..200].to_owned(), "not a whole file"),
+        (&new, export.replace("\"format\": 1", "\"format\": 2"), "a newer version"),
+    ] {
+        let line = import(into, text.as_bytes(), 1).await;
+        assert!(line.contains(reason), "{line}");
+    }
+    old.take(1).kill().await;
+    let from_windows = format!("\u{feff}{}", export.replace('\n', "\r\n"));
+    for bytes in [from_windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), export.into_bytes()] {
+        assert!(import(&new, &bytes, 0).await.starts_with("PAUSED: tickets;"));
+    }
+
+    let node = new.serve(1, &[]).await;
+    assert_eq!(run_client(&node, &["pools", "list"]).await.stdout, pools);
+    for command in script {
+        let again = run_client(&node, &command.split(' ').collect::<Vec<_>>()).await;
+        assert!(again.status.success(), "{again:?}");
+        assert!(command.starts_with("pools") || last_line(&again, 0).contains("already exists"), "{again:?}");
+    }
+    let next = draw(&node.client(), 1).await[0];
+    assert!(next > issued && next % 8 == 3, "{next}");
 }
 
 /// Operators choose the `start` of a new namespace from these two.

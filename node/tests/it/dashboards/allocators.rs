@@ -4,31 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint::app::allocators_client;
-use stint::config::{Disk, Inputs, Role, load};
-use stint::ports::coordination::Allocator;
 use stint_idgen::allocator::{self, HolderId, Reply};
-use tokio::process::Command;
+use stint_model::ports::coordination::Allocator;
+use stint_process::config::{Disk, Inputs, Role, load};
 use tokio::task::JoinSet;
 
+use crate::support::faults::{self, CLOCK_JUMPS};
 use crate::support::{Cluster, in_parallel};
-
-/// The source of a library that is preloaded into the allocators, to simulate faults of their machines.
-const FAULTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/dashboards/faults.c");
-/// When this file appears in the cluster's directory, the wall clocks jump 10 minutes ahead.
-const CLOCK_JUMPS: &str = "clock-jumps";
 
 /// Starts three allocators. The disk of the third one is slow.
 pub(super) async fn start() -> Cluster {
     let mut cluster = Cluster::of(3);
-    let file = |name: &str| cluster.dir.path().join(name).display().to_string();
-    let (library, clock_jumps) = (file("faults.so"), file(CLOCK_JUMPS));
-    let compiled = Command::new("cc").args(["-shared", "-fPIC", "-o", &library, FAULTS]).status().await;
-    assert!(compiled.expect("a C compiler is installed: `make tools`").success());
-
-    cluster.environment.extend([("LD_PRELOAD".to_owned(), library), ("CLOCK_JUMPS".to_owned(), clock_jumps)]);
-    cluster.environment.push(("DISK_IS_SLOW".to_owned(), "1".to_owned()));
-    cluster.start(3, &["--bootstrap"]).await;
-    cluster.environment.pop();
+    cluster.environment.extend(faults::environment(cluster.dir.path()).await);
+    cluster.start_with(3, &[("DISK_IS_SLOW".to_owned(), "1".to_owned())]).await;
     cluster.start_all().await
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::{Arg, Command};
-use stint::cli::Invocation;
+use stint_cli::args::Invocation;
 
 const HEAD: &str = "# Commands
 

@@ -57,8 +57,21 @@ async fn a_move_that_is_killed_again_and_again_finishes_and_early_nodes_wait_for
     ready(&node).await;
     assert_eq!(node.client().location("kept").await, "https://example.com/kept");
     let orders = node.client().get("/api/v1/namespaces/orders").await.json();
-    assert_eq!((&orders["quota"], &orders["granted"]), (&json!(5_000), &json!(1_000)), "{orders}");
+    assert_eq!((&orders["quota"], &orders["granted"]), (&json!(5_000), &json!(5_000 / 128)), "{orders}");
     assert!(draw(&node.client(), 1).await[0] > issued);
     let names = std::fs::read_dir(site.home()).unwrap().map(|entry| entry.unwrap().file_name());
     assert_eq!(names.filter(|name| name.to_string_lossy().starts_with("stint-move-")).count(), 0, "copies are left");
+}
+
+#[tokio::test]
+async fn a_paused_namespace_is_still_paused_after_a_move() {
+    let site = Site::with_allocators(1).await;
+    let dev = crate::support::Program::start(&site.data).await;
+    dev.client().post("/api/v1/namespaces", &json!({ "name": "pins", "max": 9_999 })).await;
+    dev.terminate().await;
+    crate::support::Program::start_with_flags(&site.data, &["--repair-ids"], &[]).await.terminate().await;
+    site.moved(&[]).await;
+    let node = site.serve(&[]).await;
+    ready(&node).await;
+    node.client().post("/api/v1/ids", &json!({ "namespace": "pins" })).await.problem(409, "namespace-paused");
 }

@@ -2,8 +2,8 @@
 
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use stint::domain::timestamp::UnixMs;
-use stint::import::{DateOrder, DecimalMark, Options};
+use stint_import::{DateOrder, DecimalMark, Options};
+use stint_model::domain::timestamp::UnixMs;
 
 use super::{assert_has, options, read, read_with, report, stop};
 

@@ -1,7 +1,7 @@
 //! The host of a name chooses its domain.
 
 use serde_json::{Value, json};
-use stint::import::{Domains, Field, Options, Reader};
+use stint_import::{Domains, Field, Options, Reader};
 
 use super::{assert_has, look, options, read, read_with};
 

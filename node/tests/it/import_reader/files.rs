@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use serde_json::json;
-use stint::import::{Field, Format, Options, Reader};
+use stint_import::{Field, Format, Options, Reader};
 
 use super::{assert_has, look, options, read, read_with, report, stop, workbook};
 

@@ -1,7 +1,7 @@
 //! Files in the shapes of other shorteners keep their names, their protection and their history.
 
 use serde_json::json;
-use stint::import::{Field, Folder, Options};
+use stint_import::{Field, Folder, Options};
 
 use super::{assert_has, look, options, read, read_with, report, stop};
 
@@ -36,7 +36,10 @@ fn a_key_that_cannot_restore_is_told_what_it_would_lose() {
     assert_has(stop, &["line 2: column \"Link\"", "`4kQz9Tb` would be lost", "links:write"]);
     let options = Options { columns: vec![("link".into(), Field::Ignore)], ..Options::default() };
     assert_eq!(read_with(BITLY, &options).unwrap()[0]["restore"], json!({}));
-    assert_has(look(BITLY, &options).unwrap().summary.notes("line").concat(), &["date and clicks are lost"]);
+    assert_has(
+        look(BITLY, &options).unwrap().summary.notes("line", stint_import::Hint::as_flags).concat(),
+        &["date and clicks are lost"],
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::io::Cursor;
 
 use serde_json::json;
-use stint::import::{Field, Options, Reader, Summary};
+use stint_import::{Field, Options, Reader, Summary};
 
 use super::{assert_has, options, read, read_with, report, stop, workbook};
 

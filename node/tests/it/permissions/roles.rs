@@ -240,9 +240,9 @@ fn shape(route: &str) -> String {
 
 #[test]
 fn every_page_in_the_source_is_listed() {
-    let http = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http");
-    let pages = sources(&http.join("ui")) + &std::fs::read_to_string(http.join("ui.rs")).unwrap();
-    let (all, mut found) = (sources(&http), BTreeSet::new());
+    let node = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let pages = sources(&node.join("pages/src"));
+    let (all, mut found) = (sources(&node.join("api/src")) + &pages, BTreeSet::new());
     for call in pages.split(".route(").skip(1) {
         let (path, handlers) = call.split("\n}").next().unwrap().split_once(',').unwrap();
         // The pages of the manual are public, and their path is computed.

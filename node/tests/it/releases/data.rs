@@ -99,9 +99,7 @@ async fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
 
 #[tokio::test]
 async fn the_database_and_the_allocators_of_each_release_open_whole() {
-    // The allocators' addresses are part of their data, so test runs on one machine take turns.
-    let turn = File::create(std::env::temp_dir().join("stint-recorded-allocators.lock")).unwrap();
-    turn.lock().unwrap();
+    let _turn = recorded_addresses();
     for release in releases() {
         let (database, redis) = (migrated_dump(&release.join("postgres.sql.gz")).await, Redis::start());
         let mut cluster = start_allocators(&release.join("allocators.tar.gz")).await;
@@ -147,7 +145,9 @@ async fn the_export_of_each_release_is_imported_whole() {
             let put = node.client().request(Method::PUT, &path, &[("content-type", "application/json")], "{}".into());
             assert_eq!(node.client().send(put).await.status, 201);
         }
-        let import = run(&["links", "import", "--keep-codes", file.to_str().unwrap()], &environment).await;
+        let mut import = vec!["links", "import", "--keep-codes", file.to_str().unwrap()];
+        import.extend(export.contains("\"team\":").then_some("--keep-teams"));
+        let import = run(&import, &environment).await;
         assert!(import.status.success(), "{}", String::from_utf8_lossy(&import.stderr));
 
         let again = String::from_utf8(run(&["links", "export"], &environment).await.stdout).unwrap();
@@ -158,6 +158,30 @@ async fn the_export_of_each_release_is_imported_whole() {
         redirects.retain(|exchange| exchange.answer["status"] == 302);
         replay(&node.client(), &redirects).await;
     }
+}
+
+#[tokio::test]
+async fn the_allocators_export_of_each_release_is_imported_whole() {
+    // An import makes sure that nothing answers at the old addresses.
+    let _turn = recorded_addresses();
+    let with_export: Vec<_> = releases().filter(|release| release.join("allocators.export.gz").exists()).collect();
+    assert!(!with_export.is_empty());
+    for release in with_export {
+        let cluster = Cluster::of(1).start_all().await;
+        std::fs::write(cluster.dir.path().join("export"), unzipped(&release.join("allocators.export.gz"))).unwrap();
+        let import = format!("stint cluster import export --allocators {}", cluster.allocators());
+        shell(&import, cluster.dir.path(), &[("STINT_CLUSTER_SECRET", SECRET)]).await;
+        let node = cluster.serve(1, &[]).await;
+        check_next_ids(&node.client(), &answers(&release.join("fleet.json.gz"))).await;
+        node.client().post("/api/v1/ids", &json!({ "namespace": "pins" })).await.problem(409, "namespace-paused");
+    }
+}
+
+/// The allocators' addresses are part of their data, so tests on one machine take turns.
+fn recorded_addresses() -> File {
+    let turn = File::create(std::env::temp_dir().join("stint-recorded-allocators.lock")).unwrap();
+    turn.lock().unwrap();
+    turn
 }
 
 /// The directory of each release. A failed test shows up to which one it got.

@@ -9,8 +9,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use stint::cli::Invocation;
-use stint::http::error::ProblemKind;
+use stint_api::http::error::ProblemKind;
+use stint_cli::args::Invocation;
 
 use super::RECORDED;
 use crate::support::{RespClient, TestNode, free_address, run};
@@ -50,7 +50,7 @@ struct Interface(BTreeMap<String, BTreeSet<String>>);
 #[tokio::test]
 async fn everything_that_the_last_release_offered_is_still_there() {
     let mut today = Interface::default();
-    today.add_api(&serde_json::from_str(&stint::http::document()).unwrap());
+    today.add_api(&serde_json::from_str(&stint_api::http::document()).unwrap());
     today.add_command(&["stint"]);
     today.add_settings().await;
     today.add_metrics();
@@ -195,7 +195,10 @@ impl Interface {
         // Each variable can name a file. If that is missing, the error says which setting the variable is for.
         for variable in variables {
             let environment = [(format!("{variable}_FILE"), "/no/such/file".to_owned())];
-            let Err(error) = stint::config::client_environment(environment, &stint::config::Disk) else { continue };
+            let Err(error) = stint_process::config::client_environment(environment, &stint_process::config::Disk)
+            else {
+                continue;
+            };
             let error = error.to_string();
             if let Some(key) = error.split('`').nth(1).filter(|_| error.contains("/no/such/file")) {
                 self.add(&format!("setting {key}"), [variable]);
@@ -204,7 +207,7 @@ impl Interface {
     }
 
     fn add_metrics(&mut self) {
-        for row in stint::metrics::document().unwrap().lines().filter(|line| line.starts_with("| `")) {
+        for row in stint_process::metrics::document().unwrap().lines().filter(|line| line.starts_with("| `")) {
             let row = row.replace(['`', ','], "");
             let cells: Vec<&str> = row.split('|').map(str::trim).collect();
             let labels = cells[4].split_whitespace().map(|label| format!("label:{label}"));
@@ -248,8 +251,9 @@ impl Interface {
 /// The required flags and arguments in a line such as `Usage: stint keys create [OPTIONS] --name <NAME>`.
 fn usage_words(usage: &[&str]) -> Vec<String> {
     let flags = usage.iter().filter(|word| word.starts_with("--")).map(|flag| format!("{flag}!"));
-    // Programs don't see the names of arguments, so they get numbers.
-    let arguments = usage.windows(2).filter(|pair| pair[1].starts_with('<') && !pair[0].starts_with("--"));
+    // Programs don't see the names of arguments, so they get numbers. A choice such as `<--a <N>|--b>` counts as one.
+    let is_flag = |word: &str| word.contains("--") && !word.ends_with('>');
+    let arguments = usage.windows(2).filter(|pair| pair[1].starts_with('<') && !is_flag(pair[0]));
     flags.chain((1..=arguments.count()).map(|number| format!("argument{number}!"))).collect()
 }
 

@@ -12,6 +12,7 @@ DIRECTORY gets these files:
     export.ndjson.gz     its export
     postgres.sql.gz      the database of a fleet
     allocators.tar.gz    the directories of the fleet's three allocators, each with a snapshot and later log entries
+    allocators.export.gz their export, if the release has `stint cluster export`
     fleet.json.gz        the fleet's answers
 
 This needs Linux, PostgreSQL's programs, redis-server and unshare, and takes about five minutes.
@@ -254,6 +255,8 @@ class Recorder:
                 "postgres.sql", re.sub(rb"(?m)^(\\(un)?restrict|SET transaction_timeout|-- Dumped).*\n", b"", dump)
             )
             with self.allocators([1, 2, 3]), self.node(*serve) as api:
+                if b"export" in self.run("cluster", "--help"):
+                    self.write("allocators.export", self.run("cluster", "export", "-", "--allocators", allocator(1)))
                 answers = Interview(api).about_everything([*keys], issued)
                 self.write("fleet.json", json.dumps(answers, indent=1).encode())
 

@@ -90,6 +90,7 @@ NAMESPACES: list[Json] = [
     {"name": "unused"},
     {"name": "events", "ordered": True},
     {"name": "invoices", "max": 2**62},
+    {"name": "orders.us", "start": 1000, "stride": 8, "remainder": 5, "max": 2**61, "max_block": 5000},
 ]
 
 
@@ -262,6 +263,10 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
     api.ok("PATCH /api/v1/namespaces/tickets", {"quota": 1_000_000 * len(issued["tickets"])})
     if "invoices" in issued:
         api.ok("PATCH /api/v1/namespaces/invoices", {"floor": 10**17 * len(issued["invoices"])})
+    if "orders.us" in issued:
+        api.ok("PATCH /api/v1/namespaces/orders.us", {"max": 2**61 + len(issued["orders.us"])})
+        # A repair pauses this namespace.
+        api.ok("POST /api/v1/namespaces", {"name": "pins", "max": 999_999})
     if api.has("/api/v1/workers"):
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})

@@ -1,10 +1,10 @@
 //! Chromium, controlled through its WebDriver server. Tests name fields and buttons by the text that people read.
 
 use serde_json::{Value, json};
+use stint_testbed::process::quiet;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::process::quiet;
 use super::{Client, DEADLINE, eventually, free_address};
 
 /// Without this, the visits of a Chromium without a window would count as those of a program.

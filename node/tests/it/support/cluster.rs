@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{Client, Program, eventually, run};
+use super::{Client, Program, eventually, free_address, run};
 
 pub(crate) const SECRET: &str = "the-cluster-secret-of-the-tests";
 pub(crate) const KEY: &str = "the-admin-key-of-the-tests";
@@ -203,6 +203,26 @@ impl Cluster {
         output.status.success().then(|| serde_json::from_slice(&output.stdout).expect("it prints JSON"))
     }
 
+    /// Waits until the last line of `stint cluster status` contains `text`, and returns all lines.
+    pub(crate) async fn wait_for_verdict(&self, text: &str) -> String {
+        let shown = parking_lot::Mutex::new(String::new());
+        eventually(text, || async {
+            let output = String::from_utf8(self.command(&["status"]).await.stdout).expect("it prints text");
+            shown.lock().clone_from(&output);
+            output.lines().last().is_some_and(|verdict| verdict.contains(text))
+        })
+        .await;
+        shown.into_inner()
+    }
+
+    /// Starts an allocator with more environment variables.
+    pub(crate) async fn start_with(&mut self, node_id: u64, more: &[(String, String)]) {
+        let usual = self.environment.len();
+        self.environment.extend_from_slice(more);
+        self.start(node_id, &["--bootstrap"]).await;
+        self.environment.truncate(usual);
+    }
+
     /// Waits until there is a leader and every running voter is up to date. Returns the leader.
     pub(crate) async fn wait_for_leader(&self) -> u64 {
         let leader = AtomicU16::new(0);
@@ -231,20 +251,6 @@ pub(crate) fn last_line(output: &Output, code: i32) -> String {
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(code), "{said}");
     said.lines().last().expect("the program prints an error").to_owned()
-}
-
-/// A free port, from a range in which the system doesn't choose ports by itself.
-pub(crate) fn free_address() -> String {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
-    loop {
-        let port = 20_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 12_000;
-        // The socket doesn't listen. Otherwise, a child process that is just starting could keep the port in use.
-        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
-        if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
-            return format!("127.0.0.1:{port}");
-        }
-    }
 }
 
 /// Draws IDs through a shortener.

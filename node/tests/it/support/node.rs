@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use stint::app::{DevNode, Runtime, start_dev};
-use stint::config::{Disk, Flag, Inputs, Role, load};
-use stint::http::Manual;
-use stint::ports::clock::SystemClock;
-use stint::ports::entropy::OsEntropy;
-use stint::telemetry;
-use stint::telemetry::traces::Traces;
+use stint_api::http::Manual;
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_process::config::{Disk, Flag, Inputs, Role, load};
+use stint_process::telemetry;
+use stint_process::telemetry::traces::Traces;
 use tempfile::TempDir;
 
 use super::Client;

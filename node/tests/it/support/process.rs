@@ -140,12 +140,6 @@ impl Program {
     }
 }
 
-/// Starts another project's server without output. It is killed when the returned handle is dropped.
-pub(super) fn quiet(command: &mut Command) -> Child {
-    let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    command.spawn().expect("it is installed: `make tools`")
-}
-
 /// Starts the program and reads its output up to a line that contains `last`.
 async fn banner_of(command: &mut Command, last: &str) -> (Child, String) {
     let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");

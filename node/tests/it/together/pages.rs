@@ -58,7 +58,7 @@ fn assert_shows(page: &Response, status: u16, texts: &[&str]) {
 
 #[tokio::test]
 async fn a_stale_save_shows_what_changed_and_saving_again_loses_nothing() {
-    let (node, mut first, mut second) = start().await;
+    let (node, mut first, mut second) = Box::pin(start()).await;
     let opened = second.open(PAGE).await;
     assert!(!opened.text().contains("History") && !opened.text().contains("Hand over"), "a new link has no noise");
     let form = Form::on(&opened);
@@ -99,7 +99,7 @@ async fn a_stale_save_shows_what_changed_and_saving_again_loses_nothing() {
 
 #[tokio::test]
 async fn actions_undo_nothing_that_a_colleague_did() {
-    let (node, mut first, second) = start().await;
+    let (node, mut first, second) = Box::pin(start()).await;
     let link = async || node.client().get(&path("sale", "")).await.json();
     let answers = in_parallel(8, 0..8, async |number| {
         second.clone().submit("/ui/links", &[("do", "tag"), ("code", "sale"), ("tag", &format!("t{number}"))]).await
@@ -122,7 +122,7 @@ async fn actions_undo_nothing_that_a_colleague_did() {
 
 #[tokio::test]
 async fn a_link_that_is_deleted_in_the_pages_can_be_restored_or_deleted_for_good() {
-    let (node, mut first, mut second) = start().await;
+    let (node, mut first, mut second) = Box::pin(start()).await;
     let form = Form::on(&second.open(PAGE).await);
     let delete = [("do", "delete"), ("code", "sale"), ("confirmed", "yes")];
     let act = |action, version| [("do", action), ("code", "sale"), ("version", version)];
@@ -155,7 +155,7 @@ async fn a_link_that_is_deleted_in_the_pages_can_be_restored_or_deleted_for_good
 
 #[tokio::test]
 async fn an_operator_sees_whose_link_it_is_and_hands_it_over() {
-    let (node, mut first, _) = start().await;
+    let (node, mut first, _) = Box::pin(start()).await;
     let mut operator = Browser::signed_in(&node.visitor(), &node.key).await;
     assert_shows(&operator.open("/ui/links?owner=all").await, 200, &["Team <bdi>shop"]);
     assert_shows(&operator.open(PAGE).await, 200, &["Team: <bdi>shop", "<option value=\"admin\">"]);

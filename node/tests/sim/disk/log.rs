@@ -165,6 +165,11 @@ impl MemberDisk for SimDisk {
         Ok(())
     }
 
+    async fn mark_as_copy(&self) -> io::Result<()> {
+        self.0.platter.mark_as_copy();
+        Ok(())
+    }
+
     async fn close(&self) {
         // This waits for everything else in the queue.
         let _ = self.0.write(Op::Nothing).await;

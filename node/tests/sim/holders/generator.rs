@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use stint::ids::snowflake::{Generator, GeneratorFactory, RolledBack};
-use stint::ports::clock::Clock;
+use stint_adapters::ids::snowflake::{Generator, GeneratorFactory, RolledBack};
 use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WorkerId};
+use stint_model::ports::clock::Clock;
 
 use crate::clock::SimClock;
 use crate::random::Random;

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use stint::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_model::ports::coordination::{
+    Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
+};
 
 use crate::history::{Event, History};
 

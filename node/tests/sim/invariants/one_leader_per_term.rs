@@ -20,7 +20,8 @@ impl Invariant for OneLeaderPerTerm {
     fn event(&mut self, _now: Duration, event: &Event) -> Result<(), String> {
         match event {
             Event::Voted { term, candidate, committed: true, .. } => self.leads(*term, *candidate),
-            Event::Voted { node_id, term, candidate, .. } => {
+            // A vote for 0 is for nobody.
+            Event::Voted { node_id, term, candidate: candidate @ 1.., .. } => {
                 let first = *self.votes.entry((*node_id, *term)).or_insert(*candidate);
                 if first == *candidate {
                     return Ok(());

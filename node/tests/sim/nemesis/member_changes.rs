@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use stint::ports::coordination::MemberChange;
+use stint_model::ports::coordination::MemberChange;
 use turmoil::Sim;
 
 use crate::allocators::Setup;

@@ -4,23 +4,23 @@ mod loss;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::LinkContent;
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::ManualClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_model::ports::spawn::Spawn as _;
+use stint_process::lifecycle::Tasks;
+use stint_process::link_cache::MemoryLinkCache;
+use stint_process::metrics::Registry;
+use stint_testbed::redis::Redis;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::*;
-use crate::cache::memory::MemoryLinkCache;
-use crate::domain::access::OwnerId;
-use crate::domain::link::LinkContent;
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::timestamp::UnixMs;
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
-use crate::ports::clock::ManualClock;
-use crate::ports::entropy::OsEntropy;
-use crate::ports::spawn::Spawn as _;
 use crate::redis_server::Timeouts;
-use crate::redis_server::real::Redis;
 
 /// Longer than anything here takes on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -43,10 +43,11 @@ impl Node {
         // Redis must not seem unreachable on a busy machine.
         let timeouts = Timeouts { connect: TIMEOUT, response: TIMEOUT, redirect: TIMEOUT };
         let server = RedisServer::open_with(&redis.url().parse().unwrap(), timeouts).unwrap();
+        server.set_deployment(stint_model::domain::deployment::DeploymentId(1));
         let kept = server.clone();
         tasks.start_endless("redis", async move { kept.keep_connected().await });
         let clock = Arc::<ManualClock>::default();
-        let local = Arc::new(MemoryLinkCache::new(100, Duration::from_secs(30), Arc::clone(&clock) as _));
+        let local = Arc::new(MemoryLinkCache::new(100, Some(Duration::from_secs(30)), Arc::clone(&clock) as _));
         let (cache, writer) = RedisLinkCache::new(
             server.clone(),
             PREFIX,

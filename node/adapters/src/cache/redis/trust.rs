@@ -24,9 +24,10 @@
 //! nothing had ever changed or all changes had been deleted.
 
 use parking_lot::RwLock;
+use stint_model::ports::change_feed::FeedPosition;
 
 use super::value::Stamp;
-use crate::ports::change_feed::FeedPosition;
+use crate::redis_server::KeySpace;
 
 /// A random value that identifies one state of Redis's memory.
 pub(super) type Epoch = [u8; 16];
@@ -38,6 +39,8 @@ pub(super) struct Session {
     pub(super) generation: u64,
     /// The epoch of the memory.
     pub(super) epoch: Epoch,
+    /// This deployment's keys. They can change only if Redis loses its data, and the epoch with it.
+    pub(super) space: KeySpace,
 }
 
 /// Which values are trusted, and in which session.
@@ -125,7 +128,7 @@ impl Trust {
 mod tests {
     use super::*;
 
-    const HERE: Session = Session { generation: 1, epoch: [1; 16] };
+    const HERE: Session = Session { generation: 1, epoch: [1; 16], space: KeySpace::First };
     const RECONNECTED: Session = Session { generation: 2, ..HERE };
     const COVERED: FeedPosition = FeedPosition { timeline: 2, seq: 100 };
 

@@ -7,10 +7,9 @@
 
 use sha2::{Digest, Sha256};
 use stint_idgen::Key;
-
-use crate::cache::packed::{pack, unpack};
-use crate::domain::link::Link;
-use crate::ports::change_feed::FeedPosition;
+use stint_model::domain::link::Link;
+use stint_model::ports::change_feed::FeedPosition;
+use stint_process::link_cache::packed::{pack, unpack};
 
 /// The first byte of a value. A new format gets another number, because one Redis may contain both while nodes are
 /// upgraded.
@@ -103,12 +102,13 @@ fn checksum_of(name: &[u8], content: &[u8]) -> [u8; CHECKSUM] {
 
 #[cfg(test)]
 mod tests {
+    use stint_model::domain::access::OwnerId;
+    use stint_model::domain::link::LinkContent;
+    use stint_model::domain::short_domain::Place;
+    use stint_model::domain::sparse::Sparse;
+    use stint_model::domain::timestamp::UnixMs;
+
     use super::*;
-    use crate::domain::access::OwnerId;
-    use crate::domain::link::LinkContent;
-    use crate::domain::short_domain::Place;
-    use crate::domain::sparse::Sparse;
-    use crate::domain::timestamp::UnixMs;
 
     const AT: FeedPosition = FeedPosition { timeline: 3, seq: 77 };
 

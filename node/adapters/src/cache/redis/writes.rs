@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use redis::RedisError;
 use stint_idgen::Key;
+use stint_model::domain::link::Link;
+use stint_model::ports::change_feed::FeedPosition;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::Shared;
 use super::trust::TrustScope;
 use super::value::{self, Stamp};
-use crate::domain::link::Link;
-use crate::ports::change_feed::FeedPosition;
 use crate::redis_server::CHANNEL;
 
 /// How many values one call of the script stores.
@@ -111,9 +111,10 @@ impl Shared {
         }
         if !values.is_empty() {
             let mut call = self.scripts.put.prepare_invoke();
-            call.key(self.names.epoch()).arg(&scope.session.epoch[..]);
+            let space = scope.session.space;
+            call.key(space.key(self.names.epoch())).arg(&scope.session.epoch[..]);
             for (name, bytes) in values {
-                call.arg(bytes).arg(ttl_secs(&name)).key(name);
+                call.arg(bytes).arg(ttl_secs(&name)).key(space.key(name));
             }
             let stored: i64 = call.invoke_async(&mut connection).await?;
             if stored < 0 {

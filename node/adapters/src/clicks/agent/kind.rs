@@ -108,7 +108,7 @@ const TOOLS: [&str; 3] = ["curl/", "Wget/", "stint-loadtest/"];
 
 /// Who sends a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AgentKind {
+pub enum AgentKind {
     /// A browser, an app or `curl`. Only these count as clicks.
     Person,
     /// A program that somebody has told to follow the link. It uses up a visit.

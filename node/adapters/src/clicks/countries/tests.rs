@@ -2,7 +2,8 @@
 
 use std::fs::File;
 
-use super::test_file::file;
+use stint_testbed::countries::file;
+
 use super::*;
 
 fn country(countries: &Countries, first: u8) -> Option<String> {

@@ -1,16 +1,16 @@
 //! Tests of counting visits, and of how owners share the memory and take turns.
 
 use futures_util::FutureExt as _;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::short_domain::Place;
+use stint_model::domain::sparse::Sparse;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::entropy::OsEntropy;
+use stint_testbed::countries::file;
 
 use super::*;
-use crate::clicks::countries::test_file::file;
 use crate::clicks::{Target, Visit};
-use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::short_domain::Place;
-use crate::domain::sparse::Sparse;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::entropy::OsEntropy;
 
 const BROWSER: &[u8] = b"Mozilla/5.0 (X11; Linux x86_64; rv:145.0) Gecko/20100101 Firefox/145.0";
 

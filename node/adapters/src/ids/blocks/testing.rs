@@ -10,20 +10,20 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use sqlx::postgres::{PgPool, PgPoolOptions};
 use stint_idgen::{IdRange, Lane};
+use stint_model::ports::block_store::BlockStore;
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::id_source::KeySource as _;
+use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::Registry;
+use stint_testbed::postgres;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval};
 use tokio_util::sync::CancellationToken;
 
 use super::{BlockOptions, LaneKeys, LaneParts};
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
-use crate::ports::block_store::BlockStore;
-use crate::ports::clock::SystemClock;
-use crate::ports::id_source::KeySource as _;
-use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
 use crate::redis_server::RedisServer;
-use crate::storage::test_postgres as postgres;
 
 /// How long anything may take before a test gives up.
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -209,6 +209,7 @@ impl LaneNode {
     pub(in crate::ids) fn redis(url: &str, marks: &Arc<PgMarks>, block: u64) -> Self {
         let timelines = watch::Sender::new(Some(1));
         let server = RedisServer::open(&url.parse().unwrap()).unwrap();
+        server.set_deployment(stint_model::domain::deployment::DeploymentId(1));
         Self::make(block, &timelines, |parts| LaneKeys::redis(server, Arc::clone(marks) as _, "test", parts))
     }
 
@@ -235,7 +236,7 @@ impl LaneNode {
     }
 
     /// Draws the next key. Returns its counter in the lane.
-    pub(in crate::ids) async fn draw(&self) -> Result<u64, crate::ports::id_source::IdError> {
+    pub(in crate::ids) async fn draw(&self) -> Result<u64, stint_model::ports::id_source::IdError> {
         self.keys.next_key().await.map(|key| Lane::locate(key).expect("a lane has the key").1)
     }
 

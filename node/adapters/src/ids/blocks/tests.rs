@@ -2,11 +2,11 @@
 //! Time is paused.
 
 use futures_util::poll;
+use stint_model::ports::link_store::FenceStore as _;
 use tokio::sync::Semaphore;
 
 use super::testing::{LaneNode, MemoryMarks, PATIENCE};
 use super::*;
-use crate::ports::link_store::FenceStore as _;
 
 const BLOCK: u64 = 100;
 const LANE: Lane = Lane::Postgres;

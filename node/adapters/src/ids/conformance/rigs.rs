@@ -6,15 +6,15 @@ use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use stint_idgen::{Key, Lane};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{FallbackMetrics, Registry};
+use stint_testbed::redis as real;
 use tokio::sync::watch;
 
 use super::{BLOCK, Node, Rig};
 use crate::ids::blocks::testing::{LaneNode, PATIENCE, PgMarks};
 use crate::ids::fallback::FallbackKeys;
 use crate::ids::{raft, snowflake};
-use crate::lifecycle::Tasks;
-use crate::metrics::{FallbackMetrics, Registry};
-use crate::redis_server::real;
 
 pub(super) struct Raft(raft::tests::rig::Rig);
 

@@ -4,11 +4,11 @@
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use stint_idgen::Lane;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::Registry;
 use tokio::time::{Instant, advance, timeout};
 
 use super::*;
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
 
 const PATIENCE: Duration = Duration::from_secs(2);
 

@@ -10,13 +10,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, NamespaceName, Reply};
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::id_source::IdError;
+use stint_process::batch::Batcher;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::Context;
-use crate::batch::Batcher;
-use crate::ports::coordination::CoordinationError;
-use crate::ports::id_source::IdError;
 
 /// Requests for more IDs than this have a command of their own. So a full batch stays below the allocators' limit for
 /// one command, and small requests don't wait behind large ones.
@@ -28,7 +28,7 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 #[derive(Debug)]
 pub(super) struct DirectIds {
     namespace: NamespaceName,
-    context: Arc<Context>,
+    pub(super) context: Arc<Context>,
     /// Large requests wait here in the order of their arrival, so that only one of them keeps asking the allocators.
     turn: Mutex<()>,
 }

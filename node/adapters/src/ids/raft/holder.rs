@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{Command, Grant, HolderId, NamespaceName, Refusal, Reply};
+use stint_idgen::allocator::{Command, Grant, HolderId, MAX_IDS_AT_ONCE, NamespaceName, Refusal, Reply};
 use stint_idgen::{BlockUse, IdRange, Lane};
+use stint_model::ports::entropy::random_128;
 use tokio::time::timeout;
 
-use super::Context;
+use super::{Context, Stock};
 use crate::ids::supply::{BlockSource, Ended, NoBlock};
-use crate::ports::entropy::random_128;
 
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,8 +22,8 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Holder {
     id: HolderId,
     namespace: NamespaceName,
-    /// The namespace's largest block at the time when this holder was created.
-    max_block: u64,
+    /// `None` for link keys, which are practically unlimited.
+    stock: Option<Arc<Stock>>,
     /// The number of the next request, or of the current one until it is answered.
     request: u64,
     /// Grants that were not reported yet, oldest first.
@@ -32,9 +32,9 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    pub(super) fn new(namespace: NamespaceName, max_block: u64, context: Arc<Context>) -> Self {
+    pub(super) fn new(namespace: NamespaceName, stock: Option<Arc<Stock>>, context: Arc<Context>) -> Self {
         let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
-        Self { id, namespace, max_block, request: 1, grants: VecDeque::new(), context }
+        Self { id, namespace, stock, request: 1, grants: VecDeque::new(), context }
     }
 
     /// Requests a block with the current request number.
@@ -88,8 +88,15 @@ impl BlockSource for Holder {
         Ok(range)
     }
 
-    fn max_block(&self) -> u64 {
-        self.max_block
+    fn is_last(&self, block: IdRange, wanted: u64) -> bool {
+        let wanted = wanted.min(MAX_IDS_AT_ONCE);
+        self.stock.as_ref().map_or(block.len() < wanted, |stock| stock.ends_with(block.len(), wanted))
+    }
+
+    async fn max_advance(&mut self) -> u64 {
+        let Some(stock) = &self.stock else { return u64::MAX };
+        stock.refresh(&*self.context.allocator).await;
+        stock.max_advance(self.context.options.min_block)
     }
 
     /// Reports how many IDs of the blocks were used. This is only for the allocators' statistics, so a lost report does

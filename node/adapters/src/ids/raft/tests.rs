@@ -9,13 +9,13 @@ use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
 use futures_util::poll;
+use rig::{BLOCK, Node, PATIENCE, Rig, Trouble, counter};
 use stint_idgen::allocator::NamespaceTotals;
+use stint_model::ports::coordination::CoordinationError;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::*;
-use crate::ports::coordination::CoordinationError;
-use rig::{BLOCK, Node, PATIENCE, Rig, Trouble, counter};
 
 fn name(text: &str) -> NamespaceName {
     text.parse().unwrap()
@@ -165,7 +165,7 @@ async fn an_exhausted_namespace_issues_its_last_id_and_then_fails_immediately() 
     assert_eq!(drawn, BLOCK + 50);
     assert!(matches!(error, IdError::Exhausted) && !error.retryable(), "{error:?}");
     assert!(matches!(node.draw().await, Err(IdError::Exhausted)));
-    assert!(matches!(node.ids.issue(&name("orders"), 61).await, Err(IdError::Exhausted)));
+    assert!(matches!(node.ids.issue(&name("orders"), 61).await, Err(IdError::Refused(Refusal::Exhausted(_)))));
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
@@ -223,7 +223,7 @@ fn settled(granted: u64, used: u64) -> NamespaceTotals {
 async fn a_clean_stop_accounts_for_every_id() {
     for drawn in [0, 1, 30, BLOCK / 2, BLOCK, 3 * BLOCK + 70] {
         let rig = Rig::new();
-        rig.create(name("orders"), 1_000);
+        rig.create(name("orders"), 1_000_000);
         let node = rig.node();
         node.draw_many(drawn).await;
         node.ids.issue(&name("orders"), 7).await.unwrap();

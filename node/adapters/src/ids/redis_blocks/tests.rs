@@ -5,11 +5,12 @@ mod timeline;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use stint_model::ports::id_source::IdError;
+use stint_model::ports::link_store::FenceStore as _;
+use stint_testbed::redis::Redis;
+
 use super::*;
 use crate::ids::blocks::testing::{Drawing, LaneNode, PgMarks, eventually};
-use crate::ports::id_source::IdError;
-use crate::ports::link_store::FenceStore as _;
-use crate::redis_server::real::Redis;
 
 /// Small, so that the nodes need hundreds of blocks in a second.
 const BLOCK: u64 = 50;

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use redis::{RedisError, Script};
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::timeline::TimelineRegister;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::ports::coordination::CoordinationError;
-use crate::ports::timeline::TimelineRegister;
 use crate::redis_server::{CHANNEL, RedisServer};
 
 /// How often the timeline is read without an announcement. Some services charge for each command.

@@ -6,15 +6,15 @@ use std::time::Duration;
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::{Command, HolderId, Refusal, Reply, WorkerLease};
 use stint_idgen::snowflake::Epoch;
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::entropy::random_128;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::id_source::SnowflakeError;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::maker::Maker;
 use super::{LeaseState, Obstacle, Shared};
-use crate::ports::coordination::CoordinationError;
-use crate::ports::entropy::random_128;
-use crate::ports::error_chain::Chain;
-use crate::ports::id_source::SnowflakeError;
 
 /// How often the lease is checked. Timers stop while the machine sleeps, but leases don't.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -9,11 +9,11 @@ use std::time::Duration;
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::WorkerLease;
 use stint_idgen::snowflake::{EPOCH_MS, Epoch, MAX_PER_MS, Snowflake, decode};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::id_source::SnowflakeError;
+use stint_process::metrics::Discard;
 
 use super::generator::{Generator, GeneratorFactory};
-use crate::metrics::Discard;
-use crate::ports::clock::Clock;
-use crate::ports::id_source::SnowflakeError;
 
 /// Generates the IDs of one lease.
 #[derive(Debug)]

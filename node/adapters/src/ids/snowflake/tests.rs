@@ -7,15 +7,15 @@ mod settings;
 use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
+use rig::{LEASE, PATIENCE, Rig, START_MS, Trouble};
 use stint_idgen::allocator::{LeaseId, WorkerLease};
 use stint_idgen::snowflake::{WorkerId, decode};
+use stint_model::ports::error_chain::Chain;
+use stint_process::lifecycle::Tasks;
 use tokio::task::JoinSet;
 use tokio::time::advance;
 
 use super::*;
-use crate::lifecycle::Tasks;
-use crate::ports::error_chain::Chain;
-use rig::{LEASE, PATIENCE, Rig, START_MS, Trouble};
 
 const fn secs(secs: u64) -> Duration {
     Duration::from_secs(secs)

@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use stint_idgen::{BlockUse, Demand, Filler};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::error_chain::Chain;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
-use crate::ports::clock::Clock;
-use crate::ports::error_chain::Chain;
 
 /// How often the rate is measured and the gauges are set.
 const MEASURED_EVERY: Duration = Duration::from_secs(1);
@@ -77,7 +77,7 @@ impl Refill {
                 if !filled && !refused {
                     tracing::warn!(
                         namespace = %supply.namespace,
-                        "no block of IDs: the namespace is exhausted, or its quota is reached"
+                        "no block of IDs: the namespace is exhausted or paused, or its quota is reached"
                     );
                 }
                 refused = !filled;
@@ -123,9 +123,10 @@ impl Refill {
     async fn fill(&mut self) -> bool {
         let supply = Arc::clone(&self.supply);
         let options = &supply.options;
-        let wanted = self.demand.block_size(options.headroom, options.min_block, options.max_block);
-        let wanted = wanted.max(supply.wanted.swap(0, Ordering::Relaxed)).min(options.max_block);
         let started = self.clock.monotonic();
+        let Some(max_advance) = self.stop.run_until_cancelled(self.source.max_advance()).await else { return true };
+        let advance = self.demand.block_size(options.headroom, options.min_block, max_advance);
+        let wanted = advance.max(supply.waiting.lacking(|| supply.remaining())).min(options.max_block);
         let mut pause = FIRST_PAUSE;
         while !self.stop.is_cancelled() {
             measure(&supply, &mut self.demand, &*self.clock);
@@ -144,8 +145,7 @@ impl Refill {
             match taken {
                 Ok(block) => {
                     self.filler.install(block).expect("the pool has room, and the block is not larger than requested");
-                    // If the source grants less than was requested, it has no more.
-                    supply.note_answer(block.len() < wanted.min(self.source.max_block()));
+                    supply.note_answer(self.source.is_last(block, wanted));
                     supply.arrivals.send_modify(|arrivals| arrivals.blocks += 1);
                     supply.metrics.refill_duration.record(self.clock.monotonic().saturating_sub(started));
                     return true;

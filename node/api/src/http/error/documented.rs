@@ -7,7 +7,7 @@ use super::ProblemBody;
 /// The errors of operations that need an API key.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
-pub(in crate::http) enum AccessProblems {
+pub(crate) enum AccessProblems {
     /// `unauthorized`: the API key is missing, unknown, expired or revoked
     #[response(status = 401, content_type = "application/problem+json")]
     Unauthorized(ProblemBody),
@@ -25,7 +25,7 @@ pub(in crate::http) enum AccessProblems {
 /// The errors of operations that take a JSON body.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
-pub(in crate::http) enum BodyProblems {
+pub(crate) enum BodyProblems {
     /// `malformed-body`, or `invalid-idempotency-key` if the operation accepts this header
     #[response(status = 400, content_type = "application/problem+json")]
     Malformed(ProblemBody),
@@ -43,7 +43,7 @@ pub(in crate::http) enum BodyProblems {
 /// The errors of operations on an existing link.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
-pub(in crate::http) enum LinkProblems {
+pub(crate) enum LinkProblems {
     /// `link-not-found`; for redirects and previews also `link-not-active`
     #[response(status = 404, content_type = "application/problem+json")]
     NotFound(ProblemBody),
@@ -56,7 +56,7 @@ pub(in crate::http) enum LinkProblems {
 /// The errors of any operation while the server can't process it.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
-pub(in crate::http) enum ServerProblems {
+pub(crate) enum ServerProblems {
     /// `ids-only`: this node has no links, and can't store API keys
     #[response(status = 501, content_type = "application/problem+json")]
     IdsOnly(ProblemBody),
@@ -68,7 +68,7 @@ pub(in crate::http) enum ServerProblems {
 /// The errors of operations for visitors of a link.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes responses in the OpenAPI document")]
-pub(in crate::http) enum VisitorProblems {
+pub(crate) enum VisitorProblems {
     /// `rate-limited`: try again after `Retry-After` seconds
     #[response(status = 429, content_type = "application/problem+json", headers(("Retry-After" = u32, description = "Seconds")))]
     Limited(ProblemBody),

@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use stint_idgen::allocator::{NamespaceSpec, Refusal};
+use stint_model::domain::alias::AliasError;
+use stint_model::domain::rate::{Policy, Rate};
+use stint_model::domain::target_url::TargetUrlError;
+use stint_model::ports::coordination::{CoordinationError, MemberError};
+use stint_model::ports::id_source::{IdError, SnowflakeError};
+use stint_model::ports::link_store::StoreError;
+use stint_process::batch::BatchError;
+use stint_service::create::CreateError;
+use stint_service::decode_ids::DecodeError;
+use stint_service::issue_ids::IssueError;
+use stint_service::limits::Excess;
+use stint_service::links::LinkError;
+use stint_service::namespaces::{BadSetting, NamespaceError};
+use stint_service::targets::TargetRefusal;
 
 use super::*;
-use crate::batch::BatchError;
-use crate::domain::alias::AliasError;
-use crate::domain::rate::{Policy, Rate};
-use crate::domain::target_url::TargetUrlError;
-use crate::ports::coordination::{CoordinationError, MemberError};
-use crate::ports::id_source::{IdError, SnowflakeError};
-use crate::ports::link_store::StoreError;
-use crate::service::create::CreateError;
-use crate::service::decode_ids::DecodeError;
-use crate::service::issue_ids::IssueError;
-use crate::service::limits::Excess;
-use crate::service::links::LinkError;
-use crate::service::namespaces::{BadSetting, NamespaceError};
-use crate::service::targets::TargetRefusal;
 
 const SECRET: &str = "password=hunter2";
 
@@ -130,7 +130,7 @@ fn every_503_and_429_has_a_retry_after_header() {
 fn every_error_has_a_unique_name_and_is_documented() {
     let slugs: HashSet<_> = ProblemKind::ALL.iter().map(|kind| kind.slug()).collect();
     assert_eq!(slugs.len(), ProblemKind::ALL.len());
-    let page = std::fs::read_to_string("../docs/api.md").unwrap();
+    let page = std::fs::read_to_string("../../docs/api.md").unwrap();
     for kind in ProblemKind::ALL {
         let row = format!("| `{}` | {} |", kind.slug(), kind.status().as_u16());
         assert!(page.contains(&row), "docs/api.md lacks {row}");

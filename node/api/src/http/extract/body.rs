@@ -8,11 +8,13 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, header};
 use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
+use serde::de::value::MapDeserializer;
+use serde_json::Value;
+use stint_process::shares::Busy;
 
 use crate::http::account::{charge_body, weight};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
-use crate::shares::Busy;
 
 /// How many characters of a parser's message are returned. The message may quote the request.
 const LONGEST_DETAIL: usize = 300;
@@ -20,7 +22,7 @@ const LONGEST_DETAIL: usize = 300;
 const UPLOAD_TIME: Duration = Duration::from_mins(2);
 
 /// A JSON body.
-pub(in crate::http) struct JsonBody<T>(pub(in crate::http) T);
+pub struct JsonBody<T>(pub(crate) T);
 
 impl<T, A> FromRequest<Arc<A>> for JsonBody<T>
 where
@@ -36,23 +38,19 @@ where
 }
 
 /// Reads and parses the JSON body of a request with these headers.
-pub(in crate::http) async fn read_json<T: DeserializeOwned>(
-    api: &IdApi,
-    headers: &HeaderMap,
-    body: Body,
-) -> Result<T, Problem> {
+pub async fn read_json<T: DeserializeOwned>(api: &IdApi, headers: &HeaderMap, body: Body) -> Result<T, Problem> {
     check_content_type(headers)?;
     parse_object(&read_body(api, body, api.settings.max_body_size).await?)
 }
 
 /// Reads a whole body of at most `limit` bytes, within the time and memory limits.
-pub(in crate::http) async fn read_body(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+pub async fn read_body(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     // Half of the request's time limit. The rest is for processing it.
     within(api.settings.request_timeout / 2, collect(api, &mut body, limit)).await
 }
 
 /// The same for a form with a file, which may take longer.
-pub(in crate::http) async fn read_upload(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+pub async fn read_upload(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let whole = within(UPLOAD_TIME, collect(api, &mut body, limit)).await;
     if whole.as_ref().is_err_and(|problem| problem.kind() == ProblemKind::BodyTooLarge) {
         // A browser that can't send the rest shows a network error instead of the answer.
@@ -92,7 +90,7 @@ async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, 
 }
 
 /// Parses a JSON object.
-pub(in crate::http) fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
+pub fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
         Problem::new(ProblemKind::MalformedBody, format!("the body is not valid UTF-8 at byte {at}"))
@@ -113,18 +111,33 @@ fn with_integers(mut json: &str) -> String {
     let mut result = String::with_capacity(json.len());
     while let Some(start) = json.find(|first: char| matches!(first, '"' | '-' | '0'..='9')) {
         let (before, rest) = json.split_at(start);
-        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
+        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
         let Some(Ok(value)) = values.next() else { break };
         let (written, after) = rest.split_at(values.byte_offset());
-        let whole = value.as_f64().and_then(|number| number.to_string().parse::<u64>().ok());
         result.push_str(before);
-        match whole.filter(|whole| *whole < 10_u64.pow(14)) {
+        match whole_number(&value) {
             Some(whole) => result.push_str(&whole.to_string()),
             None => result.push_str(written),
         }
         json = after;
     }
     result + json
+}
+
+fn whole_number(value: &Value) -> Option<u64> {
+    value.as_f64()?.to_string().parse().ok().filter(|whole| *whole < 10_u64.pow(14))
+}
+
+/// Reads fields that are parsed already, with the same rules and errors as [`parse_object`].
+pub fn parse_fields<'a, T: DeserializeOwned>(fields: impl Iterator<Item = (&'a str, &'a Value)>) -> Result<T, Problem> {
+    fn normal(value: &Value) -> Value {
+        match value {
+            Value::Object(fields) => fields.iter().map(|(name, value)| (name, normal(value))).collect(),
+            value => whole_number(value).map_or_else(|| value.clone(), Value::from),
+        }
+    }
+    let fields = MapDeserializer::new(fields.map(|(name, value)| (name, normal(value))));
+    serde_path_to_error::deserialize(fields).map_err(refuse_json)
 }
 
 fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
@@ -142,13 +155,13 @@ fn check_content_type(headers: &HeaderMap) -> Result<(), Problem> {
 }
 
 /// The media type of the body, without its parameters.
-pub(in crate::http) fn content_type(headers: &HeaderMap) -> Option<String> {
+pub fn content_type(headers: &HeaderMap) -> Option<String> {
     let value = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     Some(value.split(';').next().unwrap_or("").trim().to_ascii_lowercase())
 }
 
 /// The error for a body of the media type `found`, where `wanted` is expected.
-pub(in crate::http) fn wrong_content_type(found: Option<&str>, wanted: &str) -> Problem {
+pub fn wrong_content_type(found: Option<&str>, wanted: &str) -> Problem {
     let detail = match found {
         Some(found) => format!("the body has the Content-Type `{}`; send {wanted}", found.escape_default()),
         None => format!("the header Content-Type is missing; send {wanted}"),

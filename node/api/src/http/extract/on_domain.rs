@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use stint_model::domain::permit::Administer;
+use stint_service::links::LinkError;
+use stint_service::short_domains::DomainError;
 use url::form_urlencoded;
 use utoipa::IntoParams;
 
 use super::Authenticated;
-use crate::domain::permit::Administer;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
-use crate::service::links::LinkError;
-use crate::service::short_domains::DomainError;
 
 /// The parameter, for the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it only describes a parameter in the OpenAPI document")]
-pub(in crate::http) struct OnDomain {
+pub(crate) struct OnDomain {
     /// The host of the further short domain on which the link has this name.
     #[param(nullable = false)]
     domain: Option<String>,

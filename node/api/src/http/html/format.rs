@@ -3,23 +3,22 @@
 use std::time::Duration;
 
 use jiff::civil::Date;
-
-use crate::domain::timestamp::UnixMs;
+use stint_model::domain::timestamp::UnixMs;
 
 /// A number with separators, such as `11,988`.
-pub(in crate::http) fn number(number: u64) -> String {
+pub fn number(number: u64) -> String {
     let digits = number.to_string();
     let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
     groups.join(",")
 }
 
 /// A number of clicks, such as `1 click` or `11,988 clicks`.
-pub(in crate::http) fn clicks(count: u64) -> String {
+pub fn clicks(count: u64) -> String {
     format!("{} {}", number(count), if count == 1 { "click" } else { "clicks" })
 }
 
 /// A large number that is easy to read, such as `61,240` or `3.1 million`.
-pub(in crate::http) fn rounded(count: u64) -> String {
+pub fn rounded(count: u64) -> String {
     const UNITS: [(u64, &str); 4] = [
         (1_000_000_000_000_000, "quadrillion"),
         (1_000_000_000_000, "trillion"),
@@ -32,7 +31,7 @@ pub(in crate::http) fn rounded(count: u64) -> String {
 }
 
 /// A rounded time span, such as `28 hours` or `3 days`.
-pub(in crate::http) fn span(span: Duration) -> String {
+pub fn span(span: Duration) -> String {
     const UNITS: [(u64, &str); 4] = [(365 * 86_400, "years"), (86_400, "days"), (3_600, "hours"), (60, "minutes")];
     let seconds = span.as_secs();
     // Only from two on, a unit is precise enough.
@@ -44,34 +43,34 @@ pub(in crate::http) fn span(span: Duration) -> String {
 }
 
 /// The time in UTC, such as `02:41:09 UTC, 3 November 2026`.
-pub(in crate::http) fn time(moment: UnixMs) -> String {
+pub fn time(moment: UnixMs) -> String {
     let text = moment.to_string();
     let clock = text.split(['T', '.']).nth(1).unwrap_or_default();
     format!("{clock} UTC, {}", day(moment))
 }
 
 /// The day in UTC, such as `3 November 2026`.
-pub(in crate::http) fn day(moment: UnixMs) -> String {
+pub fn day(moment: UnixMs) -> String {
     date_field(moment).parse::<Date>().map_or_else(|_| String::new(), |day| day.strftime("%-d %B %Y").to_string())
 }
 
 /// The day in UTC as the value of `<input type="date">`, such as `2026-11-03`.
-pub(in crate::http) fn date_field(moment: UnixMs) -> String {
+pub(crate) fn date_field(moment: UnixMs) -> String {
     moment.to_string().split('T').next().unwrap_or_default().to_owned()
 }
 
 /// The last moment of a day from `<input type="date">`, as the API expects it. A link works until then.
-pub(in crate::http) fn end_of_day(date: &str) -> String {
+pub fn end_of_day(date: &str) -> String {
     format!("{date}T23:59:59.999Z")
 }
 
 /// A URL as people write it, without its scheme.
-pub(in crate::http) fn without_scheme(url: &str) -> &str {
+pub fn without_scheme(url: &str) -> &str {
     url.split_once("://").map_or(url, |(_, rest)| rest)
 }
 
 /// The detail of a problem as a sentence. Programs get it in lower case, with backticks and without a full stop.
-pub(in crate::http) fn sentence(detail: &str) -> String {
+pub fn sentence(detail: &str) -> String {
     let mut quotes = ['“', '”'].into_iter().cycle();
     let detail: String = detail.chars().map(|it| if it == '`' { quotes.next().unwrap_or(it) } else { it }).collect();
     let mut rest = detail.chars();

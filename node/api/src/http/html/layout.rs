@@ -5,11 +5,11 @@ use std::sync::Arc;
 use askama::Template;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use stint_model::domain::access::{Scope, Scopes};
+use stint_model::domain::permit::ManageTeam;
+use stint_model::domain::person::Team;
 
 use super::session::Session;
-use crate::domain::access::{Scope, Scopes};
-use crate::domain::permit::ManageTeam;
-use crate::domain::person::Team;
 use crate::http::brand::Brand;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::IdApi;
@@ -31,7 +31,7 @@ const HEADERS: [(HeaderName, &str); 5] = [
 
 /// The part of the site to which a page belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) enum Section {
+pub enum Section {
     /// The front page, and errors for visitors who have signed in.
     Home,
     /// The lists of links, and the pages of single links.
@@ -54,42 +54,42 @@ pub(in crate::http) enum Section {
 
 /// What `base.html` shows around the content. Each template that extends it has a field `layout` of this type.
 #[derive(Debug)]
-pub(in crate::http) struct Layout {
+pub struct Layout {
     /// The name and look of the site.
-    pub(in crate::http) brand: Arc<Brand>,
+    pub brand: Arc<Brand>,
     /// What all addresses of own pages begin with: the path of the public URL, such as `/s`, or nothing.
-    pub(in crate::http) base: String,
+    pub base: String,
     /// The current part of the site.
-    pub(in crate::http) section: Section,
+    pub(crate) section: Section,
     /// The name of the person or the API key that has signed in.
-    pub(in crate::http) signed_in: Option<String>,
+    pub signed_in: Option<String>,
     /// The name of the team for which they work.
-    pub(in crate::http) team: String,
+    pub team: String,
     /// The other teams in which they have a role.
-    pub(in crate::http) other_teams: Vec<Team>,
+    pub other_teams: Vec<Team>,
     /// Whether a person has signed in, and not an API key.
-    pub(in crate::http) is_person: bool,
+    pub is_person: bool,
     /// Whether the visitor manages the team's people and API keys.
-    pub(in crate::http) manages_team: bool,
+    pub manages_team: bool,
     /// The value of the hidden field `csrf`, which each form with `method="post"` must contain.
-    pub(in crate::http) csrf: String,
+    pub csrf: String,
     /// Whether the visitor may see and change everything.
-    pub(in crate::http) is_admin: bool,
+    pub is_admin: bool,
     /// What the visitor's API key or role allows.
     scopes: Scopes,
 }
 
 /// A page in the navigation.
-pub(in crate::http) struct MenuItem {
-    pub(in crate::http) title: &'static str,
+pub struct MenuItem {
+    pub title: &'static str,
     /// Its path below `base`.
-    pub(in crate::http) path: &'static str,
-    pub(in crate::http) is_current: bool,
+    pub path: &'static str,
+    pub is_current: bool,
 }
 
 impl Layout {
     /// The frame of a page for the visitor with this session, if any.
-    pub(in crate::http) fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
+    pub fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
         let scopes = session.map_or_else(Scopes::default, |session| session.identity.caller.scopes);
         Self {
             brand: Arc::clone(&api.settings.brand),
@@ -107,27 +107,27 @@ impl Layout {
     }
 
     /// Whether the page has a navigation.
-    pub(in crate::http) fn has_menu(&self) -> bool {
+    pub fn has_menu(&self) -> bool {
         self.section != Section::None
     }
 
     /// Whether the visitor may see links.
-    pub(in crate::http) const fn may_read(&self) -> bool {
+    pub const fn may_read(&self) -> bool {
         self.scopes.allow(Scope::LinksRead)
     }
 
     /// Whether the visitor may make and change links.
-    pub(in crate::http) const fn may_write(&self) -> bool {
+    pub const fn may_write(&self) -> bool {
         self.scopes.allow(Scope::LinksWrite)
     }
 
     /// Whether the header names the team. A key that is named after its owner, like the admin key, is named only once.
-    pub(in crate::http) fn shows_team(&self) -> bool {
+    pub fn shows_team(&self) -> bool {
         self.is_person || self.signed_in.as_ref() != Some(&self.team)
     }
 
     /// The pages that a visitor who has signed in can open.
-    pub(in crate::http) fn menu(&self) -> Vec<MenuItem> {
+    pub fn menu(&self) -> Vec<MenuItem> {
         let all = [
             ("Links", "/ui/links", Section::Links, Scope::LinksRead),
             ("Statistics", "/ui/statistics", Section::Statistics, Scope::LinksRead),
@@ -150,7 +150,7 @@ fn other_teams(session: &Session) -> Vec<Team> {
 }
 
 /// The response with a page.
-pub(in crate::http) fn page(status: StatusCode, template: &impl Template) -> Response {
+pub fn page(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(html) => (status, HEADERS, html).into_response(),
         Err(error) => Problem::new(ProblemKind::Internal, "the page can't be shown").caused_by(error).into_response(),

@@ -6,15 +6,15 @@ use askama::Template;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::ShortDomain;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 use url::form_urlencoded;
 
 use super::format::{day, sentence, time, without_scheme};
 use super::layout::{Layout, Section, page};
 use super::session::KnownSession;
-use crate::domain::link::Link;
-use crate::domain::short_domain::ShortDomain;
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::{Api, IdApi};
 
@@ -91,7 +91,7 @@ struct Strip {
 }
 
 /// Shows that a link leads this visitor to `target`.
-pub(in crate::http) fn preview(api: &Api, domain: Option<&ShortDomain>, link: &Link, target: &TargetUrl) -> Response {
+pub(crate) fn preview(api: &Api, domain: Option<&ShortDomain>, link: &Link, target: &TargetUrl) -> Response {
     let url = target.around_host();
     let host =
         if target.is_web() { target.readable_host().unwrap_or_else(|| url.1.to_owned()) } else { "an app".to_owned() };
@@ -101,7 +101,7 @@ pub(in crate::http) fn preview(api: &Api, domain: Option<&ShortDomain>, link: &L
 }
 
 /// Asks whether to follow a link with a visit limit, without revealing where it leads. `query` is from the short URL.
-pub(in crate::http) fn confirm(
+pub(crate) fn confirm(
     api: &IdApi,
     domain: Option<&ShortDomain>,
     query: Option<&str>,
@@ -114,7 +114,7 @@ pub(in crate::http) fn confirm(
 }
 
 /// Sends a visitor to a page that the operator has chosen. This is never permanent, because a link may get the address.
-pub(in crate::http) fn send_to(url: &TargetUrl) -> Response {
+pub fn send_to(url: &TargetUrl) -> Response {
     (StatusCode::FOUND, [(header::LOCATION, url.as_str()), (header::CACHE_CONTROL, "no-store")]).into_response()
 }
 
@@ -130,7 +130,7 @@ fn before_redirect(mut response: Response) -> Response {
 }
 
 /// Explains a problem to a person who opened `address`. If they have signed in, the page has their menu.
-pub(in crate::http) fn problem(
+pub(crate) fn problem(
     api: &IdApi,
     domain: Option<&ShortDomain>,
     problem: &Problem,
@@ -168,22 +168,22 @@ pub(in crate::http) fn problem(
 }
 
 /// Says when a link expired.
-pub(in crate::http) fn expired(at: UnixMs) -> String {
+pub(crate) fn expired(at: UnixMs) -> String {
     format!("the link worked until {}", day(at))
 }
 
 /// Says when a link begins to work.
-pub(in crate::http) fn scheduled(at: UnixMs) -> String {
+pub(crate) fn scheduled(at: UnixMs) -> String {
     format!("the link works from {}", time(at))
 }
 
 /// What a kind of problem means, for programmers.
-pub(in crate::http) fn explanation(api: &IdApi, kind: ProblemKind) -> Response {
+pub(crate) fn explanation(api: &IdApi, kind: ProblemKind) -> Response {
     page(StatusCode::OK, &Explanation { layout: layout(api, None), kind })
 }
 
 /// The front page of a further domain.
-pub(in crate::http) fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
+pub fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
     let plain = || page(StatusCode::OK, &FrontPage { layout: layout(api, Some(domain)), host: domain.readable_host() });
     domain.settings.home_url.as_ref().map_or_else(plain, send_to)
 }

@@ -11,9 +11,9 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::{Deserialize, Serialize};
+use stint_model::domain::timestamp::UnixMs;
 
 use super::session::Session;
-use crate::domain::timestamp::UnixMs;
 use crate::http::sessions::{cookies, to_bytes};
 use crate::http::state::IdApi;
 
@@ -23,24 +23,24 @@ const LIFETIME: Duration = Duration::from_mins(1);
 
 /// What was done. A cookie has room for one name or address in the text.
 #[derive(Serialize, Deserialize)]
-pub(in crate::http) struct Note {
+pub struct Note {
     /// A sentence for the visitor.
-    pub(in crate::http) text: String,
+    pub text: String,
     /// What the visitor must copy now.
-    pub(in crate::http) secret: Option<String>,
+    pub secret: Option<String>,
 }
 
 /// The encrypted note that a request brings, if any.
-pub(in crate::http) struct SealedNote(Option<String>);
+pub struct SealedNote(Option<String>);
 
 impl Note {
     /// A note without a secret.
-    pub(in crate::http) const fn saying(text: String) -> Self {
+    pub const fn saying(text: String) -> Self {
         Self { text, secret: None }
     }
 
     /// Leads to the page at `path`, which shows the note to this session only.
-    pub(in crate::http) fn send_to(&self, api: &IdApi, session: &Session, path: &str) -> Response {
+    pub fn send_to(&self, api: &IdApi, session: &Session, path: &str) -> Response {
         let content = to_bytes(&(now(api).plus(LIFETIME), &session.csrf, self));
         let sealed = api.sessions.as_ref().map(|sessions| sessions.notes.seal(content)).unwrap_or_default();
         let to = Redirect::to(&format!("{}{path}", api.settings.base_path()));
@@ -58,14 +58,14 @@ impl<S: Send + Sync> FromRequestParts<S> for SealedNote {
 
 impl SealedNote {
     /// The note, if it is for this session and isn't too old.
-    pub(in crate::http) fn open(&self, api: &IdApi, session: &Session) -> Option<Note> {
+    pub fn open(&self, api: &IdApi, session: &Session) -> Option<Note> {
         let content = api.sessions.as_ref()?.notes.open(self.0.as_ref()?)?;
         let (end, csrf, note): (UnixMs, String, Note) = postcard::from_bytes(&content).ok()?;
         (now(api) < end && csrf == session.csrf).then_some(note)
     }
 
     /// Makes the browser forget the note when it gets this page, which is the one at `path`.
-    pub(in crate::http) fn clear(self, api: &IdApi, path: &str, mut page: Response) -> Response {
+    pub fn clear(self, api: &IdApi, path: &str, mut page: Response) -> Response {
         if let (Some(_), Ok(cleared)) = (self.0, HeaderValue::try_from(cookie(api, COOKIE, "", path, 0))) {
             page.headers_mut().append(header::SET_COOKIE, cleared);
         }
@@ -74,7 +74,7 @@ impl SealedNote {
 }
 
 /// The value of `Set-Cookie` for a cookie that is sent to the pages below `path`, and that no script can read.
-pub(in crate::http) fn cookie(api: &IdApi, name: &str, value: &str, path: &str, seconds: u64) -> String {
+pub fn cookie(api: &IdApi, name: &str, value: &str, path: &str, seconds: u64) -> String {
     let base = api.settings.base_path();
     let secure = if api.settings.public_url.starts_with("https:") { "; Secure" } else { "" };
     format!("{name}={value}; Path={base}{path}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}")

@@ -11,43 +11,43 @@ use axum::http::uri::PathAndQuery;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use stint_model::domain::identity::{Credential, Identity};
+use stint_model::domain::permit::{Permit, Right};
+use stint_model::domain::person::Person;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::keys::Checked;
 use subtle::ConstantTimeEq;
 use url::form_urlencoded::byte_serialize;
 
-use crate::domain::identity::{Credential, Identity};
-use crate::domain::permit::{Permit, Right};
-use crate::domain::person::Person;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, find_session, read_body, wrong_content_type};
 use crate::http::sessions::{Ticket, is_from_own_page};
 use crate::http::state::Api;
-use crate::service::keys::Checked;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 /// Enough for a link with the longest URL, title and tags, with every byte encoded.
-pub(in crate::http) const LARGEST_FORM: usize = 256 << 10;
+pub const LARGEST_FORM: usize = 256 << 10;
 /// Enough for a password, an API key or a report, and the address of a page, with every byte encoded.
-pub(in crate::http) const SMALL_FORM: usize = 16 << 10;
+pub const SMALL_FORM: usize = 16 << 10;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.
 #[derive(Clone, Debug)]
-pub(in crate::http) struct Session {
+pub struct Session {
     /// Who the visitor is, and what they may do.
-    pub(in crate::http) identity: Arc<Identity>,
+    pub identity: Arc<Identity>,
     /// The person, unless the visitor has signed in with an API key.
-    pub(in crate::http) person: Option<Arc<Person>>,
+    pub person: Option<Arc<Person>>,
     /// What the cookie contains.
-    pub(in crate::http) credential: Credential,
+    pub credential: Credential,
     /// When the session ends.
-    pub(in crate::http) end: UnixMs,
+    pub end: UnixMs,
     /// The value that the hidden field `csrf` of each form must have.
-    pub(in crate::http) csrf: String,
+    pub(crate) csrf: String,
 }
 
 impl Session {
     /// The visitor, if they have the right that a use case asks for.
-    pub(in crate::http) fn permit<R: Right>(&self) -> Result<Permit<R>, Problem> {
+    pub fn permit<R: Right>(&self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(Arc::clone(&self.identity))?)
     }
 }
@@ -55,18 +55,18 @@ impl Session {
 /// The session to which a request belongs, once its handler has found it. If the request then fails, the error page
 /// still has the visitor's menu.
 #[derive(Clone, Debug, Default)]
-pub(in crate::http) struct KnownSession(Arc<OnceLock<Session>>);
+pub(crate) struct KnownSession(Arc<OnceLock<Session>>);
 
 impl KnownSession {
     /// Attaches itself to a request for a page under `/ui/`. The error pages of all others have no menu.
-    pub(in crate::http) fn attach<B>(request: &mut Request<B>) -> Option<Self> {
+    pub(crate) fn attach<B>(request: &mut Request<B>) -> Option<Self> {
         let known = request.uri().path().starts_with("/ui/").then(Self::default)?;
         request.extensions_mut().insert(known.clone());
         Some(known)
     }
 
     /// The session, if it is known.
-    pub(in crate::http) fn get(&self) -> Option<&Session> {
+    pub(crate) fn get(&self) -> Option<&Session> {
         self.0.get()
     }
 }
@@ -76,11 +76,11 @@ impl KnownSession {
 /// A field that the visitor left empty is sent as `""`, so use `String` instead of `Option`. Fields that can be missing
 /// or repeated, such as checkboxes, are a `Vec` with `#[serde(default)]`.
 #[derive(Debug)]
-pub(in crate::http) struct CheckedForm<T> {
+pub struct CheckedForm<T> {
     /// Who submitted it.
-    pub(in crate::http) session: Session,
+    pub session: Session,
     /// Its fields.
-    pub(in crate::http) form: T,
+    pub form: T,
 }
 
 #[derive(Deserialize)]
@@ -114,7 +114,7 @@ impl FromRequestParts<Arc<Api>> for Session {
 
 /// Leads to the sign-in page, and from there back to the page with this address. If a form was submitted, the visitor
 /// reads that nothing was saved.
-pub(in crate::http) fn sign_in_first(api: &Api, request: &Parts) -> Response {
+pub fn sign_in_first(api: &Api, request: &Parts) -> Response {
     let page = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
     let next: String = byte_serialize(page.as_bytes()).collect();
     let unsaved = if request.method.is_safe() { "" } else { "&unsaved=yes" };
@@ -146,7 +146,7 @@ async fn read_checked<T: DeserializeOwned>(
 
 /// Refuses a form that another site submits on behalf of its visitors. Programs don't say where a form comes from, and
 /// other sites can't misuse them like this.
-pub(in crate::http) fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
+pub fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
     if is_from_own_page(headers, &api.settings.public_url) == Some(false) {
         return Err(Problem::new(
             ProblemKind::ForeignForm,
@@ -157,7 +157,7 @@ pub(in crate::http) fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Res
 }
 
 /// Refuses a form that wasn't made for this session.
-pub(in crate::http) fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
+pub fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
     let Token { csrf } = parse_fields(fields)?;
     if csrf.as_bytes().ct_eq(session.csrf.as_bytes()).into() {
         return Ok(());
@@ -169,12 +169,7 @@ pub(in crate::http) fn check_token(fields: &[u8], session: &Session) -> Result<(
 }
 
 /// Reads the body of a form, which has at most `limit` bytes.
-pub(in crate::http) async fn read_fields(
-    api: &Api,
-    headers: &HeaderMap,
-    body: Body,
-    limit: usize,
-) -> Result<Vec<u8>, Problem> {
+pub async fn read_fields(api: &Api, headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let media_type = content_type(headers);
     if media_type.as_deref() != Some(FORM) {
         return Err(wrong_content_type(media_type.as_deref(), "the form as application/x-www-form-urlencoded"));
@@ -183,6 +178,6 @@ pub(in crate::http) async fn read_fields(
 }
 
 /// Parses the fields of a form.
-pub(in crate::http) fn parse_fields<T: DeserializeOwned>(fields: &[u8]) -> Result<T, Problem> {
+pub fn parse_fields<T: DeserializeOwned>(fields: &[u8]) -> Result<T, Problem> {
     serde_html_form::from_bytes(fields).map_err(|error| Problem::new(ProblemKind::InvalidField, error.to_string()))
 }

@@ -7,8 +7,8 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use stint_model::domain::timestamp::UnixMs;
 
-use crate::domain::timestamp::UnixMs;
 use crate::http::sessions::cookies;
 
 const COOKIE: &str = "stint_zone";
@@ -16,25 +16,26 @@ const REGIONS: [&str; 8] = ["Africa", "America", "Asia", "Atlantic", "Australia"
 
 /// A time zone with a name. From a request, it is the browser's, or else UTC.
 #[derive(Clone, Debug)]
-pub(in crate::http) struct Zone(pub(in crate::http) TimeZone);
+pub struct Zone(pub TimeZone);
 
 impl Zone {
     /// The zone with this name, or else this one.
-    pub(in crate::http) fn unless(&self, name: &str) -> Self {
+    #[must_use]
+    pub fn unless(&self, name: &str) -> Self {
         Self(TimeZone::get(name).ok().filter(|zone| zone.iana_name().is_some()).unwrap_or_else(|| self.0.clone()))
     }
 
-    pub(in crate::http) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         self.0.iana_name().unwrap_or("UTC")
     }
 
     /// A moment as clocks show it there.
-    pub(in crate::http) fn at(&self, moment: UnixMs) -> Zoned {
+    pub fn at(&self, moment: UnixMs) -> Zoned {
         Timestamp::from_millisecond(moment.get()).unwrap_or(Timestamp::MAX).to_zoned(self.0.clone())
     }
 
     /// The names of the other zones, for a list in which this one is chosen.
-    pub(in crate::http) fn others(&self) -> impl Iterator<Item = &'static String> {
+    pub fn others(&self) -> impl Iterator<Item = &'static String> {
         static ALL: LazyLock<Vec<String>> = LazyLock::new(|| {
             let is_place = |name: &String| name.split_once('/').is_some_and(|(region, _)| REGIONS.contains(&region));
             let mut places: Vec<_> = jiff::tz::db().available().map(|name| name.to_string()).filter(is_place).collect();

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
+use stint_model::ports::audit_store::{AuditEntry, AuditEvent};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Query, page_size};
 use crate::http::state::Api;
-use crate::ports::audit_store::{AuditEntry, AuditEvent};
 
 /// An administrative change.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct AuditLogEntry {
+pub(crate) struct AuditLogEntry {
     /// Its number.
     id: i64,
     /// When it was requested, RFC 3339.
@@ -37,7 +37,7 @@ pub(in crate::http) struct AuditLogEntry {
 
 /// A page of the audit log.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct AuditLogResponse {
+pub(crate) struct AuditLogResponse {
     /// The entries, newest first.
     entries: Vec<AuditLogEntry>,
     /// Pass this as `before` to get the next page. It is null on the last page.
@@ -48,7 +48,7 @@ pub(in crate::http) struct AuditLogResponse {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct AuditLogParams {
+pub(crate) struct AuditLogParams {
     /// Only entries with a lower number than this.
     before: Option<i64>,
     /// The maximum number of entries, 1 to 1,000. The default is 100.
@@ -73,7 +73,7 @@ pub(in crate::http) struct AuditLogParams {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn read_audit_log(
+pub(crate) async fn read_audit_log(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<AuditLogParams>,

@@ -7,22 +7,23 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::coordination::{ClusterStatus, Condition, MemberChange, MemberStatus};
+use stint_model::ports::id_source;
 use utoipa::ToSchema;
 
 use super::namespaces::NamespaceResponse;
-use crate::domain::permit::{Administer, Permit};
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody};
 use crate::http::state::IdApi;
-use crate::ports::coordination::{ClusterStatus, MemberChange, MemberStatus};
 
 /// The longest `host:port`: a DNS name has at most 253 characters.
 const LONGEST_ADDRESS: usize = 260;
 
 /// The allocator cluster.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ClusterResponse {
+pub(crate) struct ClusterResponse {
     /// The identity of the cluster: 32 hex digits.
     cluster_id: String,
     /// The allocator that reports this status.
@@ -43,13 +44,15 @@ pub(in crate::http) struct ClusterResponse {
     worker_leases: u64,
     /// How many contradictions the audit has found. Any number except 0 indicates a bug.
     audit_violations: u64,
+    /// How far the group's time is ahead of its members' clocks, in milliseconds. Worker leases begin this much too late.
+    time_ahead_ms: u64,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
 }
 
 /// One member of the cluster.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct MemberResponse {
+pub(crate) struct MemberResponse {
     /// Its number.
     node_id: u64,
     /// The address at which the other members reach it, `host:port`. Empty in a cluster of one.
@@ -63,6 +66,19 @@ pub(in crate::http) struct MemberResponse {
     matched_index: Option<u64>,
     /// How many log entries it is behind the allocator that reports this status.
     lag: Option<u64>,
+    /// How far its clock is ahead of the majority's, in milliseconds. Null if it doesn't respond.
+    clock_offset_ms: Option<i64>,
+    /// Whether its data may lack entries, and doesn't count until it has caught up.
+    recovering: bool,
+    /// Whether it responds, but takes no entries.
+    stuck: bool,
+}
+
+/// The result of a reset of the time.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ResetTimeResponse {
+    /// How far the time was set back, in milliseconds. 0 means that it wasn't ahead.
+    set_back_ms: u64,
 }
 
 /// A member's role: a `voter`, or a `learner`, which receives the log but doesn't vote yet.
@@ -78,7 +94,7 @@ enum Role {
 /// The allocator to add.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct AddMemberRequest {
+pub(crate) struct AddMemberRequest {
     /// Its number. It must be higher than all numbers that were ever used.
     #[schema(example = 4, minimum = 1)]
     node_id: u64,
@@ -90,22 +106,24 @@ pub(in crate::http) struct AddMemberRequest {
 /// The new leader.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct TransferLeaderRequest {
+pub(crate) struct TransferLeaderRequest {
     /// The number of the voter that becomes the leader. By default, the one with the most recent log.
     node_id: Option<u64>,
 }
 
 impl MemberResponse {
-    fn new(member: MemberStatus, last_log_index: Option<u64>) -> Self {
+    fn new(member: MemberStatus, last_log_index: Option<u64>, condition: &Condition) -> Self {
         let MemberStatus { node_id, address, incarnation, is_voter, matched_index } = member;
         let lag = last_log_index.zip(matched_index).map(|(last, matched)| last.saturating_sub(matched));
         let role = if is_voter { Role::Voter } else { Role::Learner };
-        Self { node_id, address, incarnation, role, matched_index, lag }
+        let clock_offset_ms = condition.clock_offsets_ms.get(&node_id).copied();
+        let (recovering, stuck) = (condition.recovering.contains(&node_id), condition.stuck.contains(&node_id));
+        Self { node_id, address, incarnation, role, matched_index, lag, clock_offset_ms, recovering, stuck }
     }
 }
 
-impl From<ClusterStatus> for ClusterResponse {
-    fn from(status: ClusterStatus) -> Self {
+impl From<(ClusterStatus, Condition)> for ClusterResponse {
+    fn from((status, condition): (ClusterStatus, Condition)) -> Self {
         let members = status.members.into_iter();
         Self {
             cluster_id: status.cluster_id,
@@ -115,10 +133,11 @@ impl From<ClusterStatus> for ClusterResponse {
             last_log_index: status.last_log_index,
             last_applied_index: status.last_applied_index,
             voters: status.voters,
-            members: members.map(|member| MemberResponse::new(member, status.last_log_index)).collect(),
+            members: members.map(|member| MemberResponse::new(member, status.last_log_index, &condition)).collect(),
             worker_leases: status.worker_leases,
             audit_violations: status.audit_violations,
-            namespaces: status.namespaces.into_iter().map(NamespaceResponse::from).collect(),
+            time_ahead_ms: condition.time_ahead_ms,
+            namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }
 }
@@ -135,11 +154,11 @@ impl From<ClusterStatus> for ClusterResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn show_cluster(
+pub(crate) async fn show_cluster(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
 ) -> Result<Json<ClusterResponse>, Problem> {
-    Ok(Json(api.allocators.as_admin(&authenticated.permit()?).status().await?.into()))
+    Ok(Json(api.allocators.as_admin(&authenticated.permit()?).status_and_condition().await?.into()))
 }
 
 /// Add a member to the cluster
@@ -161,7 +180,7 @@ pub(in crate::http) async fn show_cluster(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn add_member(
+pub(crate) async fn add_member(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(AddMemberRequest { node_id, address }): JsonBody<AddMemberRequest>,
@@ -194,7 +213,7 @@ pub(in crate::http) async fn add_member(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn remove_member(
+pub(crate) async fn remove_member(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     node_id: Result<Path<u64>, PathRejection>,
@@ -223,13 +242,39 @@ pub(in crate::http) async fn remove_member(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn transfer_leader(
+pub(crate) async fn transfer_leader(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(TransferLeaderRequest { node_id: to }): JsonBody<TransferLeaderRequest>,
 ) -> Result<StatusCode, Problem> {
     let admin = authenticated.permit()?;
     change(&api, &admin, MemberChange::Transfer { to }).await
+}
+
+/// Reset the cluster's time
+///
+/// Sets the time back to the allocators' clocks, if wrong clocks have moved it ahead. All worker leases then end, and
+/// each worker ID stays blocked until the end of its last lease.
+#[utoipa::path(
+    post,
+    path = "/api/v1/cluster/reset-time",
+    tag = "Operation",
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The time is that of the clocks now", body = ResetTimeResponse),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn reset_time(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+) -> Result<Json<ResetTimeResponse>, Problem> {
+    let admin = authenticated.permit()?;
+    let (resetting, details) = (id_source::reset_time(api.allocators.as_admin(&admin)), "to the allocators' clocks");
+    let set_back_ms =
+        api.audit.record_for_allocators(&admin, "cluster.reset_time", details.to_owned(), resetting).await?;
+    Ok(Json(ResetTimeResponse { set_back_ms }))
 }
 
 async fn change(api: &IdApi, admin: &Permit<Administer>, change: MemberChange) -> Result<StatusCode, Problem> {
@@ -281,8 +326,12 @@ mod tests {
             is_voter: false,
             matched_index,
         };
-        let shown = serde_json::to_value(MemberResponse::new(member(Some(7)), Some(10))).unwrap();
+        let shown =
+            serde_json::to_value(MemberResponse::new(member(Some(7)), Some(10), &Condition::default())).unwrap();
         assert_eq!((&shown["role"], &shown["lag"]), (&"learner".into(), &3.into()));
-        assert!(serde_json::to_value(MemberResponse::new(member(None), Some(10))).unwrap()["lag"].is_null());
+        assert!(
+            serde_json::to_value(MemberResponse::new(member(None), Some(10), &Condition::default())).unwrap()["lag"]
+                .is_null()
+        );
     }
 }

@@ -5,7 +5,7 @@
 //! `auth.anonymous_create` is enough for them, because any site can make a browser send a GET.
 
 mod shlink;
-pub(in crate::http) mod yourls;
+pub(crate) mod yourls;
 
 use std::sync::Arc;
 
@@ -14,24 +14,25 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use stint_model::domain::access::Scope;
+use stint_model::domain::identity::Credential;
+use stint_model::domain::label::MAX_TITLE_LENGTH;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainId;
+use stint_service::create::Author;
+use stint_service::creator::Creator;
+use stint_service::keys::tokens::{Holder, TokenError};
+use stint_service::limits::Allowance;
+use stint_service::links::LinkError;
 
 use super::links;
-use crate::domain::access::Scope;
-use crate::domain::label::MAX_TITLE_LENGTH;
-use crate::domain::link::Link;
-use crate::domain::short_domain::DomainId;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind, Wording};
-use crate::http::extract::Creator;
 use crate::http::limits::{Sender, add_allowance_headers};
 use crate::http::state::Api;
-use crate::service::create::Author;
-use crate::service::keys::tokens::{Holder, TokenError};
-use crate::service::limits::Allowance;
-use crate::service::links::LinkError;
 
 /// The routes of both APIs.
-pub(in crate::http) fn routes() -> Router<Arc<Api>> {
+pub(crate) fn routes() -> Router<Arc<Api>> {
     shlink::routes().route(yourls::PATH, get(yourls::answer).post(yourls::answer))
 }
 
@@ -90,7 +91,8 @@ async fn clicks(api: &Api, holder: &Holder, link: &Link) -> Result<u64, Problem>
 
 /// Takes one link from the allowance of the holder's key.
 async fn take_one(api: &Api, holder: &Holder, author: Author) -> Result<Option<Allowance>, Problem> {
-    Ok(Creator::with_key(api, author, holder.key()).take_one(api).await?)
+    let limits = &api.clients.limits;
+    Ok(Creator::new(limits, author, Credential::key(holder.key())).take_one(limits).await?)
 }
 
 fn with_allowance(mut response: Response, allowance: Option<&Allowance>) -> Response {

@@ -17,12 +17,12 @@ const PROTECTION: [(HeaderName, &str); 2] =
     [(header::CONTENT_SECURITY_POLICY, "frame-ancestors 'none'"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
 
 /// Redirects `/docs` to `/docs/`, because the page loads its files by relative paths.
-pub(in crate::http) async fn moved(State(api): State<Arc<IdApi>>) -> Redirect {
+pub(crate) async fn moved(State(api): State<Arc<IdApi>>) -> Redirect {
     Redirect::to(&format!("{}/docs/", api.settings.base_path()))
 }
 
 /// Serves a file of Swagger UI; without a path, its main page.
-pub(in crate::http) async fn file(
+pub(crate) async fn file(
     State(api): State<Arc<IdApi>>,
     path: Result<Path<String>, PathRejection>,
 ) -> Result<impl IntoResponse, Problem> {

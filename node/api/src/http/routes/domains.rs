@@ -7,19 +7,19 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::hosts::HostPattern;
+use stint_model::ports::abuse_store::DomainEntry;
 use utoipa::ToSchema;
 
-use crate::domain::hosts::HostPattern;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, parse_field};
 use crate::http::state::Api;
-use crate::ports::abuse_store::DomainEntry;
 
 /// What happens with links to a domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum DomainAction {
+pub(crate) enum DomainAction {
     /// New links are refused, and existing ones stop redirecting.
     Block,
     /// Links are accepted, even if the domain is blocked elsewhere, private, or belongs to a shortener.
@@ -29,13 +29,13 @@ pub(in crate::http) enum DomainAction {
 /// A request to block or allow a domain.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct PutDomainRequest {
+pub(crate) struct PutDomainRequest {
     action: DomainAction,
 }
 
 /// A blocked or allowed domain.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct DomainResponse {
+pub(crate) struct DomainResponse {
     /// The pattern, in lower case and Punycode.
     #[schema(example = ".evil.example")]
     pattern: String,
@@ -44,7 +44,7 @@ pub(in crate::http) struct DomainResponse {
 
 /// The blocked and allowed domains.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListDomainsResponse {
+pub(crate) struct ListDomainsResponse {
     /// The domains, sorted by pattern.
     domains: Vec<DomainResponse>,
 }
@@ -70,7 +70,7 @@ impl From<DomainEntry> for DomainResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_domains(
+pub(crate) async fn list_domains(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
 ) -> Result<Json<ListDomainsResponse>, Problem> {
@@ -98,7 +98,7 @@ pub(in crate::http) async fn list_domains(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn put_domain(
+pub(crate) async fn put_domain(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     pattern: Result<Path<String>, PathRejection>,
@@ -125,7 +125,7 @@ pub(in crate::http) async fn put_domain(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn remove_domain(
+pub(crate) async fn remove_domain(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     pattern: Result<Path<String>, PathRejection>,

@@ -14,17 +14,19 @@ use axum::{Extension, Json};
 use futures_util::FutureExt as _;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
+use stint_adapters::clicks::{AgentKind, Target, Visit};
+use stint_model::domain::alias::{Alias, trim_punctuation};
+use stint_model::domain::link::Link;
+use stint_model::domain::rate::{Client, Policy};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::resolve::{Follow, Located, retry_if_changed};
+use stint_service::tiers::Tier;
 use url::form_urlencoded;
 use utoipa::ToSchema;
 
 use self::decision::{Decision, Screened, Wish, decide};
 use self::options::{check_password, destination};
-use crate::clicks::{AgentKind, Target, Visit};
-use crate::domain::alias::{Alias, trim_punctuation};
-use crate::domain::link::Link;
-use crate::domain::rate::{Client, Policy};
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
@@ -34,8 +36,6 @@ use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::visitors::{agent, named_country, origin, profile, restore_origin, wants_json};
-use crate::service::resolve::{Follow, Located, retry_if_changed};
-use crate::service::tiers::Tier;
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
@@ -52,7 +52,7 @@ const CONTINUE_FROM: &str = "continue_from=";
 const PASSWORD: HeaderName = HeaderName::from_static("x-link-password");
 
 /// A redirect to the target of a link.
-pub(in crate::http) struct Redirect {
+pub(crate) struct Redirect {
     status: StatusCode,
     location: HeaderValue,
     may_store: bool,
@@ -60,7 +60,7 @@ pub(in crate::http) struct Redirect {
 
 /// The form for a link with a password.
 #[derive(Default, Deserialize, ToSchema)]
-pub(in crate::http) struct PasswordForm {
+pub(crate) struct PasswordForm {
     /// The password.
     #[schema(format = Password)]
     password: Option<String>,
@@ -71,7 +71,7 @@ pub(in crate::http) struct PasswordForm {
 
 /// The preview of a link.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkPreview {
+pub(crate) struct LinkPreview {
     /// Its code or alias.
     #[schema(example = "4nBv2Kq")]
     code: String,
@@ -117,7 +117,7 @@ pub(in crate::http) struct LinkPreview {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn follow(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
+pub(crate) async fn follow(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
     let (mut request, _) = request.into_parts();
     admit(&api, request.extensions.get().copied().map(Extension)).await?;
     restore_origin(&mut request.headers, confirmed_from(&request.uri).as_deref());
@@ -148,7 +148,7 @@ pub(in crate::http) async fn follow(State(api): State<Arc<Api>>, request: Reques
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
+pub(crate) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Result<Response, Problem> {
     let (mut request, body) = request.into_parts();
     admit(&api, request.extensions.get().copied().map(Extension)).await?;
     let PasswordForm { password, referrer } = match content_type(&request.headers).as_deref() {
@@ -173,7 +173,7 @@ pub(in crate::http) async fn unlock(State(api): State<Arc<Api>>, request: Reques
 
 /// Answers a GET if its link is in memory and the decision is [`Decision::Redirect`]. `None` in all other cases, which
 /// [`follow`] handles.
-pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
+pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let newest = api.short_domains.newest();
     let domain = newest.and_then(|_| api.short_domains.id_of_request(hosts::requested(api, uri, headers, Some(peer))));
     let link = api.resolve.in_memory(domain, newest, uri.path().strip_prefix('/')?)?;
@@ -194,7 +194,7 @@ pub(in crate::http) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, pe
 }
 
 /// Rejects visitors that exceed a rate limit.
-pub(in crate::http) async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
+pub async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
     if let Some(Extension(Sender(sender))) = sender {
         api.clients.limits.admit(sender)?;
         api.clients.limits.take_one(Policy::Follow, sender).await?;
@@ -388,7 +388,7 @@ impl Redirect {
     }
 
     /// The response. It reuses the memory of `headers`, but none of their content.
-    pub(in crate::http) fn into_response(self, mut headers: HeaderMap) -> Response {
+    pub(crate) fn into_response(self, mut headers: HeaderMap) -> Response {
         headers.clear();
         headers.insert(header::LOCATION, self.location);
         headers.insert(header::CACHE_CONTROL, if self.may_store { REVALIDATE } else { NO_STORE });

@@ -7,14 +7,14 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use stint_service::health::{Check, Condition};
 use utoipa::ToSchema;
 
 use crate::http::state::IdApi;
-use crate::service::health::{Check, Condition};
 
 /// Health in the format of the IETF's health+json draft.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct HealthBody {
+pub(crate) struct HealthBody {
     /// `pass` if the service works, otherwise `fail`.
     #[schema(example = "pass")]
     status: &'static str,
@@ -26,7 +26,7 @@ pub(in crate::http) struct HealthBody {
 
 /// The status of one component.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct HealthCheck {
+pub(crate) struct HealthCheck {
     /// The component's name.
     #[schema(example = "database")]
     name: &'static str,
@@ -48,7 +48,7 @@ pub(in crate::http) struct HealthCheck {
          content_type = "application/health+json"),
     )
 )]
-pub(in crate::http) async fn health(State(api): State<Arc<IdApi>>) -> Response {
+pub(crate) async fn health(State(api): State<Arc<IdApi>>) -> Response {
     let report = api.health.public_report();
     let (status, word) = if report.iter().any(Check::has_failed) {
         (StatusCode::SERVICE_UNAVAILABLE, "fail")

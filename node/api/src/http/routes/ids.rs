@@ -1,8 +1,8 @@
 //! `/api/v1/ids`: issues IDs.
 
-pub(in crate::http) mod audit;
-pub(in crate::http) mod decode;
-pub(in crate::http) mod next;
+pub(crate) mod audit;
+pub(crate) mod decode;
+pub(crate) mod next;
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use stint_idgen::base62;
+use stint_model::domain::permit::{Permit, UseIds};
+use stint_model::ports::id_source::IdRun;
 use utoipa::ToSchema;
 
-use crate::domain::permit::{Permit, UseIds};
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, namespace_name};
 use crate::http::state::IdApi;
-use crate::ports::id_source::IdRun;
 
 /// Writing more IDs than this takes milliseconds.
 const SHORT_LIST: u64 = 10_000;
@@ -31,7 +31,7 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 /// - `ranges`: ranges with `start`, `end` (exclusive) and `step`
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum IdFormat {
+pub(crate) enum IdFormat {
     /// JSON numbers. Readers that use doubles lose digits above 2^53.
     #[default]
     Number,
@@ -46,7 +46,7 @@ pub(in crate::http) enum IdFormat {
 /// A request for IDs.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct IssueIdsRequest {
+pub(crate) struct IssueIdsRequest {
     /// The namespace of the IDs.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     namespace: String,
@@ -65,7 +65,7 @@ const fn one() -> u64 {
 
 /// Newly issued IDs. No other request gets them.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct IssueIdsResponse {
+pub(crate) struct IssueIdsResponse {
     /// The namespace of the IDs.
     namespace: String,
     /// The IDs, unless you requested `ranges`.
@@ -79,7 +79,7 @@ pub(in crate::http) struct IssueIdsResponse {
 /// IDs as numbers or as strings.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
-pub(in crate::http) enum Ids {
+pub(crate) enum Ids {
     /// JSON numbers.
     Numbers(Vec<u64>),
     /// Decimal or Base62 strings.
@@ -88,7 +88,7 @@ pub(in crate::http) enum Ids {
 
 /// A range of IDs: `start`, `start + step`, … up to but not including `end`. It has `(end - start) / step` IDs.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct RangeBody {
+pub(crate) struct RangeBody {
     /// The first ID.
     start: u64,
     /// One step after the last ID.
@@ -135,14 +135,14 @@ impl IssueIdsResponse {
     responses(
         (status = 200, description = "The IDs", body = IssueIdsResponse),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 409, description = "`quota-reached`, `ids-exhausted`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn issue_ids(
+pub(crate) async fn issue_ids(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<IssueIdsRequest>,
@@ -151,7 +151,7 @@ pub(in crate::http) async fn issue_ids(
 }
 
 /// Issues the IDs of a request. The response reuses the memory of `spare`.
-pub(in crate::http) async fn answer(
+pub(crate) async fn answer(
     api: &IdApi,
     sender: &Permit<UseIds>,
     request: IssueIdsRequest,

@@ -9,18 +9,18 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
+use stint_model::domain::access::{ApiKey, Scope, Scopes};
+use stint_model::domain::identity::Namespaces;
+use stint_model::domain::label::Title;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::key_store::KeyRecord;
+use stint_service::keys::KeySettings;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::domain::access::{ApiKey, Scope, Scopes};
-use crate::domain::identity::Namespaces;
-use crate::domain::label::Title;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, Query, page_size, parse_field, parse_optional};
 use crate::http::state::Api;
-use crate::ports::key_store::KeyRecord;
-use crate::service::keys::KeySettings;
 
 /// For how many seconds a rotated key keeps working by default.
 const DEFAULT_GRACE_S: u32 = 86_400;
@@ -31,7 +31,7 @@ const BUILT_IN_OWNERS: [&str; 2] = ["anonymous", "admin"];
 /// A request for an API key.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct CreateKeyRequest {
+pub(crate) struct CreateKeyRequest {
     /// What the key is for: 1 to 300 characters.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "newsletter")]
     name: String,
@@ -54,7 +54,7 @@ pub(in crate::http) struct CreateKeyRequest {
 /// A request to replace an API key.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct RotateKeyRequest {
+pub(crate) struct RotateKeyRequest {
     /// For how many seconds the old key keeps working. The default is a day.
     #[schema(example = 86_400)]
     grace_s: Option<u32>,
@@ -65,7 +65,7 @@ pub(in crate::http) struct RotateKeyRequest {
 
 /// An API key, without the key itself.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct KeyResponse {
+pub(crate) struct KeyResponse {
     /// Its number.
     id: i64,
     /// The key's name.
@@ -90,7 +90,7 @@ pub(in crate::http) struct KeyResponse {
 
 /// A new API key.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct CreateKeyResponse {
+pub(crate) struct CreateKeyResponse {
     /// The key itself. Save it: it can't be shown again.
     #[schema(example = "stint_0f5c3d9a…")]
     key: String,
@@ -100,7 +100,7 @@ pub(in crate::http) struct CreateKeyResponse {
 
 /// The token of an API key.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct TokenResponse {
+pub(crate) struct TokenResponse {
     /// The signature for the API of YOURLS, and an API key for that of Shlink.
     #[schema(example = "00000002-5c3d-49a1-8f0e-7b64d2c81e95")]
     token: String,
@@ -108,7 +108,7 @@ pub(in crate::http) struct TokenResponse {
 
 /// A page of API keys.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListKeysResponse {
+pub(crate) struct ListKeysResponse {
     /// The keys, by number.
     keys: Vec<KeyResponse>,
     /// Pass this as `after` to get the next page. It is null on the last page.
@@ -119,7 +119,7 @@ pub(in crate::http) struct ListKeysResponse {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct ListKeysParams {
+pub(crate) struct ListKeysParams {
     /// Only keys with a higher number than this.
     after: Option<i64>,
     /// The maximum number of keys, 1 to 1,000. The default is 100.
@@ -159,7 +159,7 @@ impl From<KeyRecord> for KeyResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn create_key(
+pub(crate) async fn create_key(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<CreateKeyRequest>,
@@ -207,7 +207,7 @@ pub(in crate::http) async fn create_key(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn rotate_key(
+pub(crate) async fn rotate_key(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     id: Result<Path<i64>, PathRejection>,
@@ -254,7 +254,7 @@ fn parse_scopes(texts: &[String]) -> Result<Scopes, Problem> {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_keys(
+pub(crate) async fn list_keys(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<ListKeysParams>,
@@ -282,7 +282,7 @@ pub(in crate::http) async fn list_keys(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn revoke_key(
+pub(crate) async fn revoke_key(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     id: Result<Path<i64>, PathRejection>,
@@ -309,10 +309,7 @@ pub(in crate::http) async fn revoke_key(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn show_token(
-    State(api): State<Arc<Api>>,
-    authenticated: Authenticated,
-) -> Result<Response, Problem> {
+pub(crate) async fn show_token(State(api): State<Arc<Api>>, authenticated: Authenticated) -> Result<Response, Problem> {
     let token = authenticated.token(&api).await?;
     Ok(([(header::CACHE_CONTROL, "no-store")], Json(TokenResponse { token })).into_response())
 }

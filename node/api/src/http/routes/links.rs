@@ -1,16 +1,16 @@
 //! `/api/v1/links`: creates, shows, lists, changes and deletes links.
 
-pub(in crate::http) mod bin;
-pub(in crate::http) mod bulk;
-pub(in crate::http) mod history;
-pub(in crate::http) mod list;
-pub(in crate::http) mod owner;
-pub(in crate::http) mod qr;
-pub(in crate::http) mod rules;
-pub(in crate::http) mod shorten;
-pub(in crate::http) mod stats;
+pub mod bin;
+pub mod bulk;
+pub(crate) mod history;
+pub mod list;
+pub(crate) mod owner;
+pub mod qr;
+pub mod rules;
+pub(crate) mod shorten;
+pub(crate) mod stats;
 mod versions;
-pub(in crate::http) mod wire;
+pub mod wire;
 
 use std::sync::Arc;
 
@@ -18,22 +18,20 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use sha2::{Digest, Sha256};
+use stint_model::domain::access::{Caller, Scope};
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::{Permit, ReadLinks};
+use stint_process::metrics::LinkMetrics;
+use stint_service::create::{Author, CreateRequest, CreatedLink};
+use stint_service::links::{ChangeRequest, LinkError};
 
 use self::versions::{IfMatch, etag, expected};
 use self::wire::{CreateLinkRequest, LinkResponse, UpdateLinkRequest};
-use crate::domain::access::{Caller, Scope};
-use crate::domain::link::Link;
-use crate::domain::permit::{Permit, ReadLinks};
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems};
-use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain, SingleLinkCreator, idempotency_key};
 use crate::http::limits::add_allowance_headers;
 use crate::http::state::Api;
-use crate::metrics::LinkMetrics;
-use crate::ports::link_store::Idempotency;
-use crate::service::create::{Author, CreateRequest, CreatedLink};
-use crate::service::links::{ChangeRequest, LinkError};
 
 /// Create a link
 ///
@@ -71,7 +69,7 @@ use crate::service::links::{ChangeRequest, LinkError};
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn create_link(
+pub(crate) async fn create_link(
     State(api): State<Arc<Api>>,
     SingleLinkCreator { author, allowance }: SingleLinkCreator,
     headers: HeaderMap,
@@ -93,51 +91,41 @@ pub(in crate::http) async fn create_link(
 }
 
 /// Creates a link and counts the outcome.
-pub(in crate::http) async fn create(
+pub async fn create(
     api: &Api,
     author: Author,
     headers: &HeaderMap,
     body: CreateLinkRequest,
 ) -> Result<CreatedLink, Problem> {
     let creating = async {
-        let idempotency = idempotency_key(headers)?
-            .map(|key| Idempotency { key: key.to_owned(), request_hash: Sha256::digest(body.canonical()).into() });
-        create_valid(api, author, body.validate(api, author, idempotency).await?).await
+        let request = body.validate(api, author, idempotency_key(headers)?.map(str::to_owned)).await?;
+        Ok(api.create.create(author, request).await?)
     };
     let outcome = creating.await;
-    count(&api.link_metrics, &outcome);
+    count(&api.link_metrics, outcome.as_ref().map(|link| link.created));
     outcome
 }
 
 /// The same for a client whose title is only for a new link: it can get an existing link with another one.
-pub(in crate::http) async fn create_or_reuse(
+pub(crate) async fn create_or_reuse(
     api: &Api,
     author: Author,
     body: CreateLinkRequest,
 ) -> Result<CreatedLink, Problem> {
     let outcome = match body.validate(api, author, None).await {
-        Ok(request) => create_valid(api, author, CreateRequest { any_title: true, ..request }).await,
+        Ok(request) => {
+            api.create.create(author, CreateRequest { any_title: true, ..request }).await.map_err(Problem::from)
+        }
         Err(problem) => Err(problem),
     };
-    count(&api.link_metrics, &outcome);
+    count(&api.link_metrics, outcome.as_ref().map(|link| link.created));
     outcome
 }
 
-/// Creates a link from a valid request.
-async fn create_valid(api: &Api, author: Author, request: CreateRequest) -> Result<CreatedLink, Problem> {
-    let is_restored_as_deleted = request.content.is_none();
-    let created = api.create.create(author, request).await?;
-    if created.link.content.is_none() && !is_restored_as_deleted {
-        return Err(Problem::new(ProblemKind::LinkDeleted, "the link that this request created was deleted since"));
-    }
-    Ok(created)
-}
-
-/// Counts the result of a request to create a link.
-fn count(metrics: &LinkMetrics, outcome: &Result<CreatedLink, Problem>) {
-    match outcome {
-        Ok(CreatedLink { created: true, .. }) => &metrics.created,
-        Ok(CreatedLink { created: false, .. }) => &metrics.reused,
+fn count(metrics: &LinkMetrics, is_new: Result<bool, &Problem>) {
+    match is_new {
+        Ok(true) => &metrics.created,
+        Ok(false) => &metrics.reused,
         Err(problem) if problem.kind().status().is_server_error() => &metrics.create_failed,
         Err(_) => &metrics.refused,
     }
@@ -159,7 +147,7 @@ fn count(metrics: &LinkMetrics, outcome: &Result<CreatedLink, Problem>) {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn get_link(
+pub(crate) async fn get_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -195,7 +183,7 @@ pub(in crate::http) async fn get_link(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn update_link(
+pub(crate) async fn update_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -229,7 +217,7 @@ pub(in crate::http) async fn update_link(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn delete_link(
+pub(crate) async fn delete_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -241,12 +229,12 @@ pub(in crate::http) async fn delete_link(
 }
 
 /// The link with this code or alias, if the reader may see it.
-pub(in crate::http) async fn find(api: &Api, code: &str, reader: &Permit<ReadLinks>) -> Result<Link, Problem> {
+pub async fn find(api: &Api, code: &str, reader: &Permit<ReadLinks>) -> Result<Link, Problem> {
     api.links.get(code, reader).await.map_err(|error| refused(error, reader.caller))
 }
 
 /// The error for a link that doesn't exist or belongs to another owner. Such a request may be a guess.
-pub(in crate::http) fn refused(error: LinkError, caller: Caller) -> Problem {
+pub fn refused(error: LinkError, caller: Caller) -> Problem {
     let is_guess = matches!(error, LinkError::Missing | LinkError::Foreign) && !caller.scopes.allow(Scope::Admin);
     let problem = Problem::from(error);
     if is_guess { problem.guessed() } else { problem }

@@ -8,20 +8,20 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{NamespaceName, NamespaceSpec};
+use stint_model::domain::permit::{Administer, UseIds};
+use stint_model::ports::coordination::{NamespaceReport, NamespaceStatus};
+use stint_service::namespaces::{INT53_LIMIT, NamespaceChange, NamespaceSettings};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::domain::permit::{Administer, UseIds};
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, Query, double_option, namespace_name, page_size};
 use crate::http::state::IdApi;
-use crate::ports::coordination::NamespaceStatus;
-use crate::service::namespaces::{INT53_LIMIT, NamespaceError, NamespaceSettings, check_quota, refuse_own};
 
 /// A request for a namespace.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct CreateNamespaceRequest {
+pub(crate) struct CreateNamespaceRequest {
     /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     name: String,
@@ -31,7 +31,12 @@ pub(in crate::http) struct CreateNamespaceRequest {
     /// The distance between neighbouring IDs. Separate clusters can share a namespace if all use the same stride.
     #[schema(default = 1, minimum = 1)]
     stride: Option<u64>,
-    /// Which of the interleaved sequences to use, from 0 to `stride` - 1. Each cluster needs its own offset.
+    /// What remains of each ID when it is divided by `stride`. Clusters with different remainders share no ID, whatever
+    /// their `start`.
+    #[schema(example = json!(null))]
+    remainder: Option<u64>,
+    /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1. Different offsets keep clusters apart
+    /// only if all have the same `start`.
     #[schema(default = 0)]
     offset: Option<u64>,
     /// How many IDs nodes can receive in total. Null means no limit.
@@ -43,6 +48,9 @@ pub(in crate::http) struct CreateNamespaceRequest {
     /// The highest ID, such as 2147483647 for an `INT` column.
     #[schema(example = json!(null))]
     max: Option<u64>,
+    /// The most IDs that a node reserves at once. A node that stops loses up to two such blocks.
+    #[schema(minimum = 1, maximum = 1_073_741_824, example = json!(null))]
+    max_block: Option<u64>,
     /// Whether IDs rise in the order of the requests, on all nodes. Each request then waits for the allocators, and
     /// fails while they are down.
     #[serde(default)]
@@ -53,18 +61,27 @@ pub(in crate::http) struct CreateNamespaceRequest {
 #[expect(clippy::option_option, reason = "a field can be missing, null or a value")]
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct UpdateNamespaceRequest {
+pub(crate) struct UpdateNamespaceRequest {
     /// The new quota, including the IDs that nodes have already received. Null removes the quota.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(minimum = 1)]
     quota: Option<Option<u64>>,
     /// The lowest ID that nodes can receive from now on. It can only be raised: a lower number changes nothing.
     floor: Option<u64>,
+    /// The new highest ID. It can only rise, and stays below 2^53 if the namespace has `int53`.
+    max: Option<u64>,
+    /// The most IDs that a node reserves at once.
+    #[schema(minimum = 1, maximum = 1_073_741_824)]
+    max_block: Option<u64>,
+    /// Ends the pause after a restore. First restart the nodes and clients that have reserved IDs. Then send this with a
+    /// `floor` above all IDs that were issued.
+    #[serde(default)]
+    resume: bool,
 }
 
 /// The settings of a namespace.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct NamespaceSettingsBody {
+pub(crate) struct NamespaceSettingsBody {
     /// Its name.
     name: String,
     /// The first ID, before `offset` is added.
@@ -73,8 +90,12 @@ pub(in crate::http) struct NamespaceSettingsBody {
     limit: u64,
     /// The distance between neighbouring IDs.
     stride: u64,
-    /// Which of the interleaved sequences it uses.
+    /// What is added to `start`.
     offset: u64,
+    /// What remains of each ID when it is divided by `stride`. Clusters that share the namespace need different ones.
+    remainder: u64,
+    /// The most IDs that a node reserves at once.
+    max_block: u64,
     /// How many IDs nodes can receive in total. Null means no limit.
     quota: Option<u64>,
     /// Whether all IDs stay below 2^53, so that JavaScript can represent them exactly.
@@ -85,9 +106,11 @@ pub(in crate::http) struct NamespaceSettingsBody {
 
 /// A namespace and the use of its IDs: `granted = live + used + returned + lost`.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct NamespaceResponse {
+pub(crate) struct NamespaceResponse {
     #[serde(flatten)]
     settings: NamespaceSettingsBody,
+    /// Whether it grants no IDs, because a restore has left open which ones were issued.
+    paused: bool,
     /// The lowest ID that a node can still receive, or `limit` if there is none.
     floor: u64,
     /// How many IDs nodes can still receive within the quota.
@@ -106,7 +129,7 @@ pub(in crate::http) struct NamespaceResponse {
 
 /// A page of namespaces.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListNamespacesResponse {
+pub(crate) struct ListNamespacesResponse {
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
     /// Pass this as `after` to get the next page. It is null on the last page.
@@ -117,7 +140,7 @@ pub(in crate::http) struct ListNamespacesResponse {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct ListNamespacesParams {
+pub(crate) struct ListNamespacesParams {
     /// Only namespaces whose names come after this one.
     after: Option<String>,
     /// The maximum number of namespaces, 1 to 1,000. The default is 100.
@@ -127,17 +150,19 @@ pub(in crate::http) struct ListNamespacesParams {
 
 impl NamespaceSettingsBody {
     fn new(name: NamespaceName, spec: &NamespaceSpec, ordered: bool) -> Self {
-        let &NamespaceSpec { start, limit, stride, offset, quota, .. } = spec;
-        Self { name: name.into(), start, limit, stride, offset, quota, int53: limit <= INT53_LIMIT, ordered }
+        let &NamespaceSpec { start, limit, stride, offset, quota, max_block } = spec;
+        let (remainder, int53) = (spec.remainder(), limit <= INT53_LIMIT);
+        Self { name: name.into(), start, limit, stride, offset, remainder, max_block, quota, int53, ordered }
     }
 }
 
-impl From<NamespaceStatus> for NamespaceResponse {
-    fn from(status: NamespaceStatus) -> Self {
+impl From<NamespaceReport> for NamespaceResponse {
+    fn from(NamespaceReport { status, paused, .. }: NamespaceReport) -> Self {
         let left = status.left();
         let NamespaceStatus { name, spec, floor, totals, ordered } = status;
         Self {
             settings: NamespaceSettingsBody::new(name, &spec, ordered),
+            paused,
             floor: spec.id(floor).unwrap_or(spec.limit),
             left,
             granted: totals.granted,
@@ -169,15 +194,16 @@ impl From<NamespaceStatus> for NamespaceResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn create_namespace(
+pub(crate) async fn create_namespace(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<CreateNamespaceRequest>,
 ) -> Result<(StatusCode, Json<NamespaceSettingsBody>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let CreateNamespaceRequest { name, start, stride, offset, quota, int53, max, ordered } = request;
+    let CreateNamespaceRequest { name, start, stride, remainder, offset, quota, int53, max, max_block, ordered } =
+        request;
     let name = namespace_name("name", name)?;
-    let settings = NamespaceSettings { start, stride, offset, quota, int53, max, ordered };
+    let settings = NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered };
     let (spec, created) = api.namespaces.create(&admin, name.clone(), settings).await?;
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(NamespaceSettingsBody::new(name, &spec, ordered))))
@@ -199,7 +225,7 @@ pub(in crate::http) async fn create_namespace(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_namespaces(
+pub(crate) async fn list_namespaces(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     Query(params): Query<ListNamespacesParams>,
@@ -208,7 +234,7 @@ pub(in crate::http) async fn list_namespaces(
     let limit = page_size(params.limit)?;
     let page = api.namespaces.list(&sender, params.after.as_deref().unwrap_or_default(), limit).await?;
     let last = page.namespaces.last().filter(|_| page.more);
-    let next_after = last.map(|namespace| namespace.name.as_str().to_owned());
+    let next_after = last.map(|namespace| namespace.status.name.as_str().to_owned());
     let namespaces = page.namespaces.into_iter().map(NamespaceResponse::from).collect();
     Ok(Json(ListNamespacesResponse { namespaces, next_after }))
 }
@@ -227,7 +253,7 @@ pub(in crate::http) async fn list_namespaces(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn get_namespace(
+pub(crate) async fn get_namespace(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     name: Result<Path<String>, PathRejection>,
@@ -236,7 +262,7 @@ pub(in crate::http) async fn get_namespace(
     Ok(Json(api.namespaces.get(&sender, &name).await?.into()))
 }
 
-/// Change a namespace's quota, or raise its floor
+/// Change a namespace, or end its pause
 ///
 /// Nodes keep the IDs that they already have, even if these exceed the new quota or are below the new floor. To drop
 /// these IDs, restart the nodes.
@@ -256,25 +282,16 @@ pub(in crate::http) async fn get_namespace(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn update_namespace(
+pub(crate) async fn update_namespace(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     name: Result<Path<String>, PathRejection>,
     JsonBody(request): JsonBody<UpdateNamespaceRequest>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let name = named(name)?;
-    refuse_own(&name)?;
-    // Checked first, because a raised floor can't be undone.
-    check_quota(request.quota.flatten()).map_err(NamespaceError::from)?;
-    let mut namespace = match request.floor {
-        Some(floor) => api.namespaces.raise_floor(&admin, &name, floor).await?,
-        None => api.namespaces.get(&admin, &name).await?,
-    };
-    if let Some(quota) = request.quota {
-        namespace.spec = api.namespaces.set_quota(&admin, &name, quota).await?;
-    }
-    Ok(Json(namespace.into()))
+    let UpdateNamespaceRequest { quota, floor, max, max_block, resume } = request;
+    let change = NamespaceChange { quota, max_block, max, floor, resume };
+    Ok(Json(api.namespaces.change(&admin, &named(name)?, change).await?.into()))
 }
 
 /// The namespace in a path. If the text can't be a name, there is no such namespace.

@@ -9,20 +9,20 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::snowflake::Epoch;
+use stint_model::domain::permit::{Administer, UseIds};
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::pools::{Pool, PoolChange};
 use utoipa::ToSchema;
 
-use crate::domain::permit::{Administer, UseIds};
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, parse_field};
 use crate::http::state::IdApi;
-use crate::service::pools::{Pool, PoolChange};
 
 /// A request for a pool.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct CreatePoolRequest {
+pub(crate) struct CreatePoolRequest {
     /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "billing")]
     name: String,
@@ -38,7 +38,7 @@ pub(in crate::http) struct CreatePoolRequest {
 /// A change to a pool. Fields left out stay as they are.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct UpdatePoolRequest {
+pub(crate) struct UpdatePoolRequest {
     /// The lowest worker ID.
     #[schema(maximum = 1023)]
     first: Option<u16>,
@@ -52,7 +52,7 @@ pub(in crate::http) struct UpdatePoolRequest {
 
 /// A pool of worker IDs.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct PoolResponse {
+pub(crate) struct PoolResponse {
     /// Its name. Nodes use `snowflake`.
     name: String,
     /// The lowest worker ID.
@@ -71,7 +71,7 @@ pub(in crate::http) struct PoolResponse {
 
 /// All pools.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListPoolsResponse {
+pub(crate) struct ListPoolsResponse {
     /// `snowflake`, and then the others by name.
     pools: Vec<PoolResponse>,
 }
@@ -110,7 +110,7 @@ impl From<Pool> for PoolResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn create_pool(
+pub(crate) async fn create_pool(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<CreatePoolRequest>,
@@ -130,7 +130,7 @@ pub(in crate::http) async fn create_pool(
     security(("bearer" = []), ("api_key" = [])),
     responses((status = 200, description = "The pools", body = ListPoolsResponse), AccessProblems, ServerProblems)
 )]
-pub(in crate::http) async fn list_pools(
+pub(crate) async fn list_pools(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
 ) -> Result<Json<ListPoolsResponse>, Problem> {
@@ -159,7 +159,7 @@ pub(in crate::http) async fn list_pools(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn update_pool(
+pub(crate) async fn update_pool(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     name: Result<Path<NamespaceName>, PathRejection>,

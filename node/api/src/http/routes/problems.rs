@@ -11,7 +11,7 @@ use crate::http::html::message;
 use crate::http::state::IdApi;
 
 /// What a problem means.
-pub(in crate::http) async fn problem(
+pub(crate) async fn problem(
     State(api): State<Arc<IdApi>>,
     slug: Result<Path<String>, PathRejection>,
 ) -> Result<Response, Problem> {

@@ -6,25 +6,25 @@ use axum::extract::{FromRequest as _, Request, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::abuse_store::Report;
+use stint_service::links::LinkError;
 use utoipa::{IntoParams, ToSchema};
 
 use super::follow::admit;
 use super::links::wire::LinkResponse;
-use crate::domain::permit::{Administer, Permit};
-use crate::domain::short_domain::DomainId;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain, Query, page_size, parse_optional};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
-use crate::ports::abuse_store::Report;
-use crate::service::links::LinkError;
 
 /// What is wrong with a link.
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum ReportReason {
+pub enum ReportReason {
     /// It pretends to be another site.
     #[default]
     Phishing,
@@ -39,16 +39,16 @@ pub(in crate::http) enum ReportReason {
 /// A report of a link.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct ReportRequest {
-    pub(in crate::http) reason: ReportReason,
+pub struct ReportRequest {
+    pub reason: ReportReason,
     /// What the operator should know, at most 300 characters.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "It asks for my bank password.")]
-    pub(in crate::http) comment: Option<String>,
+    pub comment: Option<String>,
 }
 
 /// All reports of one link for one reason.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ReportResponse {
+pub(crate) struct ReportResponse {
     link: LinkResponse,
     #[schema(value_type = ReportReason)]
     reason: String,
@@ -63,7 +63,7 @@ pub(in crate::http) struct ReportResponse {
 
 /// The latest reports.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListReportsResponse {
+pub(crate) struct ListReportsResponse {
     /// The reports, newest first.
     reports: Vec<ReportResponse>,
 }
@@ -72,7 +72,7 @@ pub(in crate::http) struct ListReportsResponse {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct ListReportsParams {
+pub(crate) struct ListReportsParams {
     /// The maximum number of reports, 1 to 1,000. The default is 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
@@ -80,7 +80,7 @@ pub(in crate::http) struct ListReportsParams {
 
 impl ReportReason {
     /// The name in requests.
-    pub(in crate::http) const fn as_str(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Phishing => "phishing",
             Self::Malware => "malware",
@@ -108,7 +108,7 @@ impl ReportReason {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn report_link(
+pub(crate) async fn report_link(
     State(api): State<Arc<Api>>,
     sender: Option<Extension<Sender>>,
     Name(code): Name,
@@ -121,7 +121,7 @@ pub(in crate::http) async fn report_link(
 
 /// Stores a report of the link at this path, from a visitor who was admitted. Each one counts as a guess, which limits
 /// how many a client can send.
-pub(in crate::http) async fn report(
+pub async fn report(
     api: &Api,
     sender: Option<Extension<Sender>>,
     domain: Option<DomainId>,
@@ -160,7 +160,7 @@ pub(in crate::http) async fn report(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_reports(
+pub(crate) async fn list_reports(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<ListReportsParams>,
@@ -190,7 +190,7 @@ pub(in crate::http) async fn list_reports(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn dismiss_reports(
+pub(crate) async fn dismiss_reports(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -200,7 +200,7 @@ pub(in crate::http) async fn dismiss_reports(
 }
 
 /// Removes the reports of a link, which may have been deleted.
-pub(in crate::http) async fn dismiss(api: &Api, admin: &Permit<Administer>, code: &str) -> Result<(), Problem> {
+pub async fn dismiss(api: &Api, admin: &Permit<Administer>, code: &str) -> Result<(), Problem> {
     let (link, _) = api.resolve.find(code).await?.ok_or(LinkError::Missing)?;
     Ok(api.reports.dismiss(admin, link.key, api.code(&link)).await?)
 }

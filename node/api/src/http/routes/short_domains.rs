@@ -8,20 +8,20 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::access::{OwnerId, Scope};
+use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, MAX_LOGO_BYTES, ShortDomain};
+use stint_service::manage_short_domains::SavedDomain;
 use utoipa::ToSchema;
 
-use crate::domain::access::{OwnerId, Scope};
-use crate::domain::short_domain::{DomainName, DomainSettings, Logo, MAX_LOGO_BYTES, ShortDomain};
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, parse_field, parse_optional, read_body};
 use crate::http::state::Api;
-use crate::service::manage_short_domains::SavedDomain;
 
 /// What short URLs begin with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum ShortDomainScheme {
+pub(crate) enum ShortDomainScheme {
     /// `https://`
     #[default]
     Https,
@@ -33,29 +33,29 @@ pub(in crate::http) enum ShortDomainScheme {
 #[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 #[schema(examples(json!({ "name": "Example Shop", "home_url": "https://shop.example.com/" })))]
-pub(in crate::http) struct ShortDomainSettings {
-    pub(in crate::http) scheme: ShortDomainScheme,
+pub(crate) struct ShortDomainSettings {
+    pub(crate) scheme: ShortDomainScheme,
     /// The port in its short URLs, for local use.
     #[schema(minimum = 1, maximum = 65535)]
-    pub(in crate::http) port: Option<u16>,
+    pub(crate) port: Option<u16>,
     /// The name on its visitors' pages, at most 60 characters. The default is its host.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 60)]
-    pub(in crate::http) name: Option<String>,
+    pub(crate) name: Option<String>,
     /// The teams that can create links on it, by their `owner_id`. By default, all can.
-    pub(in crate::http) teams: Option<Vec<i64>>,
+    pub(crate) teams: Option<Vec<i64>>,
     /// True if it takes no new links. Its links keep working.
-    pub(in crate::http) closed: bool,
+    pub(crate) closed: bool,
     /// Where visitors of its front page are sent, at most 2,048 bytes. By default, they see its name and logo.
-    pub(in crate::http) home_url: Option<String>,
+    pub(crate) home_url: Option<String>,
     /// Where visitors of unknown codes are sent. By default, they get 404.
-    pub(in crate::http) unknown_url: Option<String>,
+    pub(crate) unknown_url: Option<String>,
     /// Where visitors of expired and used-up links are sent. By default, they get 410.
-    pub(in crate::http) expired_url: Option<String>,
+    pub(crate) expired_url: Option<String>,
 }
 
 /// A further short domain.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ShortDomainResponse {
+pub(crate) struct ShortDomainResponse {
     /// Its host, in lower case and Punycode.
     #[schema(example = "go.example.com")]
     host: String,
@@ -75,7 +75,7 @@ pub(in crate::http) struct ShortDomainResponse {
 
 /// The short domains.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListShortDomainsResponse {
+pub(crate) struct ListShortDomainsResponse {
     /// The host of the first domain, which is that of the public URL. Everybody can use it.
     #[schema(example = "sho.rt")]
     first_host: String,
@@ -84,7 +84,7 @@ pub(in crate::http) struct ListShortDomainsResponse {
 }
 
 impl ShortDomainSettings {
-    pub(in crate::http) fn new(settings: &DomainSettings) -> Self {
+    pub(crate) fn new(settings: &DomainSettings) -> Self {
         let DomainSettings { is_http, port, name, teams, is_closed, home_url, unknown_url, expired_url } = settings;
         Self {
             scheme: if *is_http { ShortDomainScheme::Http } else { ShortDomainScheme::Https },
@@ -98,7 +98,7 @@ impl ShortDomainSettings {
         }
     }
 
-    pub(in crate::http) fn validate(self) -> Result<DomainSettings, Problem> {
+    pub(crate) fn validate(self) -> Result<DomainSettings, Problem> {
         Ok(DomainSettings {
             is_http: self.scheme == ShortDomainScheme::Http,
             port: self.port,
@@ -139,7 +139,7 @@ impl ShortDomainResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_short_domains(
+pub(crate) async fn list_short_domains(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
 ) -> Result<Json<ListShortDomainsResponse>, Problem> {
@@ -176,7 +176,7 @@ pub(in crate::http) async fn list_short_domains(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn put_short_domain(
+pub(crate) async fn put_short_domain(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     host: Result<Path<String>, PathRejection>,
@@ -206,7 +206,7 @@ pub(in crate::http) async fn put_short_domain(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn remove_short_domain(
+pub(crate) async fn remove_short_domain(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     host: Result<Path<String>, PathRejection>,
@@ -234,7 +234,7 @@ pub(in crate::http) async fn remove_short_domain(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn put_logo(
+pub(crate) async fn put_logo(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     host: Result<Path<String>, PathRejection>,
@@ -260,7 +260,7 @@ pub(in crate::http) async fn put_logo(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn remove_logo(
+pub(crate) async fn remove_logo(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     host: Result<Path<String>, PathRejection>,
@@ -270,11 +270,11 @@ pub(in crate::http) async fn remove_logo(
 }
 
 /// Checks an uploaded logo.
-pub(in crate::http) fn parse_logo(image: &[u8]) -> Result<Logo, Problem> {
+pub fn parse_logo(image: &[u8]) -> Result<Logo, Problem> {
     Logo::new(image).map_err(|error| Problem::field(ProblemKind::InvalidField, "logo", error.to_string()))
 }
 
 /// The host in a path. It is empty if it isn't UTF-8, and no domain has that.
-pub(in crate::http) fn in_path(host: Result<Path<String>, PathRejection>) -> String {
+pub fn in_path(host: Result<Path<String>, PathRejection>) -> String {
     host.map(|host| host.0).unwrap_or_default()
 }

@@ -12,7 +12,7 @@ use crate::http::hosts;
 use crate::http::state::IdApi;
 
 /// A file. Browsers can keep it if its address contains the current version.
-pub(in crate::http) async fn file(
+pub(crate) async fn file(
     State(api): State<Arc<IdApi>>,
     name: Result<Path<String>, PathRejection>,
     request: Request,

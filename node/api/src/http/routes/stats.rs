@@ -2,8 +2,8 @@
 
 mod live;
 mod table;
-pub(in crate::http) mod view;
-pub(in crate::http) mod wire;
+pub mod view;
+pub(crate) mod wire;
 
 use std::sync::Arc;
 
@@ -11,7 +11,9 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
+use stint_service::stats::Selection;
 
+pub(crate) use self::live::live;
 use self::table::table;
 use self::view::StatsView;
 use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
@@ -19,9 +21,6 @@ use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Query};
 use crate::http::state::Api;
-use crate::service::stats::Selection;
-
-pub(in crate::http) use self::live::live;
 
 /// Show statistics of many links
 ///
@@ -41,7 +40,7 @@ pub(in crate::http) use self::live::live;
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn show_stats(
+pub(crate) async fn show_stats(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<StatsParams>,
@@ -68,7 +67,7 @@ pub(in crate::http) async fn show_stats(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn missing_codes(
+pub(crate) async fn missing_codes(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<StatsParams>,
@@ -97,7 +96,7 @@ pub(in crate::http) async fn missing_codes(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn watch_stats(
+pub(crate) async fn watch_stats(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<StatsParams>,
@@ -108,7 +107,7 @@ pub(in crate::http) async fn watch_stats(
 }
 
 /// Reads statistics, and returns them in the format that the client wants.
-pub(in crate::http) async fn answer(api: &Api, view: &StatsView, of: &Selection) -> Result<Response, Problem> {
+pub async fn answer(api: &Api, view: &StatsView, of: &Selection) -> Result<Response, Problem> {
     let stats = view.read(api, of).await?;
     Ok(match view.format {
         StatsFormat::Json => Json(stats).into_response(),

@@ -9,19 +9,19 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::NamespaceName;
 use stint_idgen::snowflake::{SEQUENCE_BITS, TIMESTAMP_BITS, WORKER_BITS};
+use stint_model::domain::permit::UseIds;
+use stint_service::workers::Leased;
 use utoipa::ToSchema;
 
-use crate::domain::permit::UseIds;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, parse_optional};
 use crate::http::state::IdApi;
-use crate::service::workers::Leased;
 
 /// A request for a lease.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct NewWorkerLeaseRequest {
+pub(crate) struct NewWorkerLeaseRequest {
     /// The pool from which to lease a worker ID. IDs are unique only within a pool.
     #[schema(default = "snowflake", pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "snowflake")]
     pool: Option<String>,
@@ -33,7 +33,7 @@ pub(in crate::http) struct NewWorkerLeaseRequest {
 /// A request for the renewal of a lease.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct WorkerLeaseRequest {
+pub(crate) struct WorkerLeaseRequest {
     /// How long the lease should last from now, in seconds.
     #[schema(default = 600, minimum = 10, maximum = 3600)]
     duration_s: Option<u64>,
@@ -41,7 +41,7 @@ pub(in crate::http) struct WorkerLeaseRequest {
 
 /// A worker ID, and the timestamps for which it is yours.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct WorkerLeaseResponse {
+pub(crate) struct WorkerLeaseResponse {
     /// The worker ID, 0 to 1023.
     worker: u16,
     /// Its pool.
@@ -95,7 +95,7 @@ impl From<Leased> for WorkerLeaseResponse {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn lease_worker(
+pub(crate) async fn lease_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     JsonBody(request): JsonBody<NewWorkerLeaseRequest>,
@@ -125,7 +125,7 @@ pub(in crate::http) async fn lease_worker(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn renew_worker(
+pub(crate) async fn renew_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     lease: Result<Path<String>, PathRejection>,
@@ -151,7 +151,7 @@ pub(in crate::http) async fn renew_worker(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn release_worker(
+pub(crate) async fn release_worker(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     lease: Result<Path<String>, PathRejection>,

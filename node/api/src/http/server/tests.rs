@@ -5,9 +5,9 @@ use std::net::TcpStream as Client;
 
 use axum::Router;
 use axum::routing::get;
+use stint_process::lifecycle::Tasks;
 
 use super::*;
-use crate::lifecycle::Tasks;
 
 /// Longer than anything here takes on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);

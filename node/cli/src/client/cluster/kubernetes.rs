@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use serde_json::{Value, json};
+use stint_process::config::Secret;
 use tokio::time::{Instant, sleep};
 
 use super::read_status;
-use crate::cli::RecordArgs;
+use crate::args::RecordArgs;
 use crate::client::http::{ApiClient, BRIEF, Call};
 use crate::client::table::printable;
 use crate::client::{Console, GroupAccess};
-use crate::config::Secret;
 
 /// How long to wait for the group. Kubernetes then shows the failure, and runs the command again.
 const FOUNDED_WITHIN: Duration = Duration::from_mins(2);

@@ -5,12 +5,15 @@
 mod tests;
 
 use stint_idgen::allocator::NamespaceTotals;
+use stint_model::ports::coordination::Condition;
 
 use super::view::{Cluster, Member, MemberRole, Namespace};
 use crate::client::table::{Align, Table, printable};
 
 /// A healthy member can lack this many log entries for a moment.
 const HEALTHY_LAG: u64 = 100;
+/// How many paused namespaces are named.
+const NAMED: usize = 5;
 
 pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
     let number = |index: Option<u64>| index.map_or_else(|| "-".to_owned(), |index| index.to_string());
@@ -26,6 +29,8 @@ pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
     lines.push(String::new());
     lines.extend(namespaces(&cluster.namespaces).lines());
     lines.push(String::new());
+    let names = cluster.namespaces.iter().filter(|it| it.paused).map(|it| printable(&it.name));
+    lines.extend(paused(&names.collect::<Vec<_>>()));
     lines.push(verdict(cluster));
     lines
 }
@@ -80,7 +85,11 @@ fn verdict(cluster: &Cluster) -> String {
         problems.extend(trailing_voters(&of_role(MemberRole::Voter).collect::<Vec<_>>(), cluster.node_id));
         let trailing = of_role(MemberRole::Learner).filter(|learner| is_behind(learner));
         problems.extend(trailing.map(|learner| format!("learner {} {}", learner.node_id, condition(learner))));
+    } else {
+        let recovering = cluster.members.iter().filter(|member| member.recovering);
+        problems.extend(recovering.map(|member| format!("node {} {}", member.node_id, condition(member))));
     }
+    problems.extend(wrong_clocks(cluster));
     if voters > 0 && voters.is_multiple_of(2) {
         problems
             .push(format!("use an odd number of voters: {voters} survive no more failures than {} would", voters - 1));
@@ -96,6 +105,34 @@ fn verdict(cluster: &Cluster) -> String {
         }
         (true, _) => format!("healthy: the group survives the loss of {} of its {voters} voters", (voters - 1) / 2),
     }
+}
+
+fn wrong_clocks(cluster: &Cluster) -> Vec<String> {
+    let wrong = cluster.members.iter().filter_map(|member| {
+        let ms = member.clock_offset_ms.filter(|ms| ms.unsigned_abs() > Condition::CLOCK_TOLERANCE_MS)?;
+        let side = if ms > 0 { "ahead of" } else { "behind" };
+        Some(format!("the clock of node {} is {} {side} the others", member.node_id, span(ms.unsigned_abs())))
+    });
+    let ahead = (cluster.time_ahead_ms > Condition::CLOCK_TOLERANCE_MS).then(|| {
+        format!(
+            "the group's time is {} ahead of its clocks, so worker leases begin too late: if the clocks are right, run \
+             `stint cluster reset-time`",
+            span(cluster.time_ahead_ms)
+        )
+    });
+    wrong.chain(ahead).collect()
+}
+
+/// A time such as `7h 59m 48s`.
+pub(super) fn span(ms: u64) -> String {
+    format!("{:#}", jiff::SignedDuration::from_secs((ms.saturating_add(500) / 1_000).cast_signed()))
+}
+
+/// The line about paused namespaces, if there are any.
+pub(super) fn paused(names: &[String]) -> Option<String> {
+    let first = names.chunks(NAMED).next()?.join(", ");
+    let more = if names.len() > NAMED { format!(" and {} more", names.len() - NAMED) } else { String::new() };
+    Some(format!("PAUSED: {first}{more}; see \"Resume a namespace\" in docs/backup.md"))
 }
 
 /// If voters lag behind or are unreachable, says how many more can fail.
@@ -118,5 +155,10 @@ fn is_behind(member: &Member) -> bool {
 }
 
 fn condition(member: &Member) -> String {
-    member.lag.map_or_else(|| "doesn't answer".to_owned(), |lag| format!("is {lag} entries behind"))
+    match member.lag {
+        _ if member.recovering => "may have lost entries, and needs the other members to catch up".to_owned(),
+        _ if member.stuck => "runs but takes no entries (check its disk and its log)".to_owned(),
+        None => "doesn't answer".to_owned(),
+        Some(lag) => format!("is {lag} entries behind"),
+    }
 }

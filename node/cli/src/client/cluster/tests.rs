@@ -5,13 +5,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
+use stint_model::ports::coordination::{Activity, Allocator, AuditStream, ClusterStatus, MemberStatus};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::cli::{Command as CliCommand, Invocation};
+use crate::args::{Command as CliCommand, Invocation};
 use crate::client::Connection;
-use crate::ports::coordination::{Activity, Allocator, AuditStream, ClusterStatus, MemberStatus};
 
 /// A group that records the requested changes. It makes the first one and refuses the second. For later ones, it
 /// doesn't say whether they were made.

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::NamespaceTotals;
-
-use crate::ports::coordination::{ClusterStatus, MemberStatus, NamespaceStatus};
+use stint_model::ports::coordination::{ClusterStatus, Condition, MemberStatus, NamespaceReport, NamespaceStatus};
 
 /// The response of `GET /api/v1/cluster`.
 #[derive(Debug, Deserialize, Serialize)]
@@ -19,6 +18,8 @@ pub(super) struct Cluster {
     pub(super) members: Vec<Member>,
     pub(super) worker_leases: u64,
     pub(super) audit_violations: u64,
+    #[serde(default)]
+    pub(super) time_ahead_ms: u64,
     pub(super) namespaces: Vec<Namespace>,
 }
 
@@ -31,6 +32,11 @@ pub(super) struct Member {
     pub(super) matched_index: Option<u64>,
     /// How many log entries the member lacks. Only the leader knows this.
     pub(super) lag: Option<u64>,
+    pub(super) clock_offset_ms: Option<i64>,
+    #[serde(default)]
+    pub(super) recovering: bool,
+    #[serde(default)]
+    pub(super) stuck: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -46,6 +52,8 @@ pub(super) struct Namespace {
     pub(super) start: u64,
     pub(super) limit: u64,
     pub(super) floor: u64,
+    #[serde(default)]
+    pub(super) paused: bool,
     #[serde(flatten)]
     pub(super) totals: NamespaceTotals,
 }
@@ -57,11 +65,11 @@ impl Cluster {
     }
 }
 
-impl From<ClusterStatus> for Cluster {
-    fn from(status: ClusterStatus) -> Self {
+impl From<(ClusterStatus, Condition)> for Cluster {
+    fn from((status, condition): (ClusterStatus, Condition)) -> Self {
         let last = status.last_log_index;
         Self {
-            members: status.members.into_iter().map(|member| Member::of(member, last)).collect(),
+            members: status.members.into_iter().map(|member| Member::of(member, last, &condition)).collect(),
             id: status.cluster_id,
             node_id: status.node_id,
             leader: status.leader,
@@ -71,27 +79,32 @@ impl From<ClusterStatus> for Cluster {
             voters: status.voters,
             worker_leases: status.worker_leases,
             audit_violations: status.audit_violations,
-            namespaces: status.namespaces.into_iter().map(Namespace::from).collect(),
+            time_ahead_ms: condition.time_ahead_ms,
+            namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }
 }
 
 impl Member {
-    fn of(member: MemberStatus, last_log_index: Option<u64>) -> Self {
+    fn of(member: MemberStatus, last_log_index: Option<u64>, condition: &Condition) -> Self {
         let MemberStatus { node_id, address, incarnation, is_voter, matched_index } = member;
         let role = if is_voter { MemberRole::Voter } else { MemberRole::Learner };
         let lag = last_log_index.zip(matched_index).map(|(last, matched)| last.saturating_sub(matched));
-        Self { node_id, address, incarnation, role, matched_index, lag }
+        let clock_offset_ms = condition.clock_offsets_ms.get(&node_id).copied();
+        let (recovering, stuck) = (condition.recovering.contains(&node_id), condition.stuck.contains(&node_id));
+        Self { node_id, address, incarnation, role, matched_index, lag, clock_offset_ms, recovering, stuck }
     }
 }
 
-impl From<NamespaceStatus> for Namespace {
-    fn from(NamespaceStatus { name, spec, floor, totals, .. }: NamespaceStatus) -> Self {
+impl From<NamespaceReport> for Namespace {
+    fn from(NamespaceReport { status, paused, .. }: NamespaceReport) -> Self {
+        let NamespaceStatus { name, spec, floor, totals, .. } = status;
         Self {
             name: name.to_string(),
             start: spec.start,
             limit: spec.limit,
             floor: spec.id(floor).unwrap_or(spec.limit),
+            paused,
             totals,
         }
     }

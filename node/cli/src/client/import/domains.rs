@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 
 use anyhow::{bail, ensure};
 use serde::{Deserialize, Serialize};
+use stint_import::{Domains, MAX_HOSTS, Refusal, Row};
 
 use crate::client::domains::{Listed, TOO_OLD, is_registered, list, takes_links};
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
-use crate::import::{Domains, MAX_HOSTS, Refusal, Row};
+use crate::client::record::FieldText as _;
 
 /// What an import knows about hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,11 +4,11 @@
 //! gets the place that it had. If the server then knows the key with another request, the row's link exists.
 
 use serde_json::{Map, Value};
+use stint_import::{Field, Layout, Record, Row};
 
 use super::request::{self, RowResult};
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
-use crate::import::{Field, Layout, Record, Row};
 
 pub(super) const WARNING: &str = "warning: an earlier release began this import. The links that it has created have no \
                                   second names, passwords, status or history from the file: check them";

@@ -9,12 +9,12 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
+use stint_import::Format;
 
 use self::source::Source;
 use super::{EXIT_INTERRUPTED, interrupted, run_on_input};
-use crate::cli::{ImportArgs, StdioPath};
+use crate::args::{ImportArgs, StdioPath};
 use crate::client::{Connection, Console};
-use crate::import::Format;
 
 /// Imports the links of the server at `address`.
 pub(super) async fn run(

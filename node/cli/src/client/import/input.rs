@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use crate::cli::StdioPath;
+use crate::args::StdioPath;
 
 /// The number of bytes at the beginning that identify an input.
 const HEAD: usize = 64 << 10;

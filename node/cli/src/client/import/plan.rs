@@ -3,18 +3,18 @@
 use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
+use stint_import::{
+    Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, Summary, preview,
+};
 
 use super::domains::Hosts;
 use super::input::{Input, on_thread};
 use super::request;
 use super::state::State;
-use crate::cli::{ImportArgs, ReadingArgs};
+use crate::args::{ImportArgs, ReadingArgs};
 use crate::client::Console;
 use crate::client::http::ApiClient;
 use crate::client::table::printable;
-use crate::import::{
-    Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, Summary, preview,
-};
 
 /// How to read an input, and what would become of it.
 pub(super) struct Plan {
@@ -114,8 +114,12 @@ impl Plan {
     }
 }
 
-/// Refuses `--keep-codes` for an input that has no codes.
+/// Refuses `--keep-codes` for an input that has no codes, and `--keep-teams` for one that has no teams.
 pub(super) fn check_keep_codes(args: &ImportArgs, layout: &Layout) -> anyhow::Result<()> {
+    ensure!(
+        !args.keep_teams || matches!(layout.format, Format::Ndjson | Format::Json) && layout.columns.is_empty(),
+        "--keep-teams only works with a file from `stint links export`: remove it, or import with a key of the team"
+    );
     let has_codes = match layout.format {
         Format::Text => false,
         Format::Csv | Format::Xlsx => {
@@ -164,6 +168,7 @@ fn options(args: &ImportArgs, domains: Domains) -> Options {
     Options {
         format: args.format,
         keep_codes: args.keep_codes,
+        keep_teams: args.keep_teams,
         may_restore: true,
         dates: *dates,
         time_zone: time_zone.clone(),

@@ -2,10 +2,10 @@
 
 use serde::Deserialize;
 use serde_json::json;
+use stint_import::{Outcome, Record, Row};
 
 use crate::client::error::{ApiProblem, ClientError};
 use crate::client::http::{Answer, ApiClient, Call};
-use crate::import::{Outcome, Record, Row};
 
 /// The result of a row.
 #[derive(Debug, Clone, Deserialize)]

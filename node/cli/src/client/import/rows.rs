@@ -2,9 +2,8 @@
 
 use std::io;
 
+use stint_import::{Layout, ReadError, Reader, Row};
 use tokio::sync::{mpsc, oneshot};
-
-use crate::import::{Layout, ReadError, Reader, Row};
 
 /// No further row is added to a request with so many bytes. By default, nginx accepts 1 MiB.
 const MAX_REQUEST: usize = 512 << 10;
@@ -54,8 +53,9 @@ impl Rows {
 
 #[cfg(test)]
 mod tests {
+    use stint_import::Options;
+
     use super::*;
-    use crate::import::Options;
 
     fn five_rows() -> Reader {
         Reader::open(io::Cursor::new("http://a/\n".repeat(5)), &Options::default()).unwrap()

@@ -6,12 +6,12 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
+use stint_import::Summary;
 
 use super::domains::Hosts;
 use super::input::Identity;
-use crate::cli::ImportArgs;
+use crate::args::ImportArgs;
 use crate::client::atomic_file::AtomicFile;
-use crate::import::Summary;
 
 /// How long a server remembers an idempotency key.
 const KEY_LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
@@ -26,6 +26,8 @@ pub(super) struct State {
     input: Identity,
     format: String,
     keep_codes: bool,
+    #[serde(default)]
+    keep_teams: bool,
     /// The flags that say how to read the input. `None` if a release without them began the import.
     #[serde(default)]
     reading: Option<String>,
@@ -57,6 +59,7 @@ impl State {
             input,
             format: format.to_owned(),
             keep_codes: args.keep_codes,
+            keep_teams: args.keep_teams,
             reading: Some(args.reading.to_string()),
             domain: args.domain.clone(),
             hosts: Hosts::default(),
@@ -124,6 +127,7 @@ impl State {
             ),
             (self.place == asked.place, format!("into {}", self.place), "continue it there"),
             (self.keep_codes == asked.keep_codes, with(self.keep_codes, "--keep-codes"), same_flags),
+            (self.keep_teams == asked.keep_teams, with(self.keep_teams, "--keep-teams"), same_flags),
             (self.domain == asked.domain, "with another --domain".to_owned(), same_flags),
             (self.format == asked.format, "with another --format".to_owned(), same_flags),
             (

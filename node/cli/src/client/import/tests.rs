@@ -3,10 +3,11 @@
 use std::io;
 use std::time::Duration;
 
+use stint_import::Options;
+
 use super::input::Identity;
 use super::*;
-use crate::cli::{Command, Invocation, LinksCommand};
-use crate::import::Options;
+use crate::args::{Command, Invocation, LinksCommand};
 
 fn import(state_path: Option<&str>) -> Import {
     let invocation = Invocation::parse("stint links import x --jobs 3".split(' ')).unwrap();

@@ -29,9 +29,6 @@ pub enum LogoError {
 
 impl Logo {
     /// Checks an image.
-    ///
-    /// # Errors
-    /// [`LogoError`].
     pub fn new(image: &[u8]) -> Result<Self, LogoError> {
         if image.len() > MAX_LOGO_BYTES {
             return Err(LogoError::TooLarge);

@@ -152,7 +152,7 @@ impl Calendar {
     }
 
     /// The interval that has the noon of this date, in the calendar's time zone.
-    pub fn position_of_date(&self, day: Day) -> Option<usize> {
+    pub(crate) fn position_of_date(&self, day: Day) -> Option<usize> {
         let noon = EPOCH.checked_add(Span::new().days(day.0)).ok()?.at(12, 0, 0, 0);
         self.position(quarter(&noon.to_zoned(self.end().time_zone().clone()).ok()?)?)
     }

@@ -93,7 +93,7 @@ impl Tally {
     }
 
     /// About how many different people clicked.
-    pub fn visitor_count(&self) -> u64 {
+    pub(crate) fn visitor_count(&self) -> u64 {
         self.visitors.count().min(self.people)
     }
 

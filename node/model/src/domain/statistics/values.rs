@@ -11,9 +11,9 @@ use crate::domain::label::caseless;
 /// The longest value, in bytes.
 const MAX_LENGTH: usize = 64;
 /// About how many bytes the values of one period may take in the database, which writes them again after each click.
-pub const MAX_STORED: usize = 4 << 10;
+pub(crate) const MAX_STORED: usize = 4 << 10;
 /// The same for a report, which adds up many periods and isn't stored.
-pub const MAX_REPORTED: usize = 32 << 10;
+pub(crate) const MAX_REPORTED: usize = 32 << 10;
 
 /// What a value describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -64,9 +64,6 @@ impl Editor {
     }
 
     /// The next version of the link, and its records. A link that is gone for good has none.
-    ///
-    /// # Errors
-    /// [`EditRefusal`].
     pub fn make(&self, edit: &Edit, before: &Link, records: Records) -> Result<(Link, Option<Records>), EditRefusal> {
         if before.owner != self.owner {
             return Err(EditRefusal::OtherOwner);

@@ -234,7 +234,7 @@ fn settings(manifest: &str) -> Vec<(&str, &str)> {
 fn the_settings_for_nodes_on_kubernetes_are_complete() {
     let nothing: [&str; 0] = [];
     let [ids_only, shortener] = ["ids-only", "shortener"]
-        .map(|name| std::fs::read_to_string(format!("../compose/kubernetes/{name}.yaml")).unwrap());
+        .map(|name| std::fs::read_to_string(format!("../../compose/kubernetes/{name}.yaml")).unwrap());
     let mut ids_only = settings(&ids_only);
     ids_only.extend([SECRET, ("STINT_ADMIN_KEY", "sixteen-letters!")]);
     assert_eq!(serve(&ids_only).0, nothing);

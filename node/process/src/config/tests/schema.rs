@@ -6,7 +6,7 @@ use super::super::environment::{ALIASES, variable_of};
 use super::super::layers::{DEFAULTS, Schema};
 use super::Case;
 
-static DOCS: LazyLock<String> = LazyLock::new(|| std::fs::read_to_string("../docs/configuration.md").unwrap());
+static DOCS: LazyLock<String> = LazyLock::new(|| std::fs::read_to_string("../../docs/configuration.md").unwrap());
 
 #[test]
 fn the_defaults_are_a_valid_configuration_that_changes_nothing() {

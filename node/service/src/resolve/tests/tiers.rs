@@ -1,9 +1,10 @@
 //! Tests of finding links with several nodes: with a shared cache, lagging replicas, and a primary that fails.
 
+use stint_model::ports::shared_cache::SharedCache;
+
 use super::*;
-use crate::ports::shared_cache::SharedCache;
-use crate::service::changes::FeedProgress;
-use crate::service::edits::make_edits;
+use crate::changes::FeedProgress;
+use crate::edits::make_edits;
 
 const AT: FeedPosition = FeedPosition { timeline: 1, seq: 9 };
 
@@ -216,7 +217,7 @@ async fn an_edit_is_recorded_shared_and_announced() {
         (by.clone(), link(1).key, Edit::Delete { reclaim_until: None }),
         (by, Key::new(-9).unwrap(), Edit::Delete { reclaim_until: None }),
     ];
-    let outcomes = make_edits(&*node.case.store, &tiers, edits).await.unwrap();
+    let outcomes = make_edits(&*node.case.store, &tiers, edits).await;
     assert!(outcomes[0].as_ref().unwrap().is_ok() && outcomes[1].as_ref().unwrap().is_err());
     assert_eq!(*node.shared.noted.lock(), [(link(1).key, 2)]);
     assert_eq!(*node.shared.put.lock(), [(2, AT)]);

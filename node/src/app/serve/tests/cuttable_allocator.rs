@@ -11,15 +11,14 @@ use hyper::body::Bytes;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
+use stint_allocator::group::{Group, GroupOptions};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply};
-use tempfile::TempDir;
-
-use crate::ports::clock::SystemClock;
-use crate::ports::coordination::{
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, CoordinationError, MemberChange, MemberError,
 };
-use crate::ports::entropy::OsEntropy;
-use stint_allocator::group::{Group, GroupOptions};
+use stint_model::ports::entropy::OsEntropy;
+use tempfile::TempDir;
 
 /// A group with one allocator, as a node on another machine sees it.
 #[derive(Debug)]

@@ -2,14 +2,14 @@
 
 use async_trait::async_trait;
 use sqlx::{FromRow, PgConnection};
+use stint_model::domain::statistics::period::{Day, Window};
+use stint_model::ports::click_store::HistoryQuery;
 
-use crate::domain::statistics::period::{Day, Window};
-use crate::ports::click_store::HistoryQuery;
-use crate::storage::click_sums::numbers;
-use crate::storage::portable::{Value, bind};
-use crate::storage::postgres::row::decode_error;
-use crate::storage::postgres::streams::next_row;
-use crate::storage::summed::{ClickStatements, Rows};
+use crate::click_sums::numbers;
+use crate::portable::{Value, bind};
+use crate::postgres::row::decode_error;
+use crate::postgres::streams::next_row;
+use crate::summed::{ClickStatements, Rows};
 
 /// The rows of a [`HistoryQuery`].
 ///

@@ -2,13 +2,11 @@
 
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::subject::Subject;
 
-use crate::domain::statistics::period::Day;
-use crate::domain::statistics::subject::Subject;
-use crate::storage::click_leaders::Contenders;
-use crate::storage::click_sums::{
-    ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored,
-};
+use crate::click_leaders::Contenders;
+use crate::click_sums::{ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored};
 
 /// The statements for a table of tallies.
 struct TallyTable {

@@ -4,24 +4,25 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use sqlx::{Connection as _, PgConnection};
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::period::Period;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::ports::click_store::{Count, HistoryRow};
+use stint_model::ports::link_search::{ClickPosition, LinkSearch as _};
+use stint_model::ports::link_store::LinkStore as _;
+use stint_process::lifecycle::Tasks;
+use stint_testbed::postgres::fresh_database;
 
 use super::*;
-use crate::domain::access::OwnerId;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::statistics::period::Period;
-use crate::domain::statistics::tally::Tally;
-use crate::lifecycle::Tasks;
-use crate::ports::click_store::{Count, HistoryRow};
-use crate::ports::link_search::{ClickPosition, LinkSearch as _};
-use crate::ports::link_store::LinkStore as _;
-use crate::storage::conformance::DELETE;
-use crate::storage::conformance::clicks_conform;
-use crate::storage::postgres::PgStore;
-use crate::storage::postgres::tests::{KILL_OTHERS, key, plain};
-use crate::storage::summed::ClickStatements as _;
-use crate::storage::test_postgres::fresh_database;
+use crate::conformance::DELETE;
+use crate::conformance::Store as _;
+use crate::conformance::clicks_conform;
+use crate::postgres::PgStore;
+use crate::postgres::tests::{KILL_OTHERS, key, plain};
+use crate::summed::ClickStatements as _;
 
-clicks_conform!(crate::storage::postgres::clicks::tests::fresh);
+clicks_conform!(crate::postgres::clicks::tests::fresh);
 
 async fn fresh() -> (PgClickStore, ()) {
     (PgClickStore::new(connected(&migrated().await)), ())
@@ -30,7 +31,7 @@ async fn fresh() -> (PgClickStore, ()) {
 /// The URL of a new database with the schema.
 async fn migrated() -> String {
     let url = tokio::task::spawn_blocking(fresh_database).await.unwrap();
-    crate::storage::postgres::migrate(&url).await.unwrap();
+    crate::postgres::migrate(&url).await.unwrap();
     url
 }
 

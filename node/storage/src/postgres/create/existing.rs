@@ -1,14 +1,14 @@
 //! Reads everything that a batch of new links may conflict with.
 
 use sqlx::PgConnection;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::{NewLink, StoreError};
 
 use super::Earlier;
-use crate::domain::access::OwnerId;
-use crate::domain::alias::Alias;
-use crate::domain::link::Link;
-use crate::ports::link_store::{NewLink, StoreError};
-use crate::storage::new_links::{Existing, earlier_request, keys_to_find, names_to_find, reusable_hash};
-use crate::storage::postgres::row::{LinkRow, Statement, decode_error, owner_id, select_links};
+use crate::new_links::{Existing, earlier_request, keys_to_find, names_to_find, reusable_hash};
+use crate::postgres::row::{LinkRow, Statement, decode_error, owner_id, select_links};
 
 /// Finds links by their target (`$1`), alias (`$2`), idempotency key (`$3`, `$4`) and key (`$5`).
 ///

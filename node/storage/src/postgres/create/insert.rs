@@ -4,9 +4,9 @@ use sqlx::postgres::PgArguments;
 use sqlx::query::Query;
 use sqlx::{PgConnection, Postgres};
 
-use crate::storage::link_row::{self, Cell, Cells};
-use crate::storage::new_links::{Inserts, starting_clicks};
-use crate::storage::postgres::row::{self, Statement, owner_id};
+use crate::link_row::{self, Cell, Cells};
+use crate::new_links::{Inserts, starting_clicks};
+use crate::postgres::row::{self, Statement, owner_id};
 
 /// The number of the parameter for the first of [`link_row::columns`].
 const FIRST_COLUMN: usize = 15;

@@ -2,11 +2,11 @@
 //! their targets can conflict, and the statement looks these up itself.
 
 use sqlx::PgConnection;
+use stint_model::ports::link_store::{CreateOutcome, NewLink};
 
 use super::insert::{arrays_and_values, bind_columns};
-use crate::ports::link_store::{CreateOutcome, NewLink};
-use crate::storage::new_links::{Existing, names_to_find, starting_clicks};
-use crate::storage::postgres::row::{Statement, owner_id};
+use crate::new_links::{Existing, names_to_find, starting_clicks};
+use crate::postgres::row::{Statement, owner_id};
 
 /// Inserts nothing if one of the targets is known. That is no error, so Postgres doesn't log it. The order of tables
 /// and rows is that of the general statement, which prevents deadlocks between the two.

@@ -1,14 +1,17 @@
-//! Lets a large import skip the read before each insert, which takes a quarter of the database's time.
+//! Decides whether a batch skips the read before its insert, which takes a quarter of the database's time.
 //!
-//! That is safe if the batch inserts everything that the read would look up, because a unique index then refuses each
-//! conflict. A refused insert is wasted, and Postgres logs it. So this begins only after many links without a conflict.
+//! Plain links skip it, unless the last read found something. For others, that is safe if the batch inserts everything
+//! that the read would look up, because a unique index then refuses each conflict. A refused insert is wasted, and
+//! Postgres logs it. So this begins only after many links without a conflict, as in a large import.
 
 use std::collections::HashSet;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::ports::link_store::{CreateOutcome, NewLink};
-use crate::storage::new_links::{Existing, Inserts, keys_to_find, names_to_find};
+use stint_model::ports::link_store::{CreateOutcome, NewLink};
+
+use super::plain::is_plain;
+use crate::new_links::{Existing, Inserts, keys_to_find, names_to_find};
 
 /// Smaller batches always read first.
 const LARGE_BATCH: usize = 128;
@@ -16,8 +19,24 @@ const LARGE_BATCH: usize = 128;
 pub(super) const LONG_STREAK: usize = 4096;
 
 /// How many links in a row were read without finding anything.
-#[derive(Debug, Default)]
-pub(in crate::storage::postgres) struct Streak(AtomicUsize);
+#[derive(Debug)]
+pub(in crate::postgres) struct Streak(AtomicUsize);
+
+/// How a batch is created.
+pub(super) enum Plan<'a> {
+    ReadFirst,
+    /// The insert does nothing if a target is known.
+    Plain,
+    /// The insert fails if anything is known.
+    AssumeNew(Vec<CreateOutcome>, Inserts<'a>),
+}
+
+impl Default for Streak {
+    /// Nothing was found yet.
+    fn default() -> Self {
+        Self(1.into())
+    }
+}
 
 impl Streak {
     /// Takes note of what the read for a batch has found.
@@ -29,16 +48,20 @@ impl Streak {
         }
     }
 
-    /// The decision for a batch that can be inserted without a read.
-    pub(super) fn assume_new<'a>(&self, batch: &'a [NewLink]) -> Option<(Vec<CreateOutcome>, Inserts<'a>)> {
-        if batch.len() < LARGE_BATCH || self.0.load(Relaxed) < LONG_STREAK {
-            return None;
+    /// The plan for the first attempt.
+    pub(super) fn plan<'a>(&self, batch: &'a [NewLink]) -> Plan<'a> {
+        let length = self.0.load(Relaxed);
+        if length > 0 && batch.iter().all(is_plain) {
+            return Plan::Plain;
+        }
+        if batch.len() < LARGE_BATCH || length < LONG_STREAK {
+            return Plan::ReadFirst;
         }
         let (outcomes, inserts) = Existing::default().decide(batch);
         let names: HashSet<&str> = inserts.aliases.iter().map(|(name, _)| name.as_str()).collect();
         let has_names = batch.iter().flat_map(names_to_find).all(|name| names.contains(name.as_str()));
         // A link that isn't created, or that depends on another one's key, looks up more keys than it inserts.
         let has_keys = batch.iter().flat_map(keys_to_find).count() == inserts.links.len();
-        (has_names && has_keys).then_some((outcomes, inserts))
+        if has_names && has_keys { Plan::AssumeNew(outcomes, inserts) } else { Plan::ReadFirst }
     }
 }

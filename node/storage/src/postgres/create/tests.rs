@@ -5,13 +5,15 @@ mod in_doubt;
 use std::collections::HashMap;
 
 use futures_util::future::join_all;
+use stint_model::domain::access::OwnerId;
+use stint_model::ports::link_store::{Idempotency, LinkStore as _, Parent};
 
 use super::*;
-use crate::domain::access::OwnerId;
-use crate::ports::link_store::{Idempotency, LinkStore as _, Parent};
-use crate::storage::conformance::DELETE;
-use crate::storage::new_links::Existing;
-use crate::storage::postgres::tests::{
+use crate::conformance::Content as _;
+use crate::conformance::DELETE;
+use crate::conformance::Store as _;
+use crate::new_links::Existing;
+use crate::postgres::tests::{
     KILL_OTHERS, database, executed, fresh, key, logging_database, named, number, open, open_single, plain, run,
     until_one_waits,
 };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{Intake, copied_names, literal};
-use crate::storage::postgres::schema::lacking;
-use crate::storage::transfer::{COPIED, Rows, TransferError};
+use crate::postgres::schema::lacking;
+use crate::transfer::{COPIED, Rows, TransferError};
 
 /// Nodes write `lanes` when they start, and then read `changes` twice a second. So if nobody waits for these tables
 /// during these looks, no node is running.
@@ -18,7 +18,7 @@ const WAITING: &str = "
 
 impl Intake {
     /// Refuses a database with data. It may have an older schema, or none.
-    pub(crate) async fn check_unused(&mut self) -> Result<(), TransferError> {
+    pub async fn check_unused(&mut self) -> Result<(), TransferError> {
         if self.record().await?.claimed_by.is_some() {
             return Err(self.refusal("is the target of another move: use a new, empty database"));
         }
@@ -31,7 +31,7 @@ impl Intake {
     }
 
     /// The identities of the allocators with which nodes have used the database.
-    pub(crate) async fn allocators(&mut self) -> Result<Vec<String>, TransferError> {
+    pub async fn allocators(&mut self) -> Result<Vec<String>, TransferError> {
         if !self.has_table("lanes").await? {
             return Ok(Vec::new());
         }
@@ -40,7 +40,7 @@ impl Intake {
     }
 
     /// Refuses a database that can't store all text, and a role that can't write everything.
-    pub(crate) async fn check_writable(&mut self) -> Result<(), TransferError> {
+    pub async fn check_writable(&mut self) -> Result<(), TransferError> {
         let encoding = self.value("SELECT current_setting('server_encoding')").await?.unwrap_or_default();
         if !matches!(encoding.as_str(), "UTF8" | "SQL_ASCII") {
             return Err(self.refusal(format!("has the encoding {encoding}: create it with ENCODING 'UTF8'")));

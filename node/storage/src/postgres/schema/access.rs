@@ -5,7 +5,7 @@
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection, Row as _};
 
-use crate::storage::migrations;
+use crate::migrations;
 
 /// The roles under which PostgREST answers anybody on Supabase and Neon. Row-level security without a policy stops them.
 const EXPOSED: &str = "
@@ -29,7 +29,7 @@ const ELSEWHERE: &str = "
     GROUP BY relnamespace HAVING count(*) = 3 ORDER BY 1 LIMIT 1";
 
 /// A warning with the cure, if strangers can read or change the tables through a service's data API.
-pub(in crate::storage::postgres) async fn exposure(connection: &mut PgConnection) -> Option<String> {
+pub(in crate::postgres) async fn exposure(connection: &mut PgConnection) -> Option<String> {
     let warning = |(roles, tables): (Option<String>, Option<String>)| {
         let (roles, tables) = roles.zip(tables)?;
         Some(format!(
@@ -41,7 +41,7 @@ pub(in crate::storage::postgres) async fn exposure(connection: &mut PgConnection
 }
 
 /// A warning with the cure, if the connection's role lacks a privilege that nodes need.
-pub(in crate::storage::postgres) async fn lacking(connection: &mut PgConnection) -> Option<String> {
+pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Option<String> {
     let warning = |(privileges, tables, role): (Option<String>, Option<String>, String)| {
         let (privileges, tables) = privileges.zip(tables)?;
         Some(format!(
@@ -65,9 +65,7 @@ async fn check<R: for<'r> FromRow<'r, PgRow>>(
 }
 
 /// A schema with Stint's tables, if the connection sees none.
-pub(in crate::storage::postgres) async fn tables_elsewhere(
-    connection: &mut PgConnection,
-) -> sqlx::Result<Option<String>> {
+pub(in crate::postgres) async fn tables_elsewhere(connection: &mut PgConnection) -> sqlx::Result<Option<String>> {
     connection.fetch_all(sqlx::raw_sql(ELSEWHERE)).await?.first().map(|row| row.try_get(0)).transpose()
 }
 

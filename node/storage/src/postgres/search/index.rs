@@ -4,12 +4,12 @@
 //! in one transaction, so a link is always in the queue or in the index.
 
 use sqlx::PgConnection;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_search::{IndexBatch, Indexed, TextOf};
 
-use crate::domain::link::Link;
-use crate::ports::link_search::{IndexBatch, Indexed, TextOf};
-use crate::storage::letters::to_letters;
-use crate::storage::postgres::row::{self, LinkRow, Statement, owner_id, select_links};
-use crate::storage::postgres::streams::next_row;
+use crate::letters::to_letters;
+use crate::postgres::row::{self, LinkRow, Statement, owner_id, select_links};
+use crate::postgres::streams::next_row;
 
 /// The first of these entries of the queue, up to 1,024 links.
 macro_rules! first_entries {

@@ -3,12 +3,12 @@
 
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
+use stint_model::ports::link_search::{Clues, EachLink};
 
 use super::index::WAITING;
-use crate::ports::link_search::{Clues, EachLink};
-use crate::storage::link_row::{self, Cell};
-use crate::storage::postgres::row::{self, Statement, select_links};
-use crate::storage::postgres::streams::next_row;
+use crate::link_row::{self, Cell};
+use crate::postgres::row::{self, Statement, select_links};
+use crate::postgres::streams::next_row;
 
 /// The links in some ranges of keys that have the keys `$4`, or whose columns contain `$5` or `$6`. Escapes, Punycode
 /// and letters outside ASCII are searched in another form than they are stored in, so links with them are sent too.

@@ -7,7 +7,7 @@ use url::Url;
 use super::parameters::{Parameters, Tls};
 use super::probe_error::{ProbeError, URL_REMEDY};
 use super::search_path::SearchPath;
-use crate::storage::postgres::schema::database_name;
+use crate::postgres::schema::database_name;
 
 /// Where a URL leads, and how to connect.
 pub(super) struct Address {

@@ -3,9 +3,12 @@
 
 use std::sync::atomic::Ordering;
 
+use sqlx::PgPool;
+use stint_model::domain::deployment::DeploymentId;
+
 use super::status::NoPrimary;
-use super::{MOVING, Servers};
-use crate::storage::postgres::schema::{SchemaError, check_schema};
+use super::{MOVING, Servers, deployment_id};
+use crate::postgres::schema::{SchemaError, check_schema};
 
 /// Why the database can't be used, or can't be used yet.
 #[derive(Debug, thiserror::Error)]
@@ -17,7 +20,7 @@ pub enum CheckError {
     #[error(transparent)]
     Schema(#[from] SchemaError),
     /// A statement failed.
-    #[error("the code key's fingerprint can't be read from the database")]
+    #[error("the table `settings` can't be read")]
     Read(#[source] sqlx::Error),
     /// The database has only a part of its data so far.
     #[error("`stint move` has not finished: wait for it, or run it again")]
@@ -42,17 +45,23 @@ impl CheckError {
 impl Servers {
     /// Checks the schema on the primary or, if there is none, on a replica. Returns the fingerprint of the code key
     /// that the database was first used with, or `None` if it was never used.
-    ///
-    /// # Errors
-    /// [`CheckError`]
     pub async fn check(&self) -> Result<Option<String>, CheckError> {
-        let primary = self.tracker.primary().map(|primary| primary.pool.clone());
-        let pool = primary.or_else(|| self.tracker.rotation().first().cloned());
-        let pool = pool.ok_or_else(|| CheckError::NoServer(self.no_primary()))?;
+        let pool = self.any_pool()?;
         check_schema(&pool).await?;
         let stored = sqlx::query_scalar("SELECT value FROM settings WHERE name = 'code_key'");
         let stored: Option<String> = stored.fetch_optional(&pool).await.map_err(CheckError::Read)?;
         if stored.as_deref() == Some(MOVING) { Err(CheckError::Moving) } else { Ok(stored) }
+    }
+
+    /// The deployment's ID, from the primary or a replica. `None` until a node has used the primary.
+    pub async fn deployment_id(&self) -> Result<Option<DeploymentId>, CheckError> {
+        deployment_id::read(&self.any_pool()?).await.map_err(CheckError::Read)
+    }
+
+    fn any_pool(&self) -> Result<PgPool, CheckError> {
+        let primary = self.tracker.primary().map(|primary| primary.pool.clone());
+        let pool = primary.or_else(|| self.tracker.rotation().first().cloned());
+        pool.ok_or_else(|| CheckError::NoServer(self.no_primary()))
     }
 
     /// Allows reads and writes from now on.

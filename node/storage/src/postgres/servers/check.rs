@@ -5,7 +5,7 @@ use std::time::Duration;
 use sqlx::{Executor, PgConnection, Row};
 use tokio::time::Instant;
 
-use crate::storage::postgres::connection::code;
+use crate::postgres::connection::code;
 
 /// Reads everything about a server, with functions that any role may call. It uses the flushed position of the log,
 /// because the written one can go back in a crash. The name of a WAL file begins with the timeline, which only a
@@ -56,7 +56,7 @@ pub(super) struct Check {
 
 /// What the commits of a server wait for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::storage::postgres) enum Commits {
+pub(in crate::postgres) enum Commits {
     /// Only its own disk.
     #[default]
     Local,

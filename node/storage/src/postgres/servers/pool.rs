@@ -14,7 +14,7 @@ use sqlx::postgres::{PgConnectOptions, PgPool};
 use tokio::time::{Instant, timeout};
 
 use super::check::{Lineage, check_primary};
-use crate::storage::postgres::connection::{ANSWERED_WITHIN, no_answer, pool_options, set_up};
+use crate::postgres::connection::{ANSWERED_WITHIN, no_answer, pool_options, set_up};
 
 /// A connection that was idle for longer is tested before it is used, because firewalls and restarts close idle
 /// connections.

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::{Connection, PgConnection};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::timeline::TimelineRegister;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -16,9 +18,7 @@ use super::check::{Commits, Lineage, Role, StuckCommits, check_primary};
 use super::record::{self, Record};
 use super::succession::{Adopts, Claim, Origin, Outdated, Recorded, Succession, Used};
 use super::tracker::{Candidate, Tracker};
-use crate::ports::error_chain::Chain;
-use crate::ports::timeline::TimelineRegister;
-use crate::storage::postgres::refusal::is_permanent;
+use crate::postgres::refusal::is_permanent;
 
 /// How long the register may take to answer. This is longer than its clients try.
 const REGISTER_DEADLINE: Duration = Duration::from_secs(8);
@@ -262,6 +262,7 @@ impl Chooser<'_> {
         };
         let timeline = offset.saturating_add(lineage.timeline);
         let began = record::write(&mut transaction, &found.recorded, timeline, offset).await?;
+        super::deployment_id::assign(&mut transaction, matches!(succession, Succession::Adopted(_))).await?;
         transaction.commit().await?;
         match succession {
             Succession::Continues => {}

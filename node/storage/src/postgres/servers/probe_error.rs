@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 
-use crate::ports::error_chain::Chain;
+use stint_model::ports::error_chain::Chain;
 
 /// Why a server can't be used as it is.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

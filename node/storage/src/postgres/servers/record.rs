@@ -6,11 +6,11 @@ use super::restores;
 use super::succession::Recorded;
 
 /// How far the marks of the lanes jump for each promotion: more than any replica may have missed.
-pub(in crate::storage::postgres) const JUMP: i64 = 1 << 28;
+pub(in crate::postgres) const JUMP: i64 = 1 << 28;
 
 /// What stands in place of the code key's fingerprint while `stint move` fills the database. Older releases may print
 /// it as the fingerprint.
-pub(in crate::storage::postgres) const MOVING: &str = "none yet (`stint move` has not finished)";
+pub(in crate::postgres) const MOVING: &str = "none yet (`stint move` has not finished)";
 
 /// Makes nodes record timelines one after the other. The number is arbitrary. Without the time limit, a transaction
 /// would stay on the server after its node has given up.

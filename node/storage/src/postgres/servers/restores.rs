@@ -7,8 +7,7 @@
 
 use sqlx::PgConnection;
 use stint_idgen::allocator::forgotten_links;
-
-use crate::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 
 /// The row of `settings` that records where the marks were kept last.
 pub(super) const SETTING: &str = "marks_kept_in";

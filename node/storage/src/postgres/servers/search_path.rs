@@ -4,7 +4,7 @@
 use sqlx::{Executor as _, PgConnection, Row as _};
 
 use super::probe_error::ProbeError;
-use crate::storage::postgres::schema::tables_elsewhere;
+use crate::postgres::schema::tables_elsewhere;
 
 const CURRENT: &str = "SELECT current_setting('search_path'), current_schema()::text";
 

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::probe::{self, CONNECT_DEADLINE, Probe};
 use super::probe_error::ProbeError;
 use super::server::Server;
-use crate::storage::postgres::schema::{exposure, lacking};
+use crate::postgres::schema::{exposure, lacking};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
                              with max_prepared_statements above 0, or the server's own port";

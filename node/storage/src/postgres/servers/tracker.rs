@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
+use stint_process::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
@@ -18,7 +19,6 @@ use super::probe_error::ProbeError;
 use super::replicas::{Behind, History, Measure};
 use super::server::Server;
 use super::succession::era;
-use crate::metrics::DatabaseMetrics;
 
 /// A primary that is only too slow is given up after this many slow checks in a row.
 const MAX_SLOW_CHECKS: u32 = 2;

@@ -21,19 +21,19 @@ const OTHERS_WITHIN: Duration = Duration::from_secs(2);
 const ROLE: &str = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
 
 /// A connection to the primary.
-pub(in crate::storage::postgres) struct Writable {
-    pub(in crate::storage::postgres) connection: PgConnection,
+pub(in crate::postgres) struct Writable {
+    pub(in crate::postgres) connection: PgConnection,
     /// `host:port/name`.
-    pub(in crate::storage::postgres) database: String,
+    pub(in crate::postgres) database: String,
     /// What the operator should know, one line each.
-    pub(in crate::storage::postgres) warnings: Vec<String>,
+    pub(in crate::postgres) warnings: Vec<String>,
 }
 
 /// Connects to the first of these servers that accepts writes.
 ///
 /// # Errors
 /// The error of each server, because any of them may be meant as the primary. Replicas come last.
-pub(in crate::storage::postgres) async fn connect_writable(urls: &[&str]) -> Result<Writable, Vec<ProbeError>> {
+pub(in crate::postgres) async fn connect_writable(urls: &[&str]) -> Result<Writable, Vec<ProbeError>> {
     let servers = (1..).zip(urls).map(|(number, url)| Server::parse(url, true, number));
     let servers = servers.collect::<Result<Vec<_>, _>>().map_err(|error| vec![error])?;
     let (mut found, mut errors, mut replicas) = (None::<Writable>, Vec::new(), Vec::new());

@@ -1,12 +1,14 @@
 //! The change record, and reads from the primary.
 
 use futures_util::future::join_all;
+use stint_model::domain::alias::Alias;
+use stint_model::ports::change_feed::{Change, ChangeFeed as _};
+use stint_model::ports::link_store::{Edit, LinkChange, LinkStore as _, VisitOutcome};
 
 use super::*;
-use crate::domain::alias::Alias;
-use crate::ports::change_feed::{Change, ChangeFeed as _};
-use crate::ports::link_store::{Edit, LinkChange, LinkStore as _, VisitOutcome};
-use crate::storage::conformance::DELETE;
+use crate::conformance::Content as _;
+use crate::conformance::DELETE;
+use crate::conformance::Store as _;
 
 fn change(seq: i64, of: i64, version: i64) -> Change {
     Change { seq, key: key(of), version }

@@ -1,10 +1,10 @@
 //! Blocks of IDs from the database never overlap or start below the mark, and jump far ahead after a promotion.
 
 use stint_idgen::{IdRange, Lane};
+use stint_model::ports::block_store::BlockStore as _;
+use stint_model::ports::link_store::FenceStore as _;
 
 use super::*;
-use crate::ports::block_store::BlockStore as _;
-use crate::ports::link_store::FenceStore as _;
 
 fn block(start: u64, end: u64) -> IdRange {
     IdRange::new(start, end).unwrap()

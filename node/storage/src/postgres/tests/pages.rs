@@ -1,13 +1,14 @@
 //! The cost of reading one page of a list doesn't depend on how many links there are, or who owns them.
 
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::search_text::search_terms;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::ports::link_search::LinkSearch as _;
+use stint_model::ports::link_store::{LinkStore as _, ListQuery};
+
 use super::{database, number, open_single, run};
-use crate::domain::access::OwnerId;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::search_text::search_terms;
-use crate::domain::short_domain::DomainId;
-use crate::ports::link_search::LinkSearch as _;
-use crate::ports::link_store::{LinkStore as _, ListQuery};
-use crate::storage::postgres::links::list_statement;
+use crate::postgres::links::list_statement;
 
 #[tokio::test]
 async fn a_page_reads_only_the_links_it_shows() {

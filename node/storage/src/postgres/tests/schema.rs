@@ -2,18 +2,18 @@
 //! line.
 
 use sqlx::{Connection as _, PgConnection};
+use stint_model::ports::error_chain::Chain;
+use stint_testbed::postgres::fresh_database;
 
 use super::*;
-use crate::ports::error_chain::Chain;
-use crate::storage::migrations;
-use crate::storage::test_postgres::fresh_database;
+use crate::migrations;
 
 async fn checked(store: &PgStore) -> Result<(), SchemaError> {
     check_schema(&store.servers.primary().unwrap().pool).await
 }
 
 #[track_caller]
-fn assert_contains(error: &SchemaError, parts: &[&str]) {
+fn assert_contains(error: &impl std::error::Error, parts: &[&str]) {
     let text = error.to_string();
     assert!(parts.iter().all(|part| text.contains(part)) && !text.contains('\n'), "{text}");
 }
@@ -60,7 +60,7 @@ async fn a_newer_schema_is_accepted_unless_it_needs_a_newer_program() {
     assert_eq!((report.before, report.now), (Some(9999), 9999));
 
     run(&store, "UPDATE settings SET value = '9998' WHERE name = 'schema_min_version'").await;
-    for error in [checked(&store).await.unwrap_err(), migrate(&url).await.unwrap_err()] {
+    for error in [checked(&store).await.unwrap_err(), refused_migration(&url).await] {
         assert!(matches!(error, SchemaError::Newer { version: 9999, .. }), "{error:?}");
         assert_contains(&error, &["9999", "newer version of Stint"]);
     }
@@ -71,7 +71,7 @@ async fn a_schema_with_a_known_version_but_another_checksum_is_refused() {
     let url = database();
     let store = open(&url);
     run(&store, "UPDATE _sqlx_migrations SET checksum = 'another' WHERE version = 2").await;
-    for error in [checked(&store).await.unwrap_err(), migrate(&url).await.unwrap_err()] {
+    for error in [checked(&store).await.unwrap_err(), refused_migration(&url).await] {
         assert!(matches!(error, SchemaError::Foreign { version: 2, .. }) && !error.is_unreachable(), "{error:?}");
         assert_contains(&error, &["no release of Stint created (version 2 differs)", "empty database"]);
     }
@@ -82,7 +82,7 @@ async fn the_error_for_a_missing_extension_says_what_to_run() {
     let url = fresh_database();
     shared().execute("CREATE ROLE no_owner LOGIN");
     shared().execute_on(url.rsplit('/').next().unwrap(), "GRANT CREATE ON SCHEMA public TO no_owner");
-    let error = migrate(&url.replace("postgres@", "no_owner@")).await.unwrap_err();
+    let error = refused_migration(&url.replace("postgres@", "no_owner@")).await;
     assert!(matches!(error, SchemaError::Extension { .. }), "{error:?}");
     assert_contains(&error, &["CREATE EXTENSION pg_trgm", "`stint migrate`"]);
 }
@@ -93,7 +93,7 @@ async fn rejections_and_unreachable_servers_have_different_errors() {
     let refusing = shared().url("postgres").replace("postgres@", "locked_out:secret@");
     let error = checked(&open(&refusing)).await.unwrap_err();
     assert!(matches!(error, SchemaError::Credentials { .. }) && !error.is_unreachable(), "{error:?}");
-    for error in [error, migrate(&refusing).await.unwrap_err()] {
+    for error in [error.into(), migrate(&refusing).await.unwrap_err()] {
         assert_contains(&error, &["locked_out", "user"]);
         assert!(!Chain(&error).to_string().contains("secret"));
     }
@@ -132,5 +132,12 @@ async fn only_errors_that_would_repeat_are_refusals() {
         let raise = sqlx::AssertSqlSafe(format!("DO $$ BEGIN RAISE SQLSTATE '{code}'; END $$"));
         let error = failed("test")(sqlx::raw_sql(raise).execute(&mut connection).await.unwrap_err());
         assert_eq!(error.retryable(), passing.contains(code), "{error:?}");
+    }
+}
+
+async fn refused_migration(url: &str) -> SchemaError {
+    match migrate(url).await {
+        Err(crate::postgres::MigrateError::Schema(error)) => error,
+        other => panic!("{other:?}"),
     }
 }

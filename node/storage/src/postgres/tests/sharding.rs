@@ -2,8 +2,9 @@
 //!
 //! Stint runs on one primary. The rule only keeps the schema from ruling out several.
 
+use stint_testbed::postgres::shared;
+
 use super::database;
-use crate::storage::test_postgres::shared;
 
 /// The large tables and their shard keys.
 const SHARD_KEYS: [(&str, &str); 15] = [

@@ -4,11 +4,11 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::json;
 use sqlx::{FromRow, SqliteConnection};
+use stint_model::domain::statistics::period::{Day, Window};
+use stint_model::ports::click_store::{HistoryQuery, Part};
 
-use crate::domain::statistics::period::{Day, Window};
-use crate::ports::click_store::{HistoryQuery, Part};
-use crate::storage::portable::{Value, bind};
-use crate::storage::summed::{ClickStatements, Rows};
+use crate::portable::{Value, bind};
+use crate::summed::{ClickStatements, Rows};
 
 #[async_trait]
 impl ClickStatements for SqliteConnection {

@@ -2,15 +2,13 @@
 
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::ports::link_store::StoreError;
 
-use crate::domain::statistics::period::Day;
-use crate::domain::statistics::subject::Subject;
-use crate::ports::link_store::StoreError;
-use crate::storage::click_leaders::Contenders;
-use crate::storage::click_sums::{
-    ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored,
-};
-use crate::storage::sqlite::failed;
+use crate::click_leaders::Contenders;
+use crate::click_sums::{ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored};
+use crate::sqlite::failed;
 
 /// The statements for a table of tallies. Their first parameter is a JSON array of rows, with the positions of blobs in
 /// the second one.

@@ -11,18 +11,18 @@ use stint_idgen::allocator::{
     Command, HolderId, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply, Stamped, State,
 };
 use stint_idgen::{Key, Lane};
+use stint_model::ports::clock::ManualClock;
+use stint_model::ports::coordination::{
+    Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceStatus,
+};
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::id_source::{IdError, KeySource as _};
+use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{IdMetrics, Registry};
 use tokio::sync::Semaphore;
 
 use crate::ids::raft::{RaftIdOptions, RaftIds};
-use crate::lifecycle::Tasks;
-use crate::metrics::{IdMetrics, Registry};
-use crate::ports::clock::ManualClock;
-use crate::ports::coordination::{
-    Activity, Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError, NamespaceStatus,
-};
-use crate::ports::entropy::Entropy;
-use crate::ports::id_source::{IdError, KeySource as _};
-use crate::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 pub(in crate::ids) const PATIENCE: Duration = Duration::from_secs(2);
 /// IDs in a block, unless a test sets another size. With fewer than 256 IDs, none are reserved per thread.

@@ -1,8 +1,9 @@
 //! The stored timeline, with a real Redis.
 
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::timeline::TimelineRegister as _;
+
 use super::*;
-use crate::ports::coordination::CoordinationError;
-use crate::ports::timeline::TimelineRegister as _;
 
 const KEY: &str = "stint:timeline:test";
 

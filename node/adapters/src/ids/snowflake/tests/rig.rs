@@ -10,14 +10,16 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_idgen::allocator::{Command, HolderId, IdOrigin, NamespaceName, Reply, Stamped, State};
 use stint_idgen::snowflake::{EPOCH_MS, WorkerId};
+use stint_model::ports::clock::{Clock, SystemClock};
+use stint_model::ports::coordination::{
+    Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
+};
+use stint_model::ports::entropy::Entropy;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::{Registry, SnowflakeMetrics};
 use tokio::time::Instant;
 
 use crate::ids::snowflake::{CrateGenerators, Generator, GeneratorFactory, RolledBack, SnowflakeIds, SnowflakeOptions};
-use crate::lifecycle::Tasks;
-use crate::metrics::{Registry, SnowflakeMetrics};
-use crate::ports::clock::{Clock, SystemClock};
-use crate::ports::coordination::{Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError};
-use crate::ports::entropy::Entropy;
 
 pub(in crate::ids) const PATIENCE: Duration = Duration::from_secs(2);
 pub(in crate::ids) const LEASE: Duration = Duration::from_mins(1);

@@ -13,24 +13,24 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use axum::{Json, Router};
 use serde_json::json;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_model::ports::link_store::Expected;
+use stint_service::create::Author;
+use stint_service::health::Check;
+use stint_service::keys::tokens::Holder;
+use stint_service::lists::ListRequest;
+use stint_service::short_domains::DomainError;
 use url::form_urlencoded;
 
 use self::errors::Asked;
 use self::wire::{Given, short_url};
 use super::{accept, admit_guess, clicks, find, finish, take_one, unique_name, with_allowance};
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, presented_key};
 use crate::http::routes::links;
 use crate::http::state::Api;
-use crate::ports::link_store::Expected;
-use crate::service::create::Author;
-use crate::service::health::Check;
-use crate::service::keys::tokens::Holder;
-use crate::service::lists::ListRequest;
-use crate::service::short_domains::DomainError;
 
 /// The version of Shlink whose answers these are. Clients read it to decide what they can send.
 const VERSION: &str = "5.1.5";

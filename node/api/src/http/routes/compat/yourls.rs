@@ -16,29 +16,29 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::{DomainId, ShortDomain};
+use stint_model::domain::target_url::TargetUrl;
+use stint_service::keys::tokens::{Holder, TimedSignature};
 
 use self::output::{Fields, Format, Output};
 use self::params::Params;
 use super::{accept, admit, clicks, find, finish, fit_title, is_not_found, take_one, with_allowance};
-use crate::domain::link::Link;
-use crate::domain::short_domain::{DomainId, ShortDomain};
-use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_object, read_body};
 use crate::http::hosts;
 use crate::http::routes::{follow, links};
 use crate::http::state::Api;
-use crate::service::keys::tokens::{Holder, TimedSignature};
 
 /// The path of the API.
-pub(in crate::http) const PATH: &str = "/yourls-api.php";
+pub(crate) const PATH: &str = "/yourls-api.php";
 /// The versions of YOURLS and of its database whose answers these are.
 const VERSION: &str = "1.10.5";
 const DB_VERSION: &str = "507";
 const NOT_FOUND: &str = "Error: short URL not found";
 
 /// Whether the URL alone makes a request a call of the API.
-pub(in crate::http) fn is_call(uri: &Uri) -> bool {
+pub(crate) fn is_call(uri: &Uri) -> bool {
     uri.path() == PATH && Params::of_query(uri).is_call()
 }
 

@@ -4,10 +4,10 @@
 //! here applies to every visit, wherever the link was found.
 
 use axum::http::HeaderMap;
+use stint_model::domain::link::{Link, LinkState};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 
-use crate::domain::link::{Link, LinkState};
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::ProblemKind;
 use crate::http::visitors::is_prefetch;
 
@@ -77,12 +77,12 @@ pub(super) fn decide(
 mod tests {
     use axum::http::HeaderValue;
     use stint_idgen::Key;
+    use stint_model::domain::access::OwnerId;
+    use stint_model::domain::link::LinkContent;
+    use stint_model::domain::short_domain::Place;
+    use stint_model::domain::sparse::Sparse;
 
     use super::*;
-    use crate::domain::access::OwnerId;
-    use crate::domain::link::LinkContent;
-    use crate::domain::short_domain::Place;
-    use crate::domain::sparse::Sparse;
 
     fn link(content: Option<LinkContent>) -> Link {
         let (key, owner, naming) = (Key::new(1).unwrap(), OwnerId(1), Sparse::default());

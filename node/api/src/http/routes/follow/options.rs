@@ -2,11 +2,11 @@
 
 use axum::http::request::Parts;
 use axum::http::{Method, header};
+use stint_model::domain::redirect::{RedirectOptions, Visitor, forward};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 
 use super::{CONTINUE, CONTINUE_FROM, is_confirmed, peer};
-use crate::domain::redirect::{RedirectOptions, Visitor, forward};
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;

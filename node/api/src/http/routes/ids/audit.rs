@@ -19,16 +19,16 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt};
 use serde::Deserialize;
 use stint_idgen::allocator::{AuditEvent, AuditRecord, NamespaceName, NamespaceSpec};
+use stint_model::ports::coordination::{Allocator, AuditStream, CoordinationError};
+use stint_model::ports::error_chain::Chain;
 use utoipa::IntoParams;
 
-pub(in crate::http) use self::wire::AuditLine;
+pub(crate) use self::wire::AuditLine;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Query};
 use crate::http::state::IdApi;
 use crate::http::streams::stay_open;
-use crate::ports::coordination::{Allocator, AuditStream, CoordinationError};
-use crate::ports::error_chain::Chain;
 
 const NDJSON: HeaderValue = HeaderValue::from_static("application/x-ndjson");
 const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
@@ -37,7 +37,7 @@ const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct AuditParams {
+pub(crate) struct AuditParams {
     /// Only records after this one. To continue, use the `index` of the last record that you received.
     after: Option<u64>,
     /// Whether the response stays open and delivers new records.
@@ -76,7 +76,7 @@ impl Specs {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn read_audit(
+pub(crate) async fn read_audit(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     Query(params): Query<AuditParams>,

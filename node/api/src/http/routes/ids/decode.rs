@@ -9,22 +9,22 @@ use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{GrantFate, GrantRecord, NamespaceName};
 use stint_idgen::base62;
 use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WORKER_BITS};
+use stint_model::domain::permit::UseIds;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::decode_ids::{DecodeError, DecodedId, IdState, Trace};
 use utoipa::{IntoParams, ToSchema};
 
 use super::RangeBody;
-use crate::domain::permit::UseIds;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, Query, namespace_name};
 use crate::http::state::IdApi;
-use crate::service::decode_ids::{DecodeError, DecodedId, IdState, Trace};
 
 /// How to read the ID.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct DecodeParams {
+pub(crate) struct DecodeParams {
     /// The namespace of the ID. `links` needs the scope `admin`.
     #[param(pattern = "^[a-z][a-z0-9._-]{0,63}$", required = true, example = "orders")]
     namespace: Option<String>,
@@ -48,7 +48,7 @@ enum IdForm {
 
 /// What is known about an ID.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct DecodedIdResponse {
+pub(crate) struct DecodedIdResponse {
     /// The ID.
     id: IdForms,
     /// The namespace of the ID.
@@ -220,7 +220,7 @@ fn moment(unix_ms: u64) -> String {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn decode_id(
+pub(crate) async fn decode_id(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     id: Result<Path<String>, PathRejection>,

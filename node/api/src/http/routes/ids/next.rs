@@ -8,9 +8,9 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, Uri, header};
 use axum::response::Response;
 use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::permit::{Permit, UseIds};
 
 use super::respond;
-use crate::domain::permit::{Permit, UseIds};
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, read_body};
@@ -37,14 +37,14 @@ const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /
         (status = 400, description = "`invalid-query`: the request has a query", body = ProblemBody,
          content_type = "application/problem+json"),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 409, description = "`quota-reached`, `ids-exhausted`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 413, description = "`body-too-large`: the request has a body", body = ProblemBody,
          content_type = "application/problem+json"),
         AccessProblems,
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn next_id(
+pub(crate) async fn next_id(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     name: Result<Path<String>, PathRejection>,
@@ -63,7 +63,7 @@ pub(in crate::http) async fn next_id(
 }
 
 /// Issues the ID. The response reuses the memory of `spare`.
-pub(in crate::http) async fn answer(
+pub(crate) async fn answer(
     api: &IdApi,
     sender: &Permit<UseIds>,
     namespace: &NamespaceName,
@@ -73,7 +73,7 @@ pub(in crate::http) async fn answer(
 }
 
 /// The response with this ID.
-pub(in crate::http) fn with_id(id: u64, spare: HeaderMap) -> Response {
+pub(crate) fn with_id(id: u64, spare: HeaderMap) -> Response {
     let mut response = respond(TEXT, id.to_string().into_bytes(), spare);
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response

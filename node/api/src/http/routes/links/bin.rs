@@ -7,24 +7,24 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
+use stint_model::domain::bin::Binned;
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::ListPosition;
+use stint_service::links::may_restore;
 use utoipa::{IntoParams, ToSchema};
 
 use super::list::whose;
 use super::refused;
 use super::versions::{IfMatch, etag, expected};
 use super::wire::LinkResponse;
-use crate::domain::bin::Binned;
-use crate::domain::link::Link;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, Name, OnDomain, Query, page_size};
 use crate::http::state::Api;
-use crate::ports::link_store::ListPosition;
-use crate::service::links::may_restore;
 
 /// A page of the bin.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct BinResponse {
+pub(crate) struct BinResponse {
     /// The links. The one that was deleted last comes first.
     entries: Vec<BinEntry>,
     /// Pass this as `cursor` to get the next page. It is null on the last page.
@@ -33,7 +33,7 @@ pub(in crate::http) struct BinResponse {
 
 /// A link in the bin.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct BinEntry {
+pub(crate) struct BinEntry {
     /// The link as it would be restored.
     link: LinkResponse,
     /// When it was deleted, RFC 3339.
@@ -52,7 +52,7 @@ pub(in crate::http) struct BinEntry {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct BinParams {
+pub(crate) struct BinParams {
     /// The number of an owner, or `all`. This needs the scope `admin`. By default, you get your own links.
     #[param(pattern = "^(all|[+-]?[0-9]+)$")]
     owner: Option<String>,
@@ -81,7 +81,7 @@ pub(in crate::http) struct BinParams {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn move_to_bin(
+pub(crate) async fn move_to_bin(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -112,7 +112,7 @@ pub(in crate::http) async fn move_to_bin(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn restore_link(
+pub(crate) async fn restore_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -136,7 +136,7 @@ pub(in crate::http) async fn restore_link(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_bin(
+pub(crate) async fn list_bin(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<BinParams>,
@@ -156,7 +156,7 @@ pub(in crate::http) async fn list_bin(
 }
 
 /// The position in a cursor of the bin.
-pub(in crate::http) fn position(api: &Api, cursor: Option<&str>) -> Result<Option<ListPosition>, Problem> {
+pub fn position(api: &Api, cursor: Option<&str>) -> Result<Option<ListPosition>, Problem> {
     let unknown = || Problem::new(ProblemKind::InvalidQuery, "this `cursor` is unknown; begin with the first page");
     cursor.map(|cursor| api.cursors.open(cursor).ok_or_else(unknown)).transpose()
 }

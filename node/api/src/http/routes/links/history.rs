@@ -6,10 +6,10 @@ use axum::Json;
 use axum::extract::State;
 use serde::Serialize;
 use serde_json::{Value, json};
+use stint_model::domain::history::{Actor, Entry, FieldChange};
 use utoipa::ToSchema;
 
 use super::refused;
-use crate::domain::history::{Actor, Entry, FieldChange};
 use crate::http::error::Problem;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::extract::{Authenticated, Name, OnDomain};
@@ -17,7 +17,7 @@ use crate::http::state::Api;
 
 /// The history of a link.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkHistoryResponse {
+pub(crate) struct LinkHistoryResponse {
     /// The entries, newest first. The last one is the creation.
     entries: Vec<LinkHistoryEntry>,
     /// True if old changes were dropped. A link keeps at most 50, with 64 KiB together.
@@ -26,7 +26,7 @@ pub(in crate::http) struct LinkHistoryResponse {
 
 /// One change of a link.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkHistoryEntry {
+pub(crate) struct LinkHistoryEntry {
     /// The version that the link had afterwards.
     version: i64,
     /// When it was made, RFC 3339. Null if it wasn't recorded.
@@ -44,7 +44,7 @@ pub(in crate::http) struct LinkHistoryEntry {
 
 /// The person or API key that made a change.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkEditor {
+pub(crate) struct LinkEditor {
     /// Their name at that time.
     name: String,
     /// The number of the API key. Null for people, the admin key and keys in a file.
@@ -55,7 +55,7 @@ pub(in crate::http) struct LinkEditor {
 
 /// A field that got another value. A value of more than 4,000 bytes becomes a text with its beginning and `…`.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkFieldChange {
+pub(crate) struct LinkFieldChange {
     /// A field of the request that changes a link, or `owner`.
     #[schema(example = "url")]
     field: String,
@@ -81,7 +81,7 @@ pub(in crate::http) struct LinkFieldChange {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn link_history(
+pub(crate) async fn link_history(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,

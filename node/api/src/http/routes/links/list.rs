@@ -5,25 +5,25 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::Whose;
+use stint_model::ports::link_search::ClickPosition;
+use stint_model::ports::link_store::ListPosition;
+use stint_service::lists::ListRequest;
+use stint_service::short_domains::DomainError;
 use utoipa::{IntoParams, ToSchema};
 
 use super::wire::LinkResponse;
-use crate::domain::access::OwnerId;
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::Whose;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, Query, page_size};
 use crate::http::state::Api;
-use crate::ports::link_search::ClickPosition;
-use crate::ports::link_store::ListPosition;
-use crate::service::lists::ListRequest;
-use crate::service::short_domains::DomainError;
 
 /// A page of links.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ListLinksResponse {
+pub(crate) struct ListLinksResponse {
     /// The links, in the order of `sort`.
     links: Vec<LinkResponse>,
     /// Pass this as `cursor` to get the next page. It is null on the last page.
@@ -34,7 +34,7 @@ pub(in crate::http) struct ListLinksResponse {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct ListLinksParams {
+pub(crate) struct ListLinksParams {
     /// Only links whose code, names, target, title or tags contain all words of this text, in any order and case. A
     /// short URL finds its link. One or two ASCII characters find only links whose code, name, title or a tag is
     /// exactly this text.
@@ -51,6 +51,8 @@ pub(in crate::http) struct ListLinksParams {
     deleted: Option<bool>,
     /// Whether to include the hashes of passwords, for an export. Ignored unless the key has the scope `links:write`.
     password_hashes: Option<bool>,
+    /// Whether to include each link's `team` and total `clicks`, for an export.
+    details: Option<bool>,
     /// `newest` (default) or `clicks`. By clicks, only links are listed that were followed at least once, and `q`,
     /// `tag` and `deleted` can't be used.
     #[param(inline)]
@@ -66,7 +68,7 @@ pub(in crate::http) struct ListLinksParams {
 /// The order of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum ListOrder {
+pub(crate) enum ListOrder {
     /// The newest links first.
     Newest,
     /// The links with the most clicks first.
@@ -90,7 +92,7 @@ pub(in crate::http) enum ListOrder {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn list_links(
+pub(crate) async fn list_links(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Query(params): Query<ListLinksParams>,
@@ -100,9 +102,12 @@ pub(in crate::http) async fn list_links(
     let reader = authenticated.permit()?;
     let (whose, limit) = (whose(params.owner.as_deref())?, page_size(params.limit)?);
     let with_hashes = params.password_hashes == Some(true);
+    let with_details = params.details == Some(true);
+    let teams = if with_details { Some(api.links.team_names(&reader).await?) } else { None };
     let show = |link: &Link, clicks| {
         let mut shown = LinkResponse::new(&api, link);
         shown.clicks = clicks;
+        shown.team = teams.as_ref().and_then(|teams| teams.get(&link.owner).cloned());
         shown.password_hash = link.options().password_hash.clone().filter(|hash| with_hashes && !hash.is_empty());
         shown
     };
@@ -124,14 +129,16 @@ pub(in crate::http) async fn list_links(
     let request =
         ListRequest { whose, tags: params.tag.into_iter().collect(), domain, search: params.q, deleted, after, limit };
     let page = api.lists.list(&reader, request).await?;
+    let totals = if with_details { Some(api.stats.totals(&reader, &page.links).await?) } else { None };
+    let clicks = |link: &Link| Some(totals.as_ref()?.get(&link.key).map_or(0, |clicks| clicks.cast_signed()));
     Ok(Json(ListLinksResponse {
-        links: page.links.iter().map(|link| show(link, None)).collect(),
+        links: page.links.iter().map(|link| show(link, clicks(link))).collect(),
         next_cursor: page.next.map(|position| api.cursors.seal(position)),
     }))
 }
 
 /// Whose links the parameter `owner` means.
-pub(in crate::http) fn whose(owner: Option<&str>) -> Result<Whose, Problem> {
+pub fn whose(owner: Option<&str>) -> Result<Whose, Problem> {
     let invalid = |_| Problem::new(ProblemKind::InvalidQuery, "`owner` must be an owner's number, or `all`");
     Ok(match owner {
         None => Whose::Own,
@@ -141,7 +148,7 @@ pub(in crate::http) fn whose(owner: Option<&str>) -> Result<Whose, Problem> {
 }
 
 /// Which links the parameter `domain` means.
-pub(in crate::http) async fn on_domain(api: &Api, host: Option<&str>) -> Result<OnDomain, Problem> {
+pub async fn on_domain(api: &Api, host: Option<&str>) -> Result<OnDomain, Problem> {
     let Some(host) = host.filter(|host| !host.is_empty()) else { return Ok(OnDomain::Any) };
     match api.short_domains.named(host).await {
         Err(error @ DomainError::Unknown(_)) => Err(Problem::new(ProblemKind::InvalidQuery, error.to_string())),

@@ -18,7 +18,7 @@ use crate::http::state::Api;
 /// A request to hand a link to another team.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct HandOverRequest {
+pub(crate) struct HandOverRequest {
     /// The name of the team, which is the `owner` of its API keys. It must exist.
     #[schema(example = "marketing")]
     owner: String,
@@ -47,7 +47,7 @@ pub(in crate::http) struct HandOverRequest {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn hand_over_link(
+pub(crate) async fn hand_over_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,

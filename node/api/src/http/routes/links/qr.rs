@@ -10,10 +10,10 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use qrcode::EcLevel;
 use serde::Deserialize;
+use stint_model::domain::color::DarkColor;
 use utoipa::{IntoParams, ToSchema};
 
 use self::drawing::{Drawing, DrawingError};
-use crate::domain::color::DarkColor;
 use crate::http::error::documented::{LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Name, OnDomain, Query};
@@ -25,8 +25,8 @@ const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
 const MAX_SIZE: u32 = 2048;
 /// The free space that scanners need on each side, in modules.
-pub(in crate::http) const DEFAULT_MARGIN: u32 = 4;
-pub(in crate::http) const MAX_MARGIN: u32 = 16;
+pub const DEFAULT_MARGIN: u32 = 4;
+pub const MAX_MARGIN: u32 = 16;
 /// The image changes when the link is renamed.
 const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 
@@ -34,7 +34,7 @@ const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct QrParams {
+pub(crate) struct QrParams {
     /// The format of the image. The default is `svg`.
     #[param(inline)]
     format: Option<QrFormat>,
@@ -60,7 +60,7 @@ pub(in crate::http) struct QrParams {
 /// The format of a QR code's image.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum QrFormat {
+pub(crate) enum QrFormat {
     /// A vector image, which can be printed at any size.
     Svg,
     /// An image in pixels.
@@ -70,7 +70,7 @@ pub(in crate::http) enum QrFormat {
 /// A QR code's error correction.
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum QrLevel {
+pub(crate) enum QrLevel {
     /// About 7 %.
     Low,
     /// About 15 %.
@@ -107,7 +107,7 @@ struct Png(Vec<u8>);
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn qr_code(
+pub(crate) async fn qr_code(
     State(api): State<Arc<Api>>,
     sender: Option<Extension<Sender>>,
     Name(code): Name,

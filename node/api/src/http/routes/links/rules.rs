@@ -1,15 +1,15 @@
 //! The rules of a link as JSON.
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::redirect::Rule;
+use stint_model::domain::redirect::codes::{check_country, check_language};
+use stint_model::domain::target_url::TargetUrl;
 use utoipa::ToSchema;
 
-use crate::domain::redirect::Rule;
-use crate::domain::redirect::codes::{check_country, check_language};
-use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_field, parse_optional};
 
-pub(in crate::http) const MAX_RULES: usize = 20;
+pub const MAX_RULES: usize = 20;
 /// The maximum number of values in one condition.
 const MAX_VALUES: usize = 64;
 /// The longest target of a rule, in bytes. With this limit, a link with all its rules fits into a line of an import.
@@ -20,30 +20,30 @@ const DEVICES: [&str; 10] =
 /// Another target for visitors who meet all conditions of this rule. It needs at least one.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct RuleBody {
+pub struct RuleBody {
     /// The target, at most 2,048 bytes.
     #[schema(example = "https://example.com/de/app")]
-    pub(in crate::http) url: String,
+    pub url: String,
     /// Any of `ios`, `android`, `windows`, `macos`, `linux`, `chromeos`, `phone`, `tablet`, `computer` and `tv`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 64, example = json!(["ios"]))]
-    pub(in crate::http) devices: Vec<String>,
+    pub devices: Vec<String>,
     /// The visitor's preferred language is one of these. `de` also matches `de-AT`, and `zh-TW` matches `zh-Hant-TW`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_length = 10, pattern = "^[A-Za-z0-9]{2,3}(-[A-Za-z0-9]+)*$", max_items = 64, example = json!(["de"]))]
-    pub(in crate::http) languages: Vec<String>,
+    pub languages: Vec<String>,
     /// The visitor is in one of these countries, such as `DE` (ISO 3166-1).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(pattern = "^[A-Za-z]{2}$", max_items = 64, example = json!([]))]
-    pub(in crate::http) countries: Vec<String>,
+    pub countries: Vec<String>,
     /// When the rule begins to apply, RFC 3339 with a time zone.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
-    pub(in crate::http) from: Option<String>,
+    pub from: Option<String>,
     /// When it no longer applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
-    pub(in crate::http) until: Option<String>,
+    pub until: Option<String>,
 }
 
 /// Checks new rules.
@@ -70,7 +70,7 @@ pub(super) fn validate_restored(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule
 }
 
 impl RuleBody {
-    pub(in crate::http) fn new(rule: &Rule) -> Self {
+    pub fn new(rule: &Rule) -> Self {
         let Rule { url, devices, languages, countries, from, until } = rule.clone();
         let [from, until] = [from, until].map(|moment| moment.map(|moment| moment.to_string()));
         Self { url: url.to_string(), devices, languages, countries, from, until }

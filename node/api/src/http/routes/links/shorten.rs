@@ -6,21 +6,23 @@ use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use stint_model::domain::access::{ApiKeyHash, Scope, Scopes};
+use stint_model::domain::identity::Credential;
+use stint_service::create::Author;
+use stint_service::creator::Creator;
 use utoipa::IntoParams;
 
 use super::wire::CreateLinkRequest;
-use crate::domain::access::{ApiKeyHash, Scope, Scopes};
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Creator, Query, presented_key, unknown_key};
+use crate::http::extract::{Query, presented_key, unknown_key};
 use crate::http::state::Api;
-use crate::service::create::Author;
 
 /// What to shorten. Unknown parameters are refused, because they are probably a part of a `url` that wasn't encoded.
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct ShortenParams {
+pub(crate) struct ShortenParams {
     /// The target, percent-encoded.
     #[param(example = "https://example.com/a/long/address")]
     url: String,
@@ -51,7 +53,7 @@ pub(in crate::http) struct ShortenParams {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn shorten(
+pub(crate) async fn shorten(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     Query(params): Query<ShortenParams>,
@@ -64,8 +66,8 @@ pub(in crate::http) async fn shorten(
         let detail = "a key in a URL may have only the scope `links:shorten`; create such a key, and rotate this one";
         return Err(Problem::new(ProblemKind::Forbidden, detail));
     }
-    let creator = Creator::with_key(&api, Author::shortening(&sender)?, key);
-    creator.take_one(&api).await?;
+    let creator = Creator::new(&api.clients.limits, Author::shortening(&sender)?, Credential::key(key));
+    creator.take_one(&api.clients.limits).await?;
     let mut request = CreateLinkRequest::of(params.url);
     request.domain = params.domain;
     let created = super::create(&api, creator.author, &HeaderMap::new(), request).await?;

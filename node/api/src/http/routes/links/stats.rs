@@ -8,24 +8,24 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use stint_model::domain::link::Link;
+use stint_model::domain::statistics::calendar::Interval;
+use stint_model::domain::statistics::period::Day;
+use stint_model::ports::click_store::ClickTotals;
+use stint_service::stats::Visible;
 use utoipa::ToSchema;
 
 use super::{find, refused};
-use crate::domain::link::Link;
-use crate::domain::statistics::calendar::Interval;
-use crate::domain::statistics::period::Day;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Name, OnDomain, Query};
 use crate::http::routes::stats::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
 use crate::http::routes::stats::{answer, live};
 use crate::http::state::Api;
-use crate::ports::click_store::ClickTotals;
-use crate::service::stats::Visible;
 
 /// How often a link was followed.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkStatsResponse {
+pub(crate) struct LinkStatsResponse {
     /// The link's alias, or its code if it has none.
     #[schema(example = "4nBv2Kq")]
     code: String,
@@ -46,7 +46,7 @@ pub(in crate::http) struct LinkStatsResponse {
 
 /// How often a link was followed on one day.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct DayClicks {
+pub(crate) struct DayClicks {
     /// The day, in the time zone `tz`.
     #[schema(example = "2026-11-25", format = Date)]
     day: String,
@@ -73,7 +73,7 @@ pub(in crate::http) struct DayClicks {
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn link_stats(
+pub(crate) async fn link_stats(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -104,7 +104,7 @@ pub(in crate::http) async fn link_stats(
     security(("bearer" = []), ("api_key" = [])),
     responses((status = 204, description = "The link has no clicks"), AccessProblems, LinkProblems, ServerProblems)
 )]
-pub(in crate::http) async fn reset_link_stats(
+pub(crate) async fn reset_link_stats(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,
@@ -132,7 +132,7 @@ pub(in crate::http) async fn reset_link_stats(
         ServerProblems,
     )
 )]
-pub(in crate::http) async fn watch_link(
+pub(crate) async fn watch_link(
     State(api): State<Arc<Api>>,
     authenticated: Authenticated,
     Name(code): Name,

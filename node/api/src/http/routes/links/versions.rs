@@ -1,28 +1,27 @@
 //! The version of a link in HTTP: `ETag` in responses, and `If-Match` in requests.
 
 use axum::http::{HeaderMap, HeaderName, header};
+use stint_model::domain::link::Link;
+use stint_model::ports::link_store::Expected;
 use utoipa::IntoParams;
-
-use crate::domain::link::Link;
-use crate::ports::link_store::Expected;
 
 /// The header `If-Match`, for the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "it only describes a header in the OpenAPI document")]
-pub(in crate::http) struct IfMatch {
+pub(crate) struct IfMatch {
     /// The link's `ETag`, such as `"3"`. If the link has another version, nothing is changed, and the status is 412.
     #[param(rename = "If-Match", nullable = false)]
     if_match: Option<String>,
 }
 
 /// The header `ETag` for a link. Visits and clicks don't change it.
-pub(in crate::http) fn etag(link: &Link) -> [(HeaderName, String); 1] {
+pub(crate) fn etag(link: &Link) -> [(HeaderName, String); 1] {
     [(header::ETAG, format!("\"{}\"", link.version))]
 }
 
 /// The versions that `If-Match` names. A tag that isn't one of ours matches no version.
-pub(in crate::http) fn expected(headers: &HeaderMap) -> Expected {
+pub(crate) fn expected(headers: &HeaderMap) -> Expected {
     let lines = headers.get_all(header::IF_MATCH).iter().map(|line| line.to_str().unwrap_or_default());
     let tags: Vec<&str> = lines.flat_map(|line| line.split(',')).map(str::trim).collect();
     if tags.is_empty() || tags.contains(&"*") {

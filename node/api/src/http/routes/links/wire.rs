@@ -3,23 +3,24 @@
 mod response;
 
 use serde::{Deserialize, Serialize, Serializer};
+use sha2::{Digest, Sha256};
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit, max_former_codes};
+use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::ports::link_store::{Expected, Idempotency, LinkChange};
+use stint_service::create::{Author, CreateRequest, Restored};
+use stint_service::links::{ChangeRequest, LinkError};
+use stint_service::passwords::Passwords;
 use utoipa::ToSchema;
 
-pub(in crate::http) use self::response::LinkResponse;
+pub(crate) use self::response::LinkResponse;
 use super::rules::{self, RuleBody};
-use crate::domain::disabled::Disabled;
-use crate::domain::label::Tags;
-use crate::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit, max_former_codes};
-use crate::domain::redirect::RedirectOptions;
-use crate::domain::short_domain::DomainId;
-use crate::domain::target_url::TargetUrl;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{double_option, parse_field, parse_optional};
 use crate::http::state::Api;
-use crate::ports::link_store::{Expected, Idempotency, LinkChange};
-use crate::service::create::{Author, CreateRequest, Restored};
-use crate::service::links::{ChangeRequest, LinkError};
-use crate::service::passwords::Passwords;
 
 /// 2^53 - 1: the largest whole number that every JSON reader keeps exact.
 const MAX_VISITS: u64 = (1 << 53) - 1;
@@ -31,7 +32,7 @@ const UNAVAILABLE_FOR_LEGAL_REASONS: u16 = 451;
 #[derive(Default, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(examples(json!({ "url": "https://example.com/a/long/address", "alias": "summer1" })))]
-pub(in crate::http) struct CreateLinkRequest {
+pub struct CreateLinkRequest {
     /// The target: at most 65,536 bytes. A valid URL is stored exactly as you send it. Spaces around it are removed,
     /// spaces in it become `%20`, and `example.com/page` gets `https://`.
     #[schema(example = "https://example.com/a/long/address?with=parameters")]
@@ -39,14 +40,14 @@ pub(in crate::http) struct CreateLinkRequest {
     /// The last part of the short URL: 1 to 64 letters, digits, `_` and `-`, with `.` and up to three `/` between them.
     /// By default, a code is generated.
     #[schema(min_length = 1, max_length = 64, example = "summer1")]
-    pub(in crate::http) alias: Option<String>,
+    pub(crate) alias: Option<String>,
     /// The host of a further short domain, from `GET /api/v1/short-domains`. By default, the link is on the first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(example = json!(null))]
-    pub(in crate::http) domain: Option<String>,
+    pub domain: Option<String>,
     /// When the link expires, RFC 3339 with a time zone.
     #[schema(format = DateTime, example = "2030-01-31T12:00:00Z")]
-    pub(in crate::http) expires_at: Option<String>,
+    pub(crate) expires_at: Option<String>,
     /// How often the link can be followed.
     #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
     max_visits: Option<u64>,
@@ -55,7 +56,7 @@ pub(in crate::http) struct CreateLinkRequest {
     title: Option<String>,
     /// Tags, at most 20 of at most 64 characters each.
     #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
-    pub(in crate::http) tags: Option<Vec<String>>,
+    pub(crate) tags: Option<Vec<String>>,
     /// Creates the link disabled. Visitors get a page with the reason instead of the redirect.
     #[serde(skip_serializing_if = "Option::is_none")]
     disabled: Option<DisabledBody>,
@@ -88,20 +89,20 @@ pub(in crate::http) struct CreateLinkRequest {
 /// Why a link is disabled.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct DisabledBody {
+pub struct DisabledBody {
     /// The status that visitors get: 410, or 451 if a law or a court forbids the link. The default is 410. Only an API
     /// key with the scope `admin` can use 451, and change it later.
     #[schema(minimum = 410, maximum = 451, example = 410)]
-    pub(in crate::http) status: Option<u16>,
+    pub status: Option<u16>,
     /// What visitors read, at most 300 characters. By default, they read a general text.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "The sale is over.")]
-    pub(in crate::http) reason: Option<String>,
+    pub reason: Option<String>,
 }
 
 /// The history of a link from an export.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct RestoreRequest {
+pub(crate) struct RestoreRequest {
     /// When it was created, RFC 3339. Ignored unless the key has the scope `links:write`.
     #[schema(format = DateTime)]
     created_at: Option<String>,
@@ -121,69 +122,72 @@ pub(in crate::http) struct RestoreRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(maximum = 1_000_000_000_000_u64)]
     clicks: Option<u64>,
+    /// The name of the team that gets the link. If there is no such team, it is created. This needs the scope `admin`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
+    team: Option<String>,
 }
 
 /// A change to a link. Fields left out stay as they are.
-#[expect(clippy::option_option, reason = "a field can be missing, null or a value")]
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(examples(json!({ "title": "Summer sale" })))]
-pub(in crate::http) struct UpdateLinkRequest {
+pub struct UpdateLinkRequest {
     /// The new target.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(value_type = Option<String>, nullable = false)]
-    pub(in crate::http) url: Option<Option<String>>,
+    pub url: Option<Option<String>>,
     /// The new expiry, RFC 3339 with a time zone. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(format = DateTime)]
-    pub(in crate::http) expires_at: Option<Option<String>>,
+    pub expires_at: Option<Option<String>>,
     /// The new visit limit. Earlier visits still count. Null removes the limit, and the number of visits.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
-    pub(in crate::http) max_visits: Option<Option<u64>>,
+    pub max_visits: Option<Option<u64>>,
     /// The new title. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
-    pub(in crate::http) title: Option<Option<String>>,
+    pub title: Option<Option<String>>,
     /// The new tags, which replace all old ones. Null removes them.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
-    pub(in crate::http) tags: Option<Option<Vec<String>>>,
+    pub tags: Option<Option<Vec<String>>>,
     /// Disables the link, so that visitors get a page with the reason instead of the redirect. Null enables it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(value_type = Option<DisabledBody>)]
-    pub(in crate::http) disabled: Option<Option<DisabledBody>>,
+    pub disabled: Option<Option<DisabledBody>>,
     /// The new name. The former ones keep leading to the link.
     #[schema(min_length = 1, max_length = 64)]
-    pub(in crate::http) alias: Option<String>,
+    pub alias: Option<String>,
     /// When the link begins to work, RFC 3339 with a time zone. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(format = DateTime)]
-    pub(in crate::http) valid_from: Option<Option<String>>,
+    pub valid_from: Option<Option<String>>,
     /// The new password. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(min_length = 1, max_length = 300, format = Password)]
-    pub(in crate::http) password: Option<Option<String>>,
+    pub password: Option<Option<String>>,
     /// Whether the query of a visitor's request is added to the target.
     #[serde(default, deserialize_with = "double_option")]
-    pub(in crate::http) forward_query: Option<Option<bool>>,
+    pub forward_query: Option<Option<bool>>,
     /// Whether a path after the link's name is added to the target.
     #[serde(default, deserialize_with = "double_option")]
-    pub(in crate::http) forward_path: Option<Option<bool>>,
+    pub forward_path: Option<Option<bool>>,
     /// The new rules, which replace all old ones. Null removes them.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(value_type = Option<Vec<RuleBody>>, max_items = 20)]
-    pub(in crate::http) rules: Option<Option<Vec<RuleBody>>>,
+    pub rules: Option<Option<Vec<RuleBody>>>,
 }
 
 impl CreateLinkRequest {
     /// A request that contains only a URL.
-    pub(in crate::http) fn of(url: String) -> Self {
+    pub(crate) fn of(url: String) -> Self {
         Self { url, ..Self::default() }
     }
 
     /// The request for a link that is empty but for this change.
-    pub(in crate::http) fn from_change(change: UpdateLinkRequest) -> Self {
+    pub fn from_change(change: UpdateLinkRequest) -> Self {
         let UpdateLinkRequest {
             url,
             expires_at,
@@ -224,8 +228,10 @@ impl CreateLinkRequest {
         self,
         api: &Api,
         author: Author,
-        idempotency: Option<Idempotency>,
+        idempotency_key: Option<String>,
     ) -> Result<CreateRequest, Problem> {
+        let idempotency =
+            idempotency_key.map(|key| Idempotency { key, request_hash: Sha256::digest(self.canonical()).into() });
         let domain = match &self.domain {
             Some(host) => Box::pin(api.short_domains.named(host)).await?,
             None => None,
@@ -348,7 +354,7 @@ impl DisabledBody {
         Self { status: Some(status), reason: disabled.reason().map(str::to_owned) }
     }
 
-    fn validate(self) -> Result<Disabled, Problem> {
+    pub fn validate(self) -> Result<Disabled, Problem> {
         let refused = |field, detail: String| Problem::field(ProblemKind::InvalidField, field, detail);
         let is_legal = match self.status {
             None | Some(GONE) => false,
@@ -370,6 +376,10 @@ impl RestoreRequest {
             let detail = "only an API key with the scope `links:write` can restore the names and clicks of a link";
             return Err(Problem::field(ProblemKind::Forbidden, field, detail));
         }
+        if self.team.is_some() && !author.is_admin() {
+            let detail = "only an API key with the scope `admin` can choose the team of a link";
+            return Err(Problem::field(ProblemKind::Forbidden, "restore.team", detail));
+        }
         let clicks = self.clicks.unwrap_or(0);
         if clicks > MAX_RESTORED_CLICKS {
             let detail = format!("use a number from 0 to {MAX_RESTORED_CLICKS}");
@@ -383,13 +393,14 @@ impl RestoreRequest {
             drawn_code: parse_optional("restore.drawn_code", self.drawn_code)?,
             former_codes: self.former_codes.map(parse_names).transpose()?,
             clicks,
+            team: parse_optional("restore.team", self.team)?,
             by_admin: author.is_admin(),
         })
     }
 }
 
 impl UpdateLinkRequest {
-    pub(in crate::http) fn validate(self) -> Result<ChangeRequest, Problem> {
+    pub fn validate(self) -> Result<ChangeRequest, Problem> {
         let change = LinkChange {
             url: self.url.map(target).transpose()?,
             expires_at: self.expires_at.map(|given| parse_optional("expires_at", given)).transpose()?,

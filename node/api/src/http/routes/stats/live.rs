@@ -10,13 +10,13 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use futures_util::stream::unfold;
+use stint_service::stats::Visible;
 use tokio::time::{sleep, timeout};
 
 use super::wire::LiveCount;
 use crate::http::error::Problem;
 use crate::http::state::Api;
 use crate::http::streams::stay_open;
-use crate::service::stats::Visible;
 
 /// How often the number is read.
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ const UNBUFFERED: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
 
 /// The total number of clicks on `subject`, now and after each change, as the response to `request`.
-pub(in crate::http) fn live(api: Arc<Api>, request: Parts, subject: Visible) -> Result<Response, Problem> {
+pub(crate) fn live(api: Arc<Api>, request: Parts, subject: Visible) -> Result<Response, Problem> {
     let end = timeout(LONGEST, stay_open(&api, request)?);
     let events = unfold((api, None), move |(api, shown)| async move {
         let mut pause = if shown.is_some() { READ_EVERY } else { Duration::ZERO };

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use jiff::Zoned;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_model::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
+use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::values::Kind;
+use stint_model::ports::click_store::Depth;
+use stint_service::lists::Among;
+use stint_service::stats::{Case, Comparison, Ranked, Selection, Top, Visible};
 
 use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
-use crate::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
-use crate::domain::statistics::report::Report;
-use crate::domain::statistics::values::Kind;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::routes::links::list::{on_domain, whose};
 use crate::http::state::Api;
-use crate::ports::click_store::Depth;
-use crate::service::lists::Among;
-use crate::service::stats::{Case, Comparison, Ranked, Selection, Top, Visible};
 
 const DEFAULT_DAYS: u16 = 30;
 const DEFAULT_LIMIT: usize = 10;
@@ -27,7 +27,7 @@ const LINKS: &str = Kind::Code.name();
 const TAGS: &str = "tag";
 
 /// Valid parameters.
-pub(in crate::http) struct StatsView {
+pub struct StatsView {
     calendar: Calendar,
     pub(super) interval: Interval,
     groups: Vec<Kind>,
@@ -36,7 +36,7 @@ pub(in crate::http) struct StatsView {
     limit: usize,
     /// Whether all clicks of a tag's present links were asked for.
     wants_current_links: bool,
-    pub(in crate::http) format: StatsFormat,
+    pub(crate) format: StatsFormat,
 }
 
 fn refused(detail: impl Into<String>) -> Problem {
@@ -78,7 +78,7 @@ impl StatsParams {
     }
 
     /// Refuses parameters that select links.
-    pub(in crate::http) fn refuse_filters(&self) -> Result<(), Problem> {
+    pub(crate) fn refuse_filters(&self) -> Result<(), Problem> {
         if self.owner.is_some() || self.tag.is_some() || self.tagged.is_some() {
             return Err(refused("`owner` and `tag` can only be used with `/api/v1/stats`"));
         }
@@ -91,12 +91,12 @@ impl StatsParams {
     }
 
     /// Whether more is wanted than the clicks on each day.
-    pub(in crate::http) const fn wants_period(&self) -> bool {
+    pub(crate) const fn wants_period(&self) -> bool {
         self.interval.is_some() || self.group.is_some()
     }
 
     /// The period, divided into these intervals.
-    pub(in crate::http) fn calendar(&self, api: &Api, interval: Interval) -> Result<Calendar, Problem> {
+    pub(crate) fn calendar(&self, api: &Api, interval: Interval) -> Result<Calendar, Problem> {
         let zone = TimeZone::get(self.tz.as_deref().unwrap_or("UTC"))
             .map_err(|_| refused("`tz` must be the name of a time zone, such as Europe/Berlin or UTC"))?;
         let date = |name: &str, text: &Option<String>| {
@@ -121,7 +121,7 @@ impl StatsParams {
     }
 
     /// The period and what to show of it.
-    pub(in crate::http) fn view(&self, api: &Api) -> Result<StatsView, Problem> {
+    pub(crate) fn view(&self, api: &Api) -> Result<StatsView, Problem> {
         let interval = self.interval.map_or(Interval::Day, Interval::from);
         let calendar = self.calendar(api, interval)?;
         let limit = self.limit.unwrap_or(DEFAULT_LIMIT);
@@ -146,13 +146,13 @@ impl StatsParams {
 
 impl StatsView {
     /// A table with everything about a period, with or without its tags.
-    pub(in crate::http) fn table(calendar: Calendar, interval: Interval, with_tags: bool) -> Self {
+    pub fn table(calendar: Calendar, interval: Interval, with_tags: bool) -> Self {
         let (groups, tops) = (Kind::ALL.to_vec(), if with_tags { vec![LINKS, TAGS] } else { vec![LINKS] });
         Self { calendar, interval, groups, tops, limit: MAX_LIMIT, wants_current_links: true, format: StatsFormat::Csv }
     }
 
     /// Reads the statistics.
-    pub(in crate::http) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
+    pub(crate) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
         let (calendar, report) = (&self.calendar, api.stats.report(of, &self.calendar, Depth::Full).await?);
         let top = if self.tops.is_empty() {
             Top::default()

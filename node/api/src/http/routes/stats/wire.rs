@@ -10,7 +10,7 @@ use utoipa::{IntoParams, ToSchema};
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(in crate::http) struct StatsParams {
+pub(crate) struct StatsParams {
     /// The number of days, including the last one: 1 to 3,660, or 1 to 31 with `interval=hour`. The default is 30.
     /// With `interval=week` or `month`, the period begins with a whole one, so it can be longer.
     #[param(minimum = 1, maximum = 3660)]
@@ -52,7 +52,7 @@ pub(in crate::http) struct StatsParams {
 }
 
 /// Documents [`StatsParams`] for the routes that refuse `tag`, `domain` and `owner`.
-pub(in crate::http) struct UnfilteredParams;
+pub(crate) struct UnfilteredParams;
 
 impl IntoParams for UnfilteredParams {
     fn into_params(place: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
@@ -65,7 +65,7 @@ impl IntoParams for UnfilteredParams {
 /// The length of an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum StatsInterval {
+pub(crate) enum StatsInterval {
     /// An hour.
     Hour,
     /// A day.
@@ -79,7 +79,7 @@ pub(in crate::http) enum StatsInterval {
 /// Which clicks a tag has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum Tagged {
+pub(crate) enum Tagged {
     /// Those that links got while they had the tag.
     Then,
     /// All clicks of the links that have it now. With more than 1,000 links, this is the same as `then`.
@@ -89,7 +89,7 @@ pub(in crate::http) enum Tagged {
 /// The format of the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(in crate::http) enum StatsFormat {
+pub(crate) enum StatsFormat {
     /// An object.
     Json,
     /// A table.
@@ -98,7 +98,7 @@ pub(in crate::http) enum StatsFormat {
 
 /// Statistics of a period.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct StatsResponse {
+pub(crate) struct StatsResponse {
     /// The beginning of the first interval, RFC 3339.
     #[schema(format = DateTime, example = "2026-11-01T00:00:00+01:00")]
     pub(super) from: String,
@@ -127,7 +127,7 @@ pub(in crate::http) struct StatsResponse {
 
 /// Statistics of an hour, a day, a week or a month.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct IntervalStats {
+pub(crate) struct IntervalStats {
     /// Its beginning, RFC 3339.
     #[schema(format = DateTime, example = "2026-11-25T00:00:00+01:00")]
     pub(super) start: String,
@@ -141,7 +141,7 @@ pub(in crate::http) struct IntervalStats {
 
 /// How many clicks had a value.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct ValueStats {
+pub(crate) struct ValueStats {
     /// The value. An empty `referrer` means that the browser sent none. Null stands for all less frequent values.
     #[schema(example = "news.example.com")]
     pub(super) value: Option<String>,
@@ -154,7 +154,7 @@ pub(in crate::http) struct ValueStats {
 
 /// How often links were followed so far.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LiveCount {
+pub(crate) struct LiveCount {
     /// Clicks by people.
-    pub(in crate::http) clicks: u64,
+    pub(crate) clicks: u64,
 }

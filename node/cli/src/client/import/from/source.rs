@@ -6,12 +6,12 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use hyper::StatusCode;
 use serde_json::{Map, Value};
+use stint_process::config::Secret;
 use url::Url;
 
 use crate::client::error::ClientError;
 use crate::client::http::{Answer, ApiClient, Call, PATIENT};
 use crate::client::table::printable;
-use crate::config::Secret;
 
 const KEY_VARIABLE: &str = "STINT_FROM_KEY";
 const YOURLS_API: &str = "/yourls-api.php";

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use serde_json::{Map, Value};
+use stint_import::{Field, Format, Options, Reader};
 
 use super::*;
-use crate::import::{Field, Format, Options, Reader};
 
 const PROBLEM: &str = r#"{"type":"/docs/problems/x","title":"t","status":STATUS,"detail":"no host","request_id":"1"}"#;
 
@@ -42,7 +42,7 @@ fn failed(status: u16) -> String {
 
 /// The fields of a schema of the API, sorted.
 fn fields_of(schema: &str) -> Vec<String> {
-    let document: Value = serde_json::from_str(&crate::http::document()).unwrap();
+    let document: Value = serde_json::from_str(&stint_api::http::document()).unwrap();
     sorted(document["components"]["schemas"][schema]["properties"].as_object().unwrap().keys())
 }
 
@@ -58,7 +58,11 @@ fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_wi
     let sent: Map<_, _> = serde_json::from_str(&json(&Value::from(exported).to_string(), true)).unwrap();
     let not_exported = ["password", "reuse"];
     assert_eq!(sorted(sent.keys().map(String::as_str).chain(not_exported)), fields_of("CreateLinkRequest"));
-    assert_eq!(sorted(sent["restore"].as_object().unwrap().keys()), fields_of("RestoreRequest"));
+    // The team needs a flag of its own.
+    assert_eq!(
+        sorted(sent["restore"].as_object().unwrap().keys()),
+        sorted(fields_of("RestoreRequest").iter().filter(|field| *field != "team"))
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests of an import's saved progress: saving it, resuming from it, and refusing one that doesn't fit.
 
 use super::*;
-use crate::cli::{Command, Invocation, LinksCommand};
+use crate::args::{Command, Invocation, LinksCommand};
 
 const NOW: u64 = 1_767_225_600_000;
 

@@ -9,6 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use super::*;
+use crate::conformance::Content as _;
 
 /// A proxy between a store and its server. On request, it waits for a message with certain bytes and forwards it. When
 /// the response arrives, it closes the connection instead of forwarding the response.

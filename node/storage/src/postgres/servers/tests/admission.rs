@@ -3,10 +3,10 @@
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use stint_testbed::postgres::Postgres;
 
 use super::rig::{eventually, name, primary, url};
 use super::*;
-use crate::storage::test_postgres::Postgres;
 
 const PASSWORD: &str = "p@ss:/?#% w'rd";
 const ENCODED: &str = "p%40ss%3A%2F%3F%23%25%20w%27rd";

@@ -3,16 +3,16 @@
 use std::sync::atomic::Ordering;
 
 use stint_idgen::Lane;
+use stint_model::ports::link_store::FenceStore as _;
+use stint_process::lifecycle::Tasks;
 
 use super::rig::{Node, Register, name, options, primary};
 use super::*;
-use crate::lifecycle::Tasks;
-use crate::ports::link_store::FenceStore as _;
-use crate::storage::postgres::PgStore;
+use crate::postgres::PgStore;
 
 const LANES: &str = "INSERT INTO lanes (lane, source, mark) VALUES (0, 'raft', 7), (1, 'redis', 100), (2, 'pg', 0)";
 
-fn marks(server: &crate::storage::test_postgres::Postgres) -> String {
+fn marks(server: &stint_testbed::postgres::Postgres) -> String {
     server.execute("SELECT string_agg(lane || ':' || mark || '@' || timeline, ' ' ORDER BY lane) FROM lanes")
 }
 
@@ -88,8 +88,8 @@ async fn a_promoted_replica_is_found_and_the_old_primary_is_never_written_to_aga
 
 /// Starts nodes that have not seen the failover.
 async fn fresh_nodes(
-    old: &crate::storage::test_postgres::Postgres,
-    new: &crate::storage::test_postgres::Postgres,
+    old: &stint_testbed::postgres::Postgres,
+    new: &stint_testbed::postgres::Postgres,
     register: &Arc<Register>,
 ) {
     let before = marks(new);

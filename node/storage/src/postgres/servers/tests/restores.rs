@@ -1,7 +1,8 @@
 //! The database is restored from a backup, or only restarted.
 
+use stint_testbed::postgres::Postgres;
+
 use super::rig::{Node, options, primary};
-use crate::storage::test_postgres::Postgres;
 
 /// Has the same effect as restoring a dump: new tables with the same rows.
 const RESTORE: &str = "

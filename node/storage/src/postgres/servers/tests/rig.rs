@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::Row as _;
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::timeline::TimelineRegister;
+use stint_process::lifecycle::Tasks;
+use stint_process::metrics::Registry;
+use stint_testbed::postgres::Postgres;
 use tokio::time::{Instant, interval};
 
 use super::super::restores::{LOCATION, SETTING};
 use super::super::*;
-use crate::lifecycle::Tasks;
-use crate::metrics::Registry;
-use crate::ports::coordination::CoordinationError;
-use crate::ports::timeline::TimelineRegister;
-use crate::storage::test_postgres::Postgres;
 
 /// How long a test waits before it fails. It never waits that long if everything works.
 const DEADLINE: Duration = Duration::from_mins(1);

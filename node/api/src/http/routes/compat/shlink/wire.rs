@@ -5,13 +5,13 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
+use stint_model::domain::alias::compose;
+use stint_model::domain::label::Tags;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
 use url::form_urlencoded;
 
-use crate::domain::alias::compose;
-use crate::domain::label::Tags;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::target_url::TargetUrl;
-use crate::domain::timestamp::UnixMs;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, parse_object, parse_optional, read_body};
 use crate::http::routes::compat::fit_title;

@@ -2,17 +2,18 @@
 
 use std::collections::HashSet;
 
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::permit::{Permit, ReadLinks, Whose};
+use stint_model::ports::entropy::random_128;
+use stint_service::lists::ListRequest;
+use stint_service::stats::Visible;
+
 use super::output::{Fields, Output};
 use super::params::Params;
 use super::{date, title};
-use crate::domain::link::Link;
-use crate::domain::on_domain::OnDomain;
-use crate::domain::permit::{Permit, ReadLinks, Whose};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
-use crate::ports::entropy::random_128;
-use crate::service::lists::ListRequest;
-use crate::service::stats::Visible;
 
 /// What these actions answer as plain text.
 pub(super) const NOT_SIMPLE: &str = "Need either XML or JSON format for stats";
@@ -62,7 +63,7 @@ async fn sorted(
         }
         "rand" | "random" => {
             links = newest(api, reader, MAX_LINKS).await?;
-            links.sort_by_cached_key(|_| random_128(&*api.create.entropy));
+            links.sort_by_cached_key(|_| random_128(&*api.entropy));
         }
         _ => {
             let page = api.lists.list_by_clicks(reader, Whose::Own, OnDomain::Any, None, count).await?;

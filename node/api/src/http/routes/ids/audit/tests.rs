@@ -13,10 +13,10 @@ use stint_idgen::allocator::{
     Command, Grant, GrantId, HolderId, IdOrigin, LeaseId, NamespaceTotals, Reply, WorkerLease,
 };
 use stint_idgen::snowflake::WorkerId;
+use stint_model::ports::coordination::{ClusterStatus, MemberChange, MemberError, NamespaceStatus};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::ports::coordination::{ClusterStatus, MemberChange, MemberError, NamespaceStatus};
 
 /// An allocator with the given audit records. The namespace `region` exists from the start.
 #[derive(Debug)]

@@ -3,15 +3,15 @@
 use serde::Serialize;
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{AuditEvent, AuditRecord, Grant, HolderId, NamespaceName, NamespaceSpec, WorkerLease};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::id_source::IdRun;
 use utoipa::ToSchema;
 
 use super::super::RangeBody;
-use crate::domain::timestamp::UnixMs;
-use crate::ports::id_source::IdRun;
 
 /// One change in who owns which IDs.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct AuditLine {
+pub(crate) struct AuditLine {
     /// Its index in the log. It rises from line to line, and is the same on every node.
     index: u64,
     /// When the change was made, RFC 3339.

@@ -8,16 +8,16 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
+use stint_process::shares::Share;
+use stint_service::limits::{Allowance, Excess};
 use utoipa::ToSchema;
 
-use super::Outcome;
+use super::drafts::Outcome;
 use super::rows::Shape;
 use crate::http::capacity::Pace;
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::limits::add_allowance_headers;
 use crate::http::state::{Api, RequestId};
-use crate::service::limits::{Allowance, Excess};
-use crate::shares::Share;
 
 const NDJSON: HeaderValue = HeaderValue::from_static("application/x-ndjson");
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
@@ -26,7 +26,7 @@ const ENCODED_TOGETHER: usize = 256;
 
 /// The result of one row.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct BulkResult {
+pub(crate) struct BulkResult {
     /// The index of the row, from 0.
     index: usize,
     /// The status that a single request would have had: 201 for a new link, 200 for an existing one, or an error.

@@ -5,9 +5,9 @@ use std::fmt::Write;
 use png::{BitDepth, ColorType, Compression, EncodingError};
 use qrcode::types::QrError;
 use qrcode::{Color, EcLevel, QrCode};
+use stint_model::domain::color::DarkColor;
 
 use super::DEFAULT_MARGIN;
-use crate::domain::color::DarkColor;
 
 /// A QR code that can be drawn as an image.
 #[derive(Debug)]

@@ -1,23 +1,23 @@
 //! A link as JSON.
 
 use serde::Serialize;
+use stint_model::domain::link::{Link, LinkContent};
+use stint_model::domain::redirect::RedirectOptions;
 use utoipa::ToSchema;
 
 use super::DisabledBody;
-use crate::domain::link::{Link, LinkContent};
-use crate::domain::redirect::RedirectOptions;
 use crate::http::routes::links::rules::RuleBody;
 use crate::http::state::Api;
 
 /// A link.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http) struct LinkResponse {
+pub(crate) struct LinkResponse {
     /// The link's alias, or its code if it has none.
     #[schema(example = "4nBv2Kq")]
-    pub(in crate::http) code: String,
+    pub(crate) code: String,
     /// The short URL.
     #[schema(example = "http://127.0.0.1:8080/4nBv2Kq")]
-    pub(in crate::http) short_url: String,
+    pub(crate) short_url: String,
     /// The host of its short domain. Left out on the first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     domain: Option<String>,
@@ -32,10 +32,10 @@ pub(in crate::http) struct LinkResponse {
     /// How often it can be followed.
     max_visits: Option<i64>,
     /// How often it was followed, for links with a limit.
-    pub(in crate::http) visits: Option<i64>,
-    /// How often it was followed. Only in lists that are sorted by clicks.
+    pub(crate) visits: Option<i64>,
+    /// How often it was followed. Only in lists with `details=true`, and in those that are sorted by clicks.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::http) clicks: Option<i64>,
+    pub(crate) clicks: Option<i64>,
     /// Its title.
     title: Option<String>,
     /// Its tags, sorted.
@@ -52,7 +52,7 @@ pub(in crate::http) struct LinkResponse {
     has_password: Option<bool>,
     /// The hash of the password. Only in lists with `password_hashes=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::http) password_hash: Option<String>,
+    pub(crate) password_hash: Option<String>,
     /// True if the query of a visitor's request is added to the target.
     #[serde(skip_serializing_if = "Option::is_none")]
     forward_query: Option<bool>,
@@ -67,6 +67,9 @@ pub(in crate::http) struct LinkResponse {
     former_codes: Vec<String>,
     /// The number of its owner. Links that were created without an API key have 0.
     owner_id: i64,
+    /// The name of its owner. Only in lists with `details=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) team: Option<String>,
     /// Starts at 1 and rises by one with each change.
     version: i64,
     /// The code that was generated for it, if its `code` is an alias: both work. On a further domain, it is always
@@ -80,7 +83,7 @@ pub(in crate::http) struct LinkResponse {
 
 impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
-    pub(in crate::http) fn new(api: &Api, link: &Link) -> Self {
+    pub(crate) fn new(api: &Api, link: &Link) -> Self {
         let LinkContent { url, expires_at, limit, title, tags, disabled, options } = link.content_or_blank();
         let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = &**options;
         let code = api.code(link);
@@ -105,6 +108,7 @@ impl LinkResponse {
             rules: rules.iter().map(RuleBody::new).collect(),
             former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect(),
             owner_id: link.owner.0,
+            team: None,
             version: link.version,
             drawn_code: (link.alias.is_some() || link.domain().is_some()).then(|| api.code_of(link.key, None)),
             deleted: link.content.is_none().then_some(true),

@@ -1,0 +1,39 @@
+//! Counts the IDs for which draws are waiting, so that the next block is as large as they need, and no larger.
+
+use parking_lot::Mutex;
+
+/// The number of IDs that all waiting draws want together.
+#[derive(Debug, Default)]
+pub(super) struct WaitingDraws(Mutex<u64>);
+
+/// One draw. It counts until it succeeds or is dropped.
+pub(super) struct WaitingDraw<'a> {
+    all: &'a WaitingDraws,
+    count: u64,
+}
+
+impl WaitingDraws {
+    pub(super) fn add(&self, count: u64) -> WaitingDraw<'_> {
+        *self.0.lock() += count;
+        WaitingDraw { all: self, count }
+    }
+
+    /// How many more IDs they want than are `reserved`.
+    pub(super) fn lacking(&self, reserved: impl FnOnce() -> u64) -> u64 {
+        self.0.lock().saturating_sub(reserved())
+    }
+}
+
+impl WaitingDraw<'_> {
+    /// Draws under the lock. Otherwise, its IDs could be gone while it still counts, and would be requested again.
+    pub(super) fn attempt<T>(&mut self, draw: impl FnOnce() -> Option<T>) -> Option<T> {
+        let mut total = self.all.0.lock();
+        draw().inspect(|_| *total -= std::mem::take(&mut self.count))
+    }
+}
+
+impl Drop for WaitingDraw<'_> {
+    fn drop(&mut self) {
+        *self.all.0.lock() -= self.count;
+    }
+}

@@ -1,0 +1,131 @@
+//! Passes rows in the API's format to the use case for many links, and counts and keeps its outcomes. Bulk requests and
+//! the import page both do that.
+
+use std::sync::Arc;
+
+use futures_util::stream::BoxStream;
+use futures_util::{StreamExt as _, stream};
+use stint_import::Record;
+use stint_model::ports::trace::TraceContext;
+use stint_process::shares::{Party, Share};
+use stint_service::bulk::{self, Bulk, Draft, Row};
+use stint_service::create::{Author, CreateRequest};
+use stint_service::creator::Creator;
+use stint_service::limits::Allowance;
+
+use super::refusals::Refusals;
+use crate::http::account;
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::{parse_fields, parse_object};
+use crate::http::routes::links::count;
+use crate::http::routes::links::wire::CreateLinkRequest;
+use crate::http::state::{Api, RequestId};
+
+/// What a row weighs at least. With this, an owner's share has room for all rows that are created at the same time, and
+/// all shares together fit into the queue for new links.
+const LEAST_WEIGHT: usize = 8 << 10;
+
+pub(super) type Outcome = bulk::Outcome<Arc<Problem>>;
+
+pub(super) struct LinkDraft {
+    api: Arc<Api>,
+    request: Box<Result<CreateLinkRequest, Problem>>,
+}
+
+/// The link of an imported row.
+pub struct Made {
+    /// Its alias, or its code if it has none.
+    pub code: String,
+    pub short_url: String,
+    /// Whether it is new. For a repeated row, whether it was new the first time.
+    pub created: bool,
+}
+
+impl LinkDraft {
+    /// Waits until there is memory for a row, and parses it.
+    pub(super) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
+        let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(LEAST_WEIGHT)).await;
+        (Self { api: Arc::clone(api), request: Box::new(parse_object(text)) }, memory)
+    }
+}
+
+impl Draft for LinkDraft {
+    type Error = Problem;
+
+    fn names(&self) -> Vec<&str> {
+        (*self.request).as_ref().map(CreateLinkRequest::names).unwrap_or_default()
+    }
+
+    async fn validate(self, author: Author, idempotency_key: Option<String>) -> Result<CreateRequest, Problem> {
+        (*self.request)?.validate(&self.api, author, idempotency_key).await
+    }
+
+    fn is_outage(problem: &Problem) -> bool {
+        problem.kind() == ProblemKind::Unavailable
+    }
+}
+
+/// Returns the outcomes in the order of the rows, and what is left of the sender's allowance.
+pub(super) async fn create_all(
+    api: &Api,
+    creator: Creator,
+    idempotency_key: Option<String>,
+    RequestId(request_id): &RequestId,
+    rows: BoxStream<'_, Row<LinkDraft>>,
+) -> (Vec<Outcome>, Option<Allowance>) {
+    let limits = api.clients.limits.clone();
+    let bulk = Bulk::new(Arc::clone(&api.create), api.callers.clone(), limits, creator, idempotency_key);
+    let (mut refusals, mut has_logged) = (Refusals::default(), false);
+    let keep = |outcome| match outcome {
+        bulk::Outcome::Done { key, alias, domain, created } => {
+            count(&api.link_metrics, Ok(created));
+            Outcome::Done { key, alias, domain, created }
+        }
+        bulk::Outcome::Failed(problem) => {
+            count(&api.link_metrics, Err(&problem));
+            // Rows that fail because of the server usually have the same cause.
+            if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
+                api.failures.note(&problem, request_id, TraceContext::current().as_ref());
+            }
+            Outcome::Failed(refusals.keep(problem))
+        }
+        bulk::Outcome::Limited => {
+            api.link_metrics.refused.increment(1);
+            Outcome::Limited
+        }
+    };
+    let outcomes = bulk.create_all(rows).map(keep).boxed().collect().await;
+    (outcomes, bulk.last_allowance())
+}
+
+/// Creates the links of numbered rows from a file, whose memory is already charged. The results keep their order.
+pub async fn create_rows(
+    api: &Arc<Api>,
+    creator: Creator,
+    idempotency_key: String,
+    request_id: &RequestId,
+    rows: &[(usize, &Record)],
+) -> Vec<Result<Made, Arc<Problem>>> {
+    let party = account::party();
+    let rows = stream::iter(rows)
+        .then(|&(number, link)| async move {
+            let memory = api.capacity.bulk_rows.take(party, LEAST_WEIGHT).await;
+            let draft = LinkDraft { api: Arc::clone(api), request: Box::new(parse_fields(link.fields())) };
+            Row { number, draft: Ok((draft, memory)) }
+        })
+        .boxed();
+    let (outcomes, allowance) = create_all(api, creator, Some(idempotency_key), request_id, rows).await;
+    let result = |outcome| match outcome {
+        Outcome::Done { key, alias, domain, created } => {
+            let code = api.code_of(key, alias.as_ref());
+            Ok(Made { short_url: api.short_url(domain, &code), code, created })
+        }
+        Outcome::Failed(problem) => Err(problem),
+        Outcome::Limited => {
+            let excess = allowance.expect("rows are only refused if a limit was reached").excess();
+            api.clients.count(&excess);
+            Err(Arc::new(excess.into()))
+        }
+    };
+    outcomes.into_iter().map(result).collect()
+}

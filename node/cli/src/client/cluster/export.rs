@@ -1,0 +1,104 @@
+//! `stint cluster export` and `stint cluster import`, and the file between them.
+//!
+//! The file is JSON with a checksum of its values. So it can be formatted or saved in another way, but a floor or a time
+//! that has changed is refused, because it could repeat IDs.
+
+use std::fs::File;
+use std::io::{self, Read, Write as _};
+use std::path::Path;
+
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use stint_model::ports::coordination::{Allocator, GroupExport};
+use stint_model::ports::id_source::submit;
+
+use super::layout;
+use crate::client::atomic_file::AtomicFile;
+use crate::client::table::printable;
+use crate::client::{Console, GroupAccess};
+
+/// The version of the file.
+const FORMAT: u32 = 1;
+/// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
+const MAX_BYTES: u64 = 64 << 20;
+
+#[derive(Deserialize, Serialize)]
+struct ExportFile<G> {
+    format: u32,
+    sha256: String,
+    allocators: G,
+}
+
+pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let export = allocators(access)?.export().await?;
+    let file = ExportFile { format: FORMAT, sha256: checksum(&export)?, allocators: &export };
+    let text = serde_json::to_string_pretty(&file)?;
+    if path == "-" {
+        console.print(text)?;
+    } else {
+        let written = AtomicFile::create(path).and_then(|mut file| writeln!(file.writer, "{text}").and(Ok(file)));
+        written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
+    }
+    console.note(format_args!("exported {}", describe(&export)?));
+    Ok(())
+}
+
+pub(super) async fn import(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let allocators = allocators(access)?;
+    let export = read(path).with_context(|| format!("can't import {}", path.display()))?;
+    let is_new = allocators.status().await?.cluster_id != export.cluster_id;
+    ensure!(is_new, "this is the group that was exported; import into a new one, and stop this one first");
+    let running = printable(&allocators.still_running(&export).await.join(", "));
+    ensure!(
+        running.is_empty(),
+        "the exported group still answers at {running}; stop all its members, or both groups grant the same IDs"
+    );
+    for command in export.state.import_commands() {
+        submit(allocators, command).await.context("the import failed")?;
+    }
+    console.note(format_args!("imported {}; never start that group again", describe(&export)?));
+    let (_, condition) = allocators.status_and_condition().await?;
+    if let Some(paused) = layout::paused(&condition.paused.iter().map(ToString::to_string).collect::<Vec<_>>()) {
+        console.note(paused);
+    }
+    Ok(())
+}
+
+fn allocators(access: &GroupAccess) -> anyhow::Result<&dyn Allocator> {
+    match access {
+        GroupAccess::Allocators(allocators) => Ok(&**allocators),
+        GroupAccess::Server(_) => bail!(
+            "this command connects to the allocators themselves: use --allocators; for `stint dev`, back up its directory"
+        ),
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<GroupExport> {
+    const NO_EXPORT: &str = "it is not a whole file from `stint cluster export`";
+    let input: Box<dyn Read> = if path == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
+    let mut bytes = Vec::new();
+    ensure!(
+        input.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 <= MAX_BYTES,
+        "it has more than {MAX_BYTES} bytes"
+    );
+    // This follows a byte order mark: PowerShell saves output as UTF-16.
+    let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
+    let ExportFile::<serde::de::IgnoredAny> { format, .. } = serde_json::from_str(&text).context(NO_EXPORT)?;
+    ensure!(format <= FORMAT, "a newer version of stint wrote it (format {format}; this one reads up to {FORMAT})");
+    let ExportFile { sha256, allocators, .. } = serde_json::from_str(&text).context(NO_EXPORT)?;
+    ensure!(
+        sha256 == checksum(&allocators)?,
+        "it was changed or damaged: its checksum doesn't match (tools such as jq round large numbers)"
+    );
+    Ok(allocators)
+}
+
+fn checksum(export: &GroupExport) -> serde_json::Result<String> {
+    Ok(hex::encode(Sha256::digest(serde_json::to_vec(export)?)))
+}
+
+fn describe(export: &GroupExport) -> anyhow::Result<String> {
+    let time = jiff::Timestamp::from_second(i64::try_from(export.state.time_ms() / 1_000)?)?;
+    Ok(format!("group {} as of {time}", printable(&export.cluster_id)))
+}

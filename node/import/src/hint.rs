@@ -1,0 +1,71 @@
+//! Messages that end with a hint at a setting. The command and the page each have their own words for the hints.
+
+/// The end of a message, which tells of a setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hint {
+    DetectFormat,
+    CellsOrOneUrl,
+    NumberColumns,
+    ChooseSheet,
+    ChooseEncoding,
+    /// The encoding was guessed.
+    OtherEncoding,
+    NoTimeZone,
+    ChooseFolder,
+}
+
+/// The words for each hint, with the punctuation before them.
+pub type Wording = fn(Hint) -> &'static str;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Message {
+    pub text: String,
+    pub hint: Option<Hint>,
+}
+
+impl Hint {
+    /// The [`Wording`] of the command.
+    pub const fn as_flags(self) -> &'static str {
+        match self {
+            Self::DetectFormat => "; leave out --format",
+            Self::CellsOrOneUrl => "; use --format csv if they are cells, or --format text if they are one URL",
+            Self::NumberColumns => {
+                ", number them as in --column 1=url --column 2=alias, or use --format text if each line is one URL"
+            }
+            Self::ChooseSheet => "; choose one with --sheet",
+            Self::ChooseEncoding => ", or use --encoding",
+            Self::OtherEncoding => " (--encoding sets another)",
+            Self::NoTimeZone => ", without --time-zone",
+            Self::ChooseFolder => "; see --folder",
+        }
+    }
+
+    pub(crate) fn after(self, text: impl Into<String>) -> Message {
+        Message { text: text.into(), hint: Some(self) }
+    }
+}
+
+impl Message {
+    pub fn worded(&self, wording: Wording) -> String {
+        format!("{}{}", self.text, self.hint.map_or("", wording))
+    }
+}
+
+impl From<String> for Message {
+    fn from(text: String) -> Self {
+        Self { text, hint: None }
+    }
+}
+
+impl From<&str> for Message {
+    fn from(text: &str) -> Self {
+        text.to_owned().into()
+    }
+}
+
+/// In the words of the command.
+impl std::fmt::Display for Message {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.worded(Hint::as_flags))
+    }
+}

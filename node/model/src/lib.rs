@@ -1,0 +1,5 @@
+//! What all layers of Stint share: values that are always valid ([`domain`]), and the traits through which the use
+//! cases reach the outside ([`ports`]).
+
+pub mod domain;
+pub mod ports;

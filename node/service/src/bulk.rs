@@ -1,0 +1,189 @@
+//! Creates many links for one request, while its rows arrive. If a row fails, the others are kept.
+//!
+//! Of two rows with the same name, the first gets it. Once the rate limit is reached or a dependency is down, all
+//! further rows are refused, so that the sender knows where to continue.
+
+mod turns;
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures_util::{Stream, StreamExt as _, stream};
+use parking_lot::Mutex;
+use stint_idgen::Key;
+use stint_model::domain::alias::Alias;
+use stint_model::domain::short_domain::DomainId;
+use stint_process::shares::Share;
+
+use self::turns::Turns;
+use crate::create::{Author, CreateError, CreateLinks, CreateRequest, CreatedLink};
+use crate::creator::{Creator, Interruption};
+use crate::keys::IdentifyCallers;
+use crate::limits::{Allowance, RateLimits};
+
+/// How many rows are created at the same time: two of the store's largest batches, so that one fills while the other is
+/// written.
+const IN_FLIGHT: usize = 1024;
+/// How many rows are taken from a sender's allowance at a time, if so many have arrived.
+const ADMITTED_TOGETHER: usize = 256;
+
+/// A link as an entry point has read it. Its values are only checked when it is its turn.
+pub trait Draft: Send + Sync {
+    /// The entry point's form of errors.
+    type Error: From<CreateError> + From<Interruption> + Send + Sync;
+
+    /// All names that it asks for.
+    fn names(&self) -> Vec<&str>;
+
+    fn validate(
+        self,
+        author: Author,
+        idempotency_key: Option<String>,
+    ) -> impl Future<Output = Result<CreateRequest, Self::Error>> + Send;
+
+    /// Whether an error means that a dependency is unreachable.
+    fn is_outage(error: &Self::Error) -> bool;
+}
+
+pub struct Row<D: Draft> {
+    /// With the same idempotency key, the same number never creates a second link.
+    pub number: usize,
+    /// The link, and the memory that is reserved until it is created. An error if the input ends with one here.
+    pub draft: Result<(D, Share), D::Error>,
+}
+
+/// The result of a row. It is small, because a request keeps all of them.
+pub enum Outcome<E> {
+    Done {
+        key: Key,
+        alias: Option<Alias>,
+        domain: Option<DomainId>,
+        /// Whether the link is new. For a repeated row, whether it was new the first time.
+        created: bool,
+    },
+    Failed(E),
+    /// Refused by the rate limit in [`Bulk::last_allowance`].
+    Limited,
+}
+
+/// What the rows of one request share.
+pub struct Bulk {
+    links: Arc<CreateLinks>,
+    callers: IdentifyCallers,
+    limits: RateLimits,
+    creator: Creator,
+    idempotency_key: Option<String>,
+    /// Set when a dependency is unreachable. Later rows are then not tried, because each would wait for it.
+    gave_up: AtomicBool,
+    allowance: Mutex<Option<Allowance>>,
+    /// Rows with passwords take turns, because a thousand hashes take longer than a request may wait for one.
+    hashing: tokio::sync::Mutex<()>,
+    names: Turns,
+}
+
+impl Bulk {
+    pub fn new(
+        links: Arc<CreateLinks>,
+        callers: IdentifyCallers,
+        limits: RateLimits,
+        creator: Creator,
+        idempotency_key: Option<String>,
+    ) -> Self {
+        Self {
+            links,
+            callers,
+            limits,
+            creator,
+            idempotency_key,
+            gave_up: AtomicBool::new(false),
+            allowance: Mutex::default(),
+            hashing: tokio::sync::Mutex::default(),
+            names: Turns::default(),
+        }
+    }
+
+    /// Creates the links of these rows. The outcomes have the same order.
+    pub fn create_all<D: Draft>(
+        &self,
+        rows: impl Stream<Item = Row<D>> + Send,
+    ) -> impl Stream<Item = Outcome<D::Error>> + Send {
+        let admitted = rows.ready_chunks(ADMITTED_TOGETHER).then(|rows| self.admit(rows)).flat_map(stream::iter);
+        admitted.map(|row| self.outcome(row)).buffered(IN_FLIGHT)
+    }
+
+    /// What was left of the sender's allowance at the last check, if there is a limit.
+    pub fn last_allowance(&self) -> Option<Allowance> {
+        *self.allowance.lock()
+    }
+
+    /// Takes as many of these rows from the sender's allowance as it has left; the others become `None`. Rows that an
+    /// earlier request with the same idempotency key created are free.
+    async fn admit<D: Draft>(&self, rows: Vec<Row<D>>) -> Vec<Option<Row<D>>> {
+        if let Err(cause) = self.check_sender().await {
+            return rows.iter().map(|row| Some(Row { number: row.number, draft: Err(cause.clone().into()) })).collect();
+        }
+        let known = self.created_before(rows.iter().map(|row| row.number).collect()).await;
+        let is_free = |row: &Row<D>| row.draft.is_err() || known.contains(&row.number);
+        let wanted = u32::try_from(rows.iter().filter(|row| !is_free(row)).count()).unwrap_or(u32::MAX);
+        let mut granted = 0..wanted;
+        if self.last_allowance().is_some_and(|allowance| allowance.is_short()) {
+            granted.end = 0;
+        } else if let Some(allowance) = self.creator.take(&self.limits, wanted).await {
+            granted.end = allowance.taken.granted;
+            *self.allowance.lock() = Some(allowance);
+        }
+        rows.into_iter().map(|row| (is_free(&row) || granted.next().is_some()).then_some(row)).collect()
+    }
+
+    /// Checks that the sender may still create links, and that the service was available so far.
+    async fn check_sender(&self) -> Result<(), Interruption> {
+        self.check_available()?;
+        self.creator.check_again(&self.callers).await
+    }
+
+    fn check_available(&self) -> Result<(), Interruption> {
+        if self.gave_up.load(Ordering::Relaxed) { Err(Interruption::EarlierOutage) } else { Ok(()) }
+    }
+
+    /// Which of the rows an earlier request created. Only needed if there is a limit.
+    async fn created_before(&self, numbers: Vec<usize>) -> HashSet<usize> {
+        let Some(key) = self.idempotency_key.as_ref().filter(|_| self.creator.is_limited()) else {
+            return HashSet::new();
+        };
+        let keys = numbers.iter().map(|number| row_key(key, *number)).collect();
+        let used = self.links.find_used(self.creator.author.owner(), keys).await;
+        numbers.into_iter().filter(|number| used.contains(&row_key(key, *number))).collect()
+    }
+
+    async fn outcome<D: Draft>(&self, admitted: Option<Row<D>>) -> Outcome<D::Error> {
+        let Some(row) = admitted else { return Outcome::Limited };
+        match self.create(row).await {
+            Ok(CreatedLink { link, created }) => {
+                Outcome::Done { key: link.key, alias: link.alias.clone(), domain: link.domain(), created }
+            }
+            Err(error) => {
+                self.gave_up.fetch_or(D::is_outage(&error), Ordering::Relaxed);
+                Outcome::Failed(error)
+            }
+        }
+    }
+
+    async fn create<D: Draft>(&self, row: Row<D>) -> Result<CreatedLink, D::Error> {
+        let (draft, _memory) = row.draft?;
+        let _names = self.names.take(draft.names()).await;
+        self.check_available()?;
+        let idempotency_key = self.idempotency_key.as_ref().map(|key| row_key(key, row.number));
+        let request = draft.validate(self.creator.author, idempotency_key).await?;
+        let _turn = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
+        if request.password.is_some() {
+            self.check_sender().await?;
+        }
+        Ok(self.links.create(self.creator.author, CreateRequest { is_bulk: true, ..request }).await?)
+    }
+}
+
+/// The idempotency key of one row.
+fn row_key(key: &str, number: usize) -> String {
+    format!("{key}#{number}")
+}

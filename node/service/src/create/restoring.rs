@@ -1,0 +1,58 @@
+//! What only restored links and further names need: keys that no export has, and teams by their names.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use quick_cache::sync::Cache;
+use stint_idgen::{Key, Lane};
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Title;
+use stint_model::ports::entropy::Entropy;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::PeopleStore;
+
+/// Keys for names that don't determine their own key.
+///
+/// **Invariant: such a name never takes a generated code.** A new deployment with the old code key generates the old
+/// codes again, and a later row of an export may own each of them. So these keys come from the lane that no source of
+/// IDs uses. Each process begins at a random one of its 2·10^17 keys, and the store refuses a key that is taken.
+#[derive(Debug)]
+pub struct SpareKeys(AtomicU64);
+
+impl SpareKeys {
+    pub fn new(entropy: &dyn Entropy) -> Self {
+        let mut bytes = [0; 8];
+        entropy.fill(&mut bytes);
+        Self(u64::from_be_bytes(bytes).into())
+    }
+
+    pub(super) fn next(&self) -> Key {
+        let counter = self.0.fetch_add(1, Ordering::Relaxed) % Lane::CAPACITY;
+        Lane::Reserved.key(counter).expect("the counter is below the lane's capacity")
+    }
+}
+
+/// Finds teams by their names, with one read a second for all rows of an import.
+#[derive(Debug)]
+pub struct TeamsByName {
+    store: Arc<dyn PeopleStore>,
+    found: Cache<(String, u64), OwnerId>,
+    /// The rows of one request can name a thousand teams at once. They must not take all connections.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl TeamsByName {
+    pub fn new(store: Arc<dyn PeopleStore>) -> Self {
+        Self { store, found: Cache::new(4096), turn: tokio::sync::Mutex::default() }
+    }
+
+    /// The team with this name. If there is none, it is created.
+    pub(super) async fn put(&self, name: &Title, now: Duration) -> Result<OwnerId, StoreError> {
+        let put = async {
+            let _turn = self.turn.lock().await;
+            Ok(self.store.put_team(name).await?.id)
+        };
+        self.found.get_or_insert_async(&(name.to_string(), now.as_secs()), put).await
+    }
+}

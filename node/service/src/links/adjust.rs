@@ -1,0 +1,67 @@
+//! Changes whose new values depend on the old ones, such as adding a tag. They never undo what somebody else changes at
+//! the same time.
+
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::label::{Tags, caseless};
+use stint_model::domain::link::LinkContent;
+use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::ports::link_store::{Expected, LinkChange};
+
+use super::{ChangeRequest, LinkError, ManageLinks};
+
+/// How often an adjustment is tried on a link that others change at the same time.
+const ATTEMPTS: usize = 16;
+
+#[derive(Clone, Debug)]
+pub enum Adjustment {
+    /// These spellings replace those that differ only in case.
+    AddTags(Vec<String>),
+    /// Case doesn't matter.
+    RemoveTags(Vec<String>),
+    Enable,
+    /// A link that is disabled already keeps its reason, unless this has one.
+    Disable(Disabled),
+}
+
+impl ManageLinks {
+    /// Adjusts the link with this code or alias. With a `version`, the link must still have it.
+    pub async fn adjust(
+        &self,
+        name: &str,
+        adjustment: &Adjustment,
+        version: Option<i64>,
+        by: &Permit<WriteLinks>,
+    ) -> Result<(), LinkError> {
+        for _ in 0..ATTEMPTS {
+            let link = self.get_live(name, by.caller).await?;
+            let change = adjustment.change(link.content_or_blank())?;
+            let expected = Expected::version(version.unwrap_or(link.version));
+            match self.change(name, ChangeRequest { change, alias: None, password: None, expected }, by).await {
+                Err(LinkError::Stale(_)) if version.is_none() => {}
+                changed => return changed.map(drop),
+            }
+        }
+        Err(LinkError::Contended)
+    }
+}
+
+impl Adjustment {
+    fn change(&self, content: &LinkContent) -> Result<LinkChange, LinkError> {
+        let retagged = |removed: &[String], added: &[String]| {
+            let kept = content.tags.iter().filter(|tag| !removed.iter().any(|it| caseless(it) == caseless(tag)));
+            let tags: Vec<&str> = kept.chain(added.iter().map(String::as_str)).collect();
+            Tags::parse(&tags).map_err(LinkError::Tags)
+        };
+        let mut change = LinkChange::default();
+        match self {
+            Self::AddTags(tags) => change.tags = Some(retagged(tags, tags)?),
+            Self::RemoveTags(tags) => change.tags = Some(retagged(tags, &[])?),
+            Self::Enable => change.disabled = Some(None),
+            Self::Disable(new) if content.disabled.is_none() || new.is_legal() || new.reason().is_some() => {
+                change.disabled = Some(Some(new.clone()));
+            }
+            Self::Disable(_) => {}
+        }
+        Ok(change)
+    }
+}

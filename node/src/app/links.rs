@@ -1,0 +1,234 @@
+//! Builds the use cases for links from the adapters of a role, and starts their tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use stint_adapters::clicks::{self, ClickOptions, Collector};
+use stint_adapters::redis_server::RedisServer;
+use stint_api::http::cursor::Cursors;
+use stint_api::http::sessions::Sessions;
+use stint_api::http::state::{Api, IdApi};
+use stint_idgen::{CodeKey, KeyCodec};
+use stint_model::ports::click_store::ClickStore;
+use stint_model::ports::id_source::KeySource;
+use stint_model::ports::spawn::Spawn;
+use stint_process::config::{Config, Span};
+use stint_process::lifecycle::Tasks;
+use stint_process::link_cache::MemoryLinkCache;
+use stint_process::metrics::{ClickMetrics, Registry};
+use stint_service::audit::AuditLog;
+use stint_service::cluster::{InspectCluster, KnownServers};
+use stint_service::create::{CreateLinks, SpareKeys, TeamsByName};
+use stint_service::domains::ManageDomains;
+use stint_service::edits::Edits;
+use stint_service::keys::ManageKeys;
+use stint_service::keys::tokens::Tokens;
+use stint_service::known_people::KnownPeople;
+use stint_service::links::ManageLinks;
+use stint_service::lists::{ListLinks, ReadLists};
+use stint_service::long_reads::LongReads;
+use stint_service::manage_short_domains::ManageShortDomains;
+use stint_service::passwords::Passwords;
+use stint_service::people::ManagePeople;
+use stint_service::reports::ManageReports;
+use stint_service::resolve::ResolveLinks;
+use stint_service::shared_stats::ShareStats;
+use stint_service::short_domains::ShortDomains;
+use stint_service::stats::{LinkStats, RankLinks, SumUpClicks};
+use stint_service::tasks;
+use stint_service::tiers::Tiers;
+use stint_service::writers;
+use stint_storage::Stores;
+
+use super::Runtime;
+use super::api::{DatabaseParts, IdParts, id_api};
+use super::link_settings::LinkSettings;
+
+/// How long startup waits for the blocked domains. Without any database server, cached links must redirect anyway.
+const DOMAINS_READ_WITHIN: Duration = Duration::from_secs(2);
+
+/// The additional parts of the API on nodes that serve links.
+pub(super) struct LinkParts<'a> {
+    pub(super) code_key: &'a CodeKey,
+    pub(super) settings: LinkSettings,
+    pub(super) stores: Stores,
+    /// The source of link keys.
+    pub(super) link_keys: Arc<dyn KeySource>,
+    /// The caches in front of the store.
+    pub(super) tiers: Tiers,
+    /// How many batches of new links may be written at the same time.
+    pub(super) write_batches: usize,
+    /// How many connections to the database the node can have.
+    pub(super) connections: u32,
+    pub(super) clicks: Arc<Collector>,
+    pub(super) click_store: Arc<dyn ClickStore>,
+    /// What the node knows about itself and its servers.
+    pub(super) known: Arc<dyn KnownServers>,
+}
+
+/// The cache for links in this process's memory.
+pub(super) fn local_cache(config: &Config, runtime: &Runtime) -> Arc<MemoryLinkCache> {
+    let (entries, ttl) = (config.cache.l1_entries, config.cache.l1_ttl.map(Span::get));
+    Arc::new(MemoryLinkCache::new(entries, ttl, Arc::clone(&runtime.clock)))
+}
+
+/// Starts counting clicks in `store`, through `stream` if there is one.
+pub(super) fn start_clicks(
+    config: &Config,
+    links: &LinkSettings,
+    stream: Option<RedisServer>,
+    store: Arc<dyn ClickStore>,
+    registry: &Registry,
+    background: &Tasks,
+    runtime: &Runtime,
+) -> Arc<Collector> {
+    let domains = Some(Arc::clone(&links.targets.own_host.domains) as _);
+    let options = ClickOptions { domains, ..ClickOptions::new(config.clicks.queue_size) };
+    clicks::start(
+        ClickOptions { keep_days: config.clicks.keep_days, countries: links.countries.clone(), ..options },
+        stream,
+        store,
+        Arc::clone(&runtime.clock),
+        Arc::clone(&runtime.entropy),
+        background,
+        ClickMetrics::new(registry),
+    )
+}
+
+/// Builds the API of a node with links, and starts the workers that write them.
+#[expect(clippy::too_many_lines, reason = "one line for each part")]
+pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
+    let LinkParts { code_key, mut settings, stores, tiers, .. } = links;
+    let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
+    let store = || Arc::clone(&stores.links);
+    let background = parts.background;
+    let codec = Arc::new(KeyCodec::new(code_key));
+    let audit = AuditLog { store: Some(stores.audit), clock: clock() };
+    let keys = Arc::new(ManageKeys::new(stores.keys, audit.clone(), clock(), entropy()));
+    let cluster = InspectCluster::new(links.known, Arc::clone(&parts.allocator), parts.health.clone(), clock());
+    let sessions = Sessions::new(code_key, entropy());
+    let people = Arc::new(KnownPeople::new(stores.people.clone(), clock()));
+    let shared = DatabaseParts {
+        keys: keys.clone(),
+        people: people.clone(),
+        codec: codec.clone(),
+        sessions,
+        audit: audit.clone(),
+    };
+    let targets = Arc::clone(&settings.targets);
+    let known_domains = Arc::clone(&targets.own_host.domains);
+    let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), runtime) };
+    settings.watch_files(background, &common.link_metrics.broken_lists);
+
+    let domains = Arc::new(ShortDomains::new(known_domains, stores.domains, &tiers, clock()));
+    let visits = writers::of_visits(store(), background);
+    let resolve =
+        Arc::new(ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock()));
+    let edits = Arc::new(Edits::start(store(), tiers.clone(), background));
+    let passwords = Passwords::new(entropy());
+    let reads = Arc::new(LongReads::new(links.connections));
+    let create = Arc::new(CreateLinks {
+        keys: links.link_keys,
+        spare_keys: SpareKeys::new(&*runtime.entropy),
+        teams: TeamsByName::new(stores.people.clone()),
+        store: store(),
+        writes: writers::of_links(store(), links.write_batches, &common.link_metrics, background),
+        shares: CreateLinks::shares(),
+        edits: edits.clone(),
+        domains: domains.clone(),
+        resolve: resolve.clone(),
+        tiers,
+        codec: codec.clone(),
+        targets: targets.clone(),
+        knows_countries: settings.countries.is_some() || common.settings.country_header.is_some(),
+        passwords: passwords.clone(),
+        clock: clock(),
+        entropy: entropy(),
+    });
+    let manage = ManageLinks {
+        create: create.clone(),
+        edits,
+        store: store(),
+        resolve: resolve.clone(),
+        codec: codec.clone(),
+        targets: targets.clone(),
+        domains: domains.clone(),
+        passwords: passwords.clone(),
+        clock: clock(),
+        audit: audit.clone(),
+        records: stores.records,
+        clicks: links.click_store.clone(),
+        teams: stores.people.clone(),
+        reads: reads.clone(),
+    };
+    let lists = Arc::new(ListLinks {
+        store: store(),
+        search: stores.search,
+        codec: codec.clone(),
+        resolve: resolve.clone(),
+        targets: targets.clone(),
+    });
+    let ranks = RankLinks {
+        store: links.click_store.clone(),
+        lists: lists.clone(),
+        reads: reads.clone(),
+        wanted: Arc::default(),
+    };
+    let blocked = ManageDomains::new(stores.abuse.clone(), targets.clone(), domains.clone(), audit.clone());
+
+    background.start_endless("key uses", tasks::save_key_uses(keys.clone()));
+    background.start("bin cleanup", tasks::empty_bin(manage.clone(), background.stopping()));
+    background.start("search index", tasks::index_links(lists.clone(), background.stopping()));
+    background.start_endless("sums of clicks", tasks::sum_up_clicks(SumUpClicks::new(ranks.clone(), clock())));
+    Api {
+        tokens: Tokens::new(code_key, common.callers.clone(), keys.clone()),
+        people: ManagePeople::new(stores.people.clone(), people, common.callers.clone(), audit.clone(), entropy()),
+        common: Arc::new(common),
+        links: manage,
+        resolve,
+        passwords,
+        lists: ReadLists { lists, reads: reads.clone() },
+        manage_short_domains: ManageShortDomains::new(domains.clone(), targets.clone(), stores.people, audit.clone()),
+        short_domains: domains,
+        domains: start_domains(blocked, background).await,
+        create,
+        targets,
+        countries: settings.countries,
+        entropy: entropy(),
+        reports: ManageReports::new(stores.abuse, store(), audit.clone()),
+        clicks: links.clicks,
+        stats: LinkStats::new(links.click_store, reads, clock()),
+        shared_stats: ShareStats { store: stores.shared_stats, ranks: ranks.clone(), audit, entropy: entropy() },
+        ranks,
+        keys,
+        codec,
+        sso: settings.sso.map(|sso| sso.build(code_key, runtime)),
+        cursors: Cursors::new(code_key, entropy()),
+        cluster,
+        manual: runtime.manual,
+    }
+}
+
+/// Refuses a public URL on a further domain. Its short URLs would lead to the links of that domain.
+pub(super) fn check_public_host(api: &Api) -> anyhow::Result<()> {
+    let host = api.short_domains.public_host();
+    anyhow::ensure!(
+        api.short_domains.by_host(host).is_none(),
+        "the public URL (http.public_url) can't be on {host}, which is a further short domain: use another host"
+    );
+    Ok(())
+}
+
+/// Reads the blocked and the short domains before the first redirect, and then follows their changes.
+async fn start_domains(domains: ManageDomains, background: &Tasks) -> Arc<ManageDomains> {
+    let reading = async {
+        while domains.refresh().await.is_err() {
+            tokio::time::sleep(DOMAINS_READ_WITHIN / 40).await;
+        }
+    };
+    // The task below logs why this failed.
+    let _ = tokio::time::timeout(DOMAINS_READ_WITHIN, reading).await;
+    let domains = Arc::new(domains);
+    background.start_endless("blocked domains", tasks::follow_domains(Arc::clone(&domains)));
+    domains
+}

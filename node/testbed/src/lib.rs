@@ -1,0 +1,43 @@
+//! Starts real servers for the tests, the chaos runs and the benchmarks. Each has its own ports and directory, and ends
+//! when its handle is dropped. `make tools` installs their programs.
+
+pub mod countries;
+pub mod faults;
+pub mod http;
+pub mod nginx;
+pub mod patroni;
+pub mod pgbouncer;
+pub mod postgres;
+pub mod process;
+pub mod prometheus;
+pub mod redis;
+pub mod tcp_proxy;
+
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::time::Duration;
+
+/// How long a test waits before it fails. Successful tests don't reach this limit.
+pub const DEADLINE: Duration = Duration::from_secs(30);
+
+/// Waits until `condition` holds.
+pub async fn eventually<F: Future<Output = bool>>(what: &str, mut condition: impl FnMut() -> F) {
+    let started = tokio::time::Instant::now();
+    while !condition().await {
+        assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// A free port, from a range in which the system doesn't choose ports by itself.
+pub fn free_address() -> String {
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
+    loop {
+        let port = 20_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 12_000;
+        // The socket doesn't listen. Otherwise, a child process that is just starting could keep the port in use.
+        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+        if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
+            return format!("127.0.0.1:{port}");
+        }
+    }
+}

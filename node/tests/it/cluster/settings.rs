@@ -1,0 +1,60 @@
+//! Changes that need no pause: new members that a node isn't configured for, a new secret, and SIGHUP.
+
+use serde_json::json;
+
+use crate::support::{Cluster, Program, SECRET, draw, eventually, last_line, run};
+
+/// A node that needs the allocators for each ID of `orders`.
+async fn node_of(cluster: &Cluster) -> Program {
+    let node = cluster.serve(1, &[]).await;
+    node.client().post("/api/v1/namespaces", &json!({ "name": "orders", "ordered": true })).await;
+    node
+}
+
+#[tokio::test]
+async fn a_node_uses_members_that_it_is_not_configured_for() {
+    let mut cluster = Cluster::start_three().await;
+    let all = cluster.addresses.clone();
+    cluster.addresses.retain(|member, _| *member == 1);
+    let node = node_of(&cluster).await;
+    cluster.addresses = all;
+    cluster.wait_for_log("serve-1", &["the allocators answer and have a leader"]).await;
+    cluster.take(1).kill().await;
+    eventually("an ID from the other members", || async {
+        node.client().post("/api/v1/ids", &json!({ "namespace": "orders" })).await.status == 200
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_secret_is_changed_without_a_failed_request() {
+    let mut cluster = Cluster::start_three().await;
+    let mut node = node_of(&cluster).await;
+    cluster.environment[0].1 = "the-new-cluster-secret".to_owned();
+    cluster.environment.push(("STINT_CLUSTER__PREVIOUS_SECRET".to_owned(), SECRET.to_owned()));
+    for _ in ["with both secrets", "with the new one"] {
+        let restarted = node_of(&cluster).await;
+        for member in 1..=3 {
+            assert_eq!(cluster.take(member).terminate().await, Some(0));
+            cluster.start(member, &[]).await;
+            cluster.wait_for_verdict("healthy: ").await;
+            assert!(draw(&node.client(), 1).await < draw(&restarted.client(), 1).await);
+        }
+        node = restarted;
+        cluster.environment.truncate(2);
+    }
+    let old =
+        run(&["cluster", "status", "--allocators", &cluster.allocators()], &[("STINT_CLUSTER_SECRET", SECRET)]).await;
+    assert!(last_line(&old, 1).contains("the cluster secret doesn't match"));
+}
+
+#[tokio::test]
+async fn sighup_is_logged_and_stops_nothing() {
+    let cluster = Cluster::of(1).start_all().await;
+    let node = node_of(&cluster).await;
+    for (program, log) in [(cluster.node(1), "1"), (&node, "serve-1")] {
+        program.signal("HUP").await;
+        cluster.wait_for_log(log, &["SIGHUP is ignored"]).await;
+    }
+    assert_eq!(draw(&node.client(), 1).await, [1]);
+}
