@@ -42,6 +42,9 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 const STATUS_PATIENCE: Duration = Duration::from_millis(1_500);
 /// How long to look for a member that can change the members.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(2);
+/// The same after an attempt got no answer. A leader that was just cut off costs a second for each member that still
+/// follows it, and one for itself.
+const PATIENCE_AFTER_SILENCE: Duration = Duration::from_secs(4);
 /// How often [`RemoteAllocator::watch`] checks the allocators.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after all members were asked without success.
@@ -322,7 +325,8 @@ impl Allocator for RemoteAllocator {
             let answer = channel.call(path::MEMBERS, self.headers(), request.clone(), CHANGE_TIMEOUT).await;
             let Err(error) = answer else { return Ok(()) };
             may_have_worked |= !error.is_without_effect();
-            let is_last = began.elapsed() >= CHANGE_PATIENCE || (may_have_worked && !is_repeatable);
+            let patience = if may_have_worked { PATIENCE_AFTER_SILENCE } else { CHANGE_PATIENCE };
+            let is_last = began.elapsed() >= patience || (may_have_worked && !is_repeatable);
             match error {
                 // A running member says why the change isn't possible.
                 CallError::Refused { refusal, .. }
