@@ -1,6 +1,7 @@
 //! Counts clicks. Each node collects the visits of its redirects in memory, counts them, and sends the counts to a
-//! Redis stream ten times a second. Any node reads them from there and adds them to the database, each exactly once.
-//! Without Redis, or while the stream is behind, nodes write their counts to the database directly.
+//! Redis stream ten times a second. From there, each chunk of counts moves exactly once to a queue in the database.
+//! Without Redis, or while the stream is behind, nodes append to that queue directly. One node at a time adds the
+//! queue to the statistics.
 //!
 //! `docs/clicks.md` describes the guarantees, possible losses and sizes.
 
@@ -8,6 +9,7 @@ mod agent;
 mod cleanup;
 mod collector;
 mod consumer;
+mod counter;
 mod countries;
 mod digest;
 mod entry;
@@ -16,6 +18,7 @@ mod pieces;
 mod redis_stream;
 mod salts;
 mod sender;
+mod transit;
 mod watcher;
 mod writer;
 
@@ -23,20 +26,25 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use stint_model::ports::click_queue::ClicksInTransit;
 use stint_model::ports::click_store::{ClickStore, KnowsDomains};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::spawn::Spawn;
 use stint_process::metrics::ClickMetrics;
+use tokio_util::sync::CancellationToken;
 
 pub use self::agent::{Agent, AgentKind};
 pub use self::collector::{Collector, Profile, Target, Visit};
 use self::consumer::Consumer;
+use self::counter::Counter;
 pub use self::countries::{Countries, CountriesError};
 use self::digest::Digest;
 use self::redis_stream::ClickStream;
 use self::salts::Salts;
 use self::sender::{Delivery, Sender};
+use self::transit::Transit;
 use self::watcher::Watcher;
 use self::writer::Writer;
 use crate::redis_server::RedisServer;
@@ -56,7 +64,8 @@ pub struct ClickOptions {
     pub send_every: Duration,
     /// The pause after reading all new entries of the stream.
     pub poll_every: Duration,
-    /// How long a node may hold a chunk without settling it, before another node takes it over.
+    /// How long a node may hold a chunk without settling it, before another node takes it over. Older releases wait
+    /// longer, so during an upgrade, the entries that they can't read go to a new node.
     pub claim_after: Duration,
     /// How long a stopping node tries to deliver the last chunks to Redis or the database.
     pub stop_patience: Duration,
@@ -71,11 +80,18 @@ impl ClickOptions {
             countries: None,
             domains: None,
             send_every: Duration::from_millis(100),
-            poll_every: Duration::from_millis(100),
-            claim_after: Duration::from_secs(30),
+            poll_every: Duration::from_millis(400),
+            claim_after: Duration::from_secs(5),
             stop_patience: Duration::from_secs(5),
         }
     }
+}
+
+/// What the rest of a node needs of the counting.
+#[derive(Debug)]
+pub struct Clicks {
+    pub collector: Arc<Collector>,
+    pub in_transit: Arc<dyn ClicksInTransit>,
 }
 
 /// Starts counting clicks into `store`, through `stream` if there is one. When the tasks of `spawn` are asked to
@@ -88,7 +104,7 @@ pub fn start(
     entropy: Arc<dyn Entropy>,
     spawn: &dyn Spawn,
     metrics: ClickMetrics,
-) -> Arc<Collector> {
+) -> Clicks {
     let process = u128::from_be_bytes(random_128(&*entropy));
     let collector = Arc::new(Collector::new(metrics.shed.clone()));
     let salts = Arc::new(Salts::new(&*entropy));
@@ -99,21 +115,27 @@ pub fn start(
     }
     let stream = stream.map(|server| ClickStream::new(server, process));
     let is_behind = Arc::new(AtomicBool::new(false));
+    let counter = Counter::new(store.clone(), process, clock.clone(), metrics.clone());
     if let Some(stream) = stream.clone() {
-        spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), metrics.clone()).run());
-        let (store, clock, is_behind) = (Arc::clone(&store), Arc::clone(&clock), Arc::clone(&is_behind));
-        let consumer = Consumer::new(stream, store, clock, is_behind, metrics.clone(), options.clone());
-        spawn.spawn("click consumer", Box::pin(consumer.run(spawn.stopping())));
+        spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), clock.clone(), metrics.clone()).run());
+        let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
+        let consumer =
+            Consumer::new(stream, writer, clock.clone(), is_behind.clone(), metrics.clone(), options.clone());
+        spawn.spawn("click consumer", Box::pin(consumer.run(counter.is_standing_by.subscribe(), spawn.stopping())));
     }
-    let writer = Writer::new(Arc::clone(&store), Arc::clone(&clock), metrics.counted.clone());
+    let in_transit = Arc::new(Transit { stream: stream.clone(), send_every: options.send_every });
+    let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
     let kept = options.keep_days;
     spawn_endless(spawn, "click cleanup", async move { cleanup::forget_old_data(&*store, &*clock, kept).await });
     let mut digest = Digest::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
     digest.domains.clone_from(&options.domains);
     let delivery = Delivery::new(process, stream, is_behind, writer, metrics);
     let sender = Sender { collector: Arc::clone(&collector), digest, delivery, options };
-    spawn.spawn("click sender", Box::pin(sender.run(spawn.stopping())));
-    collector
+    // The counter stops after the sender, so that its last round has the last clicks.
+    let all_sent = CancellationToken::new();
+    spawn.spawn("click counter", Box::pin(counter.run(all_sent.clone())));
+    spawn.spawn("click sender", Box::pin(sender.run(spawn.stopping()).map(move |()| all_sent.cancel())));
+    Clicks { collector, in_transit }
 }
 
 /// Starts a task that never ends by itself.

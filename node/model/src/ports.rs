@@ -5,6 +5,7 @@ pub mod abuse_store;
 pub mod audit_store;
 pub mod block_store;
 pub mod change_feed;
+pub mod click_queue;
 pub mod click_store;
 pub mod id_source;
 pub mod identity_provider;

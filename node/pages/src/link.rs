@@ -24,7 +24,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::shared_stats::Shown;
-use stint_service::stats::Visible;
+use stint_service::stats::Selection;
 
 use super::bin;
 use super::qr::{Look, ShortLink, obstacle};
@@ -80,7 +80,7 @@ async fn show(
     };
     // The total is read first, so that it never has a click that the statistics lack.
     let head = Head::load(&api, &session, &link, &Look::default()).await?;
-    let selection = Visible::link(&session.permit()?, &link)?.into();
+    let selection = Selection::link(&session.permit()?, &link)?;
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {
         Ok(statistics) => statistics,
         Err(file) => return Ok(file),

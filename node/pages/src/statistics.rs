@@ -14,11 +14,11 @@ use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::stats::answer;
 use stint_api::http::routes::stats::view::StatsView;
 use stint_api::http::state::Api;
-use stint_model::domain::statistics::report::Counts;
+use stint_model::domain::statistics::figures::Counts;
 use stint_model::domain::statistics::values::{Kind, Values};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::Depth;
-use stint_service::stats::{Case, Comparison, MAX_EXACT, Selection, Top};
+use stint_service::stats::{MAX_EXACT, Report, ReportRequest, Selection};
 
 use self::chart::Chart;
 pub(super) use self::choices::StatisticsQuery;
@@ -71,65 +71,59 @@ impl Statistics {
         zone: &Zone,
         audience: Audience,
     ) -> Result<Result<Self, Response>, Problem> {
-        let of = of.in_campaign(query.campaign());
+        let of = of.in_campaign(query.campaign()).ignoring_case();
         let first_day = if query.wants_all() { api.stats.first_day(&of).await? } else { None };
         let period = query.period(api, zone, first_day)?;
+        let request = ReportRequest {
+            period: period.calendar.clone(),
+            depth: Depth::Overview,
+            before: period.before.clone(),
+            top_links: if query.all.is_empty() { ROWS } else { ALL_ROWS },
+            // Links can have clicks from before they were handed over or tagged.
+            top_period: if query.wants_all() { query.longest(api, &period.zone)? } else { period.calendar.whole() },
+        };
         if query.format == "csv" {
             if let Some(advice) = period.error {
                 return Err(Problem::new(ProblemKind::InvalidQuery, advice));
             }
-            let table = StatsView::table(period.calendar, period.interval, audience == Audience::Team);
+            let table = StatsView::table(request, period.interval, audience == Audience::Team);
             return Ok(Err(answer(api, &table, &of).await?));
         }
-        Ok(Ok(Self::load(api, &of, query, period, audience).await?))
+        Ok(Ok(Self::load(api, &of, &request, query, period, audience).await?))
     }
 
     async fn load(
         api: &Api,
         of: &Selection,
+        request: &ReportRequest,
         query: StatisticsQuery,
         period: Period,
         audience: Audience,
     ) -> Result<Self, Problem> {
-        let Period { calendar, before, interval, .. } = &period;
-        let earlier = async {
-            match before {
-                Some(before) => api.stats.report(of, before, Depth::Comparison).await.map(Some),
-                None => Ok(None),
-            }
-        };
-        // Links can be older than the sums, if they were handed over or tagged later.
-        let ranked = if query.wants_all() { query.longest(api, &period.zone)? } else { calendar.whole() };
-        let top = async {
-            if of.has_links() && !query.wants_all() {
-                return Ok(None);
-            }
-            let shown = if query.all.is_empty() { ROWS } else { ALL_ROWS };
-            let periods = Comparison { period: ranked, before: before.clone(), shown };
-            api.ranks.top(of, periods, Case::Ignored).await.map(Some)
-        };
-        let (report, earlier, top) = tokio::try_join!(api.stats.report(of, calendar, Depth::Overview), earlier, top)?;
-        let top = top.unwrap_or_else(|| Top::of_reports(of, &report, earlier.as_ref(), Case::Ignored));
+        let Period { calendar, interval, .. } = &period;
+        let Report { period: figures, before: earlier, top } = api.stats.report(of, request).await?;
+        let whole = ReportRequest::new(calendar.whole(), Depth::Overview);
         let missing = match of.with_missing_codes() {
-            Some(missing) => api.stats.report(&missing, &calendar.whole(), Depth::Overview).await?.values,
+            Some(missing) => api.stats.report(&missing, &whole).await?.period.values,
             None => Values::default(),
         };
         let total = |of: fn(&Counts) -> u64| Total {
-            value: number(of(&report.total)),
-            change: earlier.as_ref().map(|earlier| Change::new(of(&report.total), of(&earlier.total))),
+            value: number(of(&figures.total)),
+            change: earlier.as_ref().map(|earlier| Change::new(of(&figures.total), of(&earlier.total))),
         };
-        let (has_clicks, now) = (report.total.people + report.total.bots > 0, UnixMs::from_clock(api.clock.unix_ms()));
-        let lacks_campaigns = report.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
+        let (has_clicks, now) =
+            (figures.total.people + figures.total.bots > 0, UnixMs::from_clock(api.clock.unix_ms()));
+        let lacks_campaigns = figures.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
         Ok(Self {
             periods: query.periods(),
             bars: query.bars(&period),
             totals: [total(|it| it.people), total(|it| it.bots), total(|it| it.visitors)],
             notes: notes(top.is_partial, lacks_campaigns),
-            tops: tops::lists(api, &query, audience, &top, &report, earlier.as_ref()),
-            chart: has_clicks.then(|| Chart::new(calendar, *interval, &report.intervals, now)),
+            tops: tops::lists(api, &query, audience, &top, &figures, earlier.as_ref()),
+            chart: has_clicks.then(|| Chart::new(calendar, *interval, &figures.intervals, now)),
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
-            tag_exceeds: of.has_sums_of_tag().then(|| number(MAX_EXACT as u64)),
-            panels: panels::all(&report, &missing, &query),
+            tag_exceeds: of.is_tagged_at_click().then(|| number(MAX_EXACT as u64)),
+            panels: panels::all(&figures, &missing, &query),
             query,
             period,
         })

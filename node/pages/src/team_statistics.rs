@@ -17,7 +17,6 @@ use stint_api::http::routes::links::list::{on_domain, whose};
 use stint_api::http::state::Api;
 use stint_model::domain::label::spellings;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
-use stint_service::lists::Among;
 use stint_service::shared_stats::Shown;
 use stint_service::stats::Selection;
 
@@ -76,10 +75,9 @@ async fn show(
 
 async fn select(api: &Api, reader: &Permit<ReadLinks>, query: &StatisticsQuery) -> Result<Selection, Problem> {
     let whose: Whose = if query.owner.is_empty() { own_links(api, reader.caller) } else { whose(Some(&query.owner))? };
-    let tags = match &query.tag {
-        tag if tag.is_empty() => Vec::new(),
-        tag => spellings(std::slice::from_ref(tag), &api.lists.tags(reader, whose).await?),
-    };
-    let among = Among::new(reader, whose, on_domain(api, Some(&query.domain)).await?, tags)?;
-    Ok(api.ranks.with_current_links(Selection::of_links(reader, among)).await?)
+    if query.tag.is_empty() {
+        return Ok(Selection::links(reader, whose, on_domain(api, Some(&query.domain)).await?)?);
+    }
+    let spellings = spellings(std::slice::from_ref(&query.tag), &api.lists.tags(reader, whose).await?);
+    Ok(api.stats.with_current_links(Selection::tag(reader, whose, spellings)?).await?)
 }

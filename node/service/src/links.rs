@@ -19,6 +19,7 @@ use stint_model::domain::label::LabelError;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::permit::{Permit, ReadLinks, WriteLinks};
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::ClicksInTransit;
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, LinkStore, StoreError};
@@ -120,6 +121,7 @@ pub struct ManageLinks {
     pub records: Arc<dyn RecordStore>,
     /// Their clicks.
     pub clicks: Arc<dyn ClickStore>,
+    pub clicks_in_transit: Arc<dyn ClicksInTransit>,
     /// The teams to which links can be handed.
     pub teams: Arc<dyn PeopleStore>,
     /// Lets owners take turns when they list the bin.

@@ -2,7 +2,7 @@
 //!
 //! A page ends at its limit of links or of bytes, whichever comes first. Only `next` says whether there is another one.
 
-mod among;
+mod filter;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use stint_model::ports::link_search::{
 use stint_model::ports::link_store::{LinkStore, ListPosition, ListQuery, StoreError};
 use tokio::time::Instant;
 
-pub use self::among::Among;
+pub(crate) use self::filter::LinkFilter;
 use super::long_reads::{LongReads, ReadError};
 use super::resolve::{Located, ResolveLinks};
 use super::targets::TargetPolicy;
@@ -99,8 +99,8 @@ impl ReadLists {
     /// Returns a page of a list.
     pub async fn list(&self, by: &Permit<ReadLinks>, request: ListRequest) -> Result<ListPage, ReadError> {
         let ListRequest { whose, tags, domain, search, deleted, after, limit } = request;
-        let (among, lists) = (Among::new(by, whose, domain, tags)?, Arc::clone(&self.lists));
-        let read = async move { lists.newest(&among, &search.unwrap_or_default(), deleted, after, limit).await };
+        let (filter, lists) = (LinkFilter::new(by, whose, domain, tags)?, Arc::clone(&self.lists));
+        let read = async move { lists.newest(&filter, &search.unwrap_or_default(), deleted, after, limit).await };
         let mut page = self.reads.run(by.caller.owner, read).await?;
         page.links.iter_mut().for_each(|link| hide_hash(link, by));
         Ok(page)
@@ -134,8 +134,8 @@ impl ReadLists {
         after: Option<ClickPosition>,
         limit: usize,
     ) -> Result<ClickPage, ReadError> {
-        let (among, lists) = (Among::new(by, whose, domain, Vec::new())?, Arc::clone(&self.lists));
-        let read = async move { lists.most_clicked(&among, after, limit).await };
+        let (filter, lists) = (LinkFilter::new(by, whose, domain, Vec::new())?, Arc::clone(&self.lists));
+        let read = async move { lists.most_clicked(&filter, after, limit).await };
         let mut page = self.reads.run(by.caller.owner, read).await?;
         for (link, _) in &mut page.links {
             hide_hash(link, by);

@@ -16,9 +16,9 @@ use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
 
 use super::audit::AuditLog;
-use super::lists::Among;
+use super::lists::LinkFilter;
 use super::long_reads::ReadError;
-use super::stats::{RankLinks, Selection};
+use super::stats::{LinkStats, Selection};
 
 /// How many shared statistics of a team are listed.
 const MAX_LISTED: usize = 100;
@@ -29,7 +29,7 @@ pub struct ShareStats {
     /// What is shared.
     pub store: Arc<dyn SharedStatsStore>,
     /// Finds links.
-    pub ranks: RankLinks,
+    pub stats: LinkStats,
     /// Records who shares what.
     pub audit: AuditLog,
     /// The source of secrets.
@@ -64,7 +64,7 @@ impl ShareStats {
     /// Shares them, or stops that. Each time that they are shared anew, they get another address.
     pub async fn set(&self, by: &Permit<WriteLinks>, what: &Shown, is_shared: bool) -> Result<(), ReadError> {
         let details = match what {
-            Shown::Link(link) => self.ranks.lists.codec.code(link.key).as_str().to_owned(),
+            Shown::Link(link) => self.stats.lists.codec.code(link.key).as_str().to_owned(),
             Shown::Tag(_) => "a tag".to_owned(),
         };
         let (what, now) = (what.checked(by)?, UnixMs::from_clock(self.audit.clock.unix_ms()));
@@ -95,9 +95,9 @@ impl ShareStats {
         let selection = match &shown {
             Shown::Link(_) => Selection::of_subject(OwnerId::ANONYMOUS, subject),
             Shown::Tag(tag) => {
-                let tags = spellings(std::slice::from_ref(tag), &self.ranks.lists.tags(&owners).await?);
-                let among = Among { owners, domain: OnDomain::Any, tags };
-                self.ranks.with_current_links(Selection::seen_by(OwnerId::ANONYMOUS, among)).await?
+                let tags = spellings(std::slice::from_ref(tag), &self.stats.lists.tags(&owners).await?);
+                let filter = LinkFilter { owners, domain: OnDomain::Any, tags };
+                self.stats.with_current_links(Selection::of_filter(OwnerId::ANONYMOUS, filter)).await?
             }
         };
         Ok(Some((shown, selection)))
@@ -107,7 +107,7 @@ impl ShareStats {
         Ok(match about {
             About::Tag(tag) => Some(Shown::Tag(tag)),
             About::Link(key) => {
-                let link = self.ranks.lists.store.find(key).await?;
+                let link = self.stats.lists.store.find(key).await?;
                 link.filter(|link| link.owner == owner && link.content.is_some()).map(|link| Shown::Link(link.into()))
             }
         })

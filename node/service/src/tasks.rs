@@ -21,7 +21,6 @@ use crate::domains::ManageDomains;
 use crate::keys::ManageKeys;
 use crate::links::ManageLinks;
 use crate::lists::ListLinks;
-use crate::stats::SumUpClicks;
 
 /// How often histogram samples are added to their buckets.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
@@ -41,8 +40,6 @@ const LARGEST_INDEX_BATCH: usize = 4 << 20;
 /// How often a node looks for changed domains. They must apply within a second.
 const REFRESH_DOMAINS_EVERY: Duration = Duration::from_millis(400);
 const SAVE_KEY_USES_EVERY: Duration = Duration::from_secs(1);
-/// How often a node looks whether clicks are to be added up. That alone needs no statement.
-const SUM_UP_EVERY: Duration = Duration::from_secs(2);
 
 /// Adds raw histogram samples to their buckets. Otherwise they would take more and more memory.
 pub async fn fold_metrics(registry: Registry, stop: CancellationToken) {
@@ -150,11 +147,6 @@ pub async fn follow_domains(domains: Arc<ManageDomains>) {
 /// Records when API keys were last used; never returns.
 pub async fn save_key_uses(keys: Arc<ManageKeys>) {
     repeat(SAVE_KEY_USES_EVERY, "record the use of API keys", || keys.save_uses()).await;
-}
-
-/// Adds up the past clicks of busy tags and teams; never returns.
-pub async fn sum_up_clicks(clicks: SumUpClicks) {
-    repeat(SUM_UP_EVERY, "add up past clicks", || clicks.work()).await;
 }
 
 /// Of several failures in a row, only the first is logged.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_adapters::clicks::{self, ClickOptions, Collector};
+use stint_adapters::clicks::{self, ClickOptions, Clicks};
 use stint_adapters::redis_server::RedisServer;
 use stint_api::http::cursor::Cursors;
 use stint_api::http::sessions::Sessions;
@@ -34,7 +34,7 @@ use stint_service::reports::ManageReports;
 use stint_service::resolve::ResolveLinks;
 use stint_service::shared_stats::ShareStats;
 use stint_service::short_domains::ShortDomains;
-use stint_service::stats::{LinkStats, RankLinks, SumUpClicks};
+use stint_service::stats::LinkStats;
 use stint_service::tasks;
 use stint_service::tiers::Tiers;
 use stint_service::writers;
@@ -60,7 +60,7 @@ pub(super) struct LinkParts<'a> {
     pub(super) write_batches: usize,
     /// How many connections to the database the node can have.
     pub(super) connections: u32,
-    pub(super) clicks: Arc<Collector>,
+    pub(super) clicks: Clicks,
     pub(super) click_store: Arc<dyn ClickStore>,
     /// What the node knows about itself and its servers.
     pub(super) known: Arc<dyn KnownServers>,
@@ -81,7 +81,7 @@ pub(super) fn start_clicks(
     registry: &Registry,
     background: &Tasks,
     runtime: &Runtime,
-) -> Arc<Collector> {
+) -> Clicks {
     let domains = Some(Arc::clone(&links.targets.own_host.domains) as _);
     let options = ClickOptions { domains, ..ClickOptions::new(config.clicks.queue_size) };
     clicks::start(
@@ -158,6 +158,7 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         audit: audit.clone(),
         records: stores.records,
         clicks: links.click_store.clone(),
+        clicks_in_transit: links.clicks.in_transit,
         teams: stores.people.clone(),
         reads: reads.clone(),
     };
@@ -168,18 +169,12 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         resolve: resolve.clone(),
         targets: targets.clone(),
     });
-    let ranks = RankLinks {
-        store: links.click_store.clone(),
-        lists: lists.clone(),
-        reads: reads.clone(),
-        wanted: Arc::default(),
-    };
+    let stats = LinkStats::new(links.click_store, lists.clone(), reads.clone(), clock());
     let blocked = ManageDomains::new(stores.abuse.clone(), targets.clone(), domains.clone(), audit.clone());
 
     background.start_endless("key uses", tasks::save_key_uses(keys.clone()));
     background.start("bin cleanup", tasks::empty_bin(manage.clone(), background.stopping()));
     background.start("search index", tasks::index_links(lists.clone(), background.stopping()));
-    background.start_endless("sums of clicks", tasks::sum_up_clicks(SumUpClicks::new(ranks.clone(), clock())));
     Api {
         tokens: Tokens::new(code_key, common.callers.clone(), keys.clone()),
         people: ManagePeople::new(stores.people.clone(), people, common.callers.clone(), audit.clone(), entropy()),
@@ -187,7 +182,7 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         links: manage,
         resolve,
         passwords,
-        lists: ReadLists { lists, reads: reads.clone() },
+        lists: ReadLists { lists, reads },
         manage_short_domains: ManageShortDomains::new(domains.clone(), targets.clone(), stores.people, audit.clone()),
         short_domains: domains,
         domains: start_domains(blocked, background).await,
@@ -196,10 +191,9 @@ pub(super) async fn link_api(parts: IdParts<'_>, links: LinkParts<'_>, runtime: 
         countries: settings.countries,
         entropy: entropy(),
         reports: ManageReports::new(stores.abuse, store(), audit.clone()),
-        clicks: links.clicks,
-        stats: LinkStats::new(links.click_store, reads, clock()),
-        shared_stats: ShareStats { store: stores.shared_stats, ranks: ranks.clone(), audit, entropy: entropy() },
-        ranks,
+        clicks: links.clicks.collector,
+        shared_stats: ShareStats { store: stores.shared_stats, stats: stats.clone(), audit, entropy: entropy() },
+        stats,
         keys,
         codec,
         sso: settings.sso.map(|sso| sso.build(code_key, runtime)),

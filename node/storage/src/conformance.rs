@@ -13,10 +13,11 @@ pub(super) mod fences;
 pub(super) mod keys;
 pub(super) mod listing;
 pub(super) mod people;
+pub(super) mod queueing;
 pub(super) mod recording;
 pub(super) mod repeating;
+pub(super) mod reports;
 pub(super) mod searching;
-pub(super) mod summing;
 
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
@@ -203,12 +204,14 @@ macro_rules! clicks_conform {
             a_chunk_counts_either_whole_or_in_pieces
             all_nodes_get_the_same_salts_and_old_ones_are_deleted
         }
-        $crate::conformance::conforms! { $fresh, summing:
-            sums_change_no_number_whatever_happens_to_their_links
-            sums_are_read_until_a_link_leaves_or_its_past_changes
-            sums_grow_by_new_days_and_links_without_beginning_again
+        $crate::conformance::conforms! { $fresh, reports:
+            a_period_has_the_clicks_that_were_counted_one_by_one
             a_small_campaign_keeps_its_clicks_however_many_others_there_are
-            nodes_that_add_up_at_the_same_time_count_each_click_once
+        }
+        $crate::conformance::conforms! { $fresh, queueing:
+            queued_clicks_count_once_for_their_links_and_groups
+            a_reset_discards_only_the_links_clicks_that_are_queued_by_then
+            only_an_owner_with_too_much_in_the_queue_loses_clicks
         }
     };
 }

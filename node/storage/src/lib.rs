@@ -1,7 +1,6 @@
 //! Implementations of the storage ports. Only this crate knows which database is used.
 
-mod click_leaders;
-mod click_sums;
+mod clicks;
 mod columns;
 #[cfg(test)]
 mod conformance;
@@ -14,7 +13,6 @@ mod page;
 mod portable;
 pub mod postgres;
 pub mod sqlite;
-mod summed;
 pub mod transfer;
 
 pub use self::portable::Stores;

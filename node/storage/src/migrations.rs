@@ -61,6 +61,7 @@ mod tests {
             "12 7ca6187ea30426b0 746166a23139aec0",
             "13 3574fc90de1a02b4 3843e956de194287",
             "14 7effc041537882b9 bbe445fee038be81",
+            "15 0b085c25cdb6df41 3b4aa2cbacedfc96",
         ];
         let in_sqlite = [
             "1 cf69946e1fca237b 3205e0ceb4697b4b",
@@ -76,6 +77,7 @@ mod tests {
             "12 4abfd274a807e1c5 fa340d479bb1c745",
             "13 361a201e51128b60 6cce81bbdf7eb75f",
             "14 0d3007c9e62d824b 2b74665c3237f870",
+            "15 3fae75bb2d9c66a5 787067647521821b",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
             assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);

@@ -15,7 +15,7 @@ use stint_model::ports::link_store::{
     AliasForm, CreateOutcome, EarlierRequest, EditRefusal, Idempotency, NewLink, Parent, Sharing, StoreError,
 };
 
-use super::click_sums::stored;
+use super::clicks::rows::stored;
 
 /// Multiplying by an odd number loses no information. This one is 2^64 divided by the golden ratio, and spreads small
 /// numbers over all bits.

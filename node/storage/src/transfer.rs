@@ -23,7 +23,7 @@ pub(crate) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(crate) const COPIED: [(&str, Rows); 27] = [
+pub(crate) const COPIED: [(&str, Rows); 29] = [
     ("owners", Rows::Data),
     ("api_keys", Rows::Data),
     ("people", Rows::Data),
@@ -43,6 +43,8 @@ pub(crate) const COPIED: [(&str, Rows); 27] = [
     ("summed_links", Rows::Leftovers),
     ("summed_days", Rows::Leftovers),
     ("click_chunks", Rows::Leftovers),
+    ("click_queue", Rows::Leftovers),
+    ("click_resets", Rows::Leftovers),
     ("visitor_salts", Rows::Leftovers),
     ("shared_statistics", Rows::Data),
     ("team_colors", Rows::Data),

@@ -1,13 +1,14 @@
-//! Tags and teams with many links and a past. Nodes add up their clicks in the background.
+//! Tags and teams with many links and a past.
 
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use stint_model::domain::statistics::count::Count;
 use stint_model::domain::statistics::period::{Day, Period};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore as _, Count};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue as _};
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::Servers;
@@ -24,17 +25,13 @@ async fn clicked(fleet: &Fleet, subjects: &str, days: &[u16]) {
     for number in fleet.primary.execute_on("stint", subjects).lines() {
         let subject = Subject::from_number(number.parse().unwrap()).unwrap();
         let periods = days.iter().map(|days| Period::Quarter(Day::of(now).back(*days).noon()));
-        counts.extend(periods.map(|period| Count { subject, period, tally: tally.clone() }));
+        counts.extend(periods.map(|period| Count::new(subject, period, tally.clone())));
     }
     let store = PgClickStore::new(Arc::new(Servers::single(&fleet.primary.url("stint"), 1).unwrap()));
     let id = ChunkId { process: now.get().unsigned_abs().into(), seq: 1 };
-    store.add_chunks(&[ClickChunk { id, counts }], now).await.unwrap();
-}
-
-/// Waits until the sums of a tag have so many clicks. Only they have rows that aren't of a link.
-async fn summed(fleet: &Fleet, clicks: u64) {
-    let sum = "SELECT sum(clicks) FROM click_days WHERE key > 2 ^ 61";
-    eventually("the sums", || async { fleet.primary.execute_on("stint", sum).trim() == clicks.to_string() }).await;
+    store.enqueue(&[ClickChunk { id, counts }], now).await.unwrap();
+    let ids: Vec<_> = store.batches(u32::MAX).await.unwrap().iter().map(|batch| batch.id).collect();
+    store.count_batches(&ids).await.unwrap();
 }
 
 async fn create(client: &Client, links: impl Iterator<Item = (u32, &str)>) {
@@ -44,13 +41,11 @@ async fn create(client: &Client, links: impl Iterator<Item = (u32, &str)>) {
 }
 
 #[tokio::test]
-async fn a_busy_tag_is_added_up_before_anybody_looks_and_again_when_its_links_change() {
+async fn a_busy_tag_has_the_past_clicks_of_its_current_links() {
     let fleet = Fleet::small(1).await;
     let (browser, shop) = Browser::of_shop(&fleet.client(0)).await;
     create(&shop, (0..24).zip(["Xmas", "xmas"].into_iter().cycle())).await;
     clicked(&fleet, "SELECT key FROM links", &[1, 2, 40, 300]).await;
-    let _other = fleet.serve(2, &[("STINT_IDS__SOURCE", "postgres")]).await;
-    summed(&fleet, 96).await;
     let shows = async |query: &str, words: &str| {
         let page = browser.open(&format!("/ui/statistics?tag=XMAS&tz=Asia/Kolkata&{query}")).await;
         assert!(page.text().contains(words), "{query}, {words}: {}", page.text());
@@ -61,10 +56,8 @@ async fn a_busy_tag_is_added_up_before_anybody_looks_and_again_when_its_links_ch
     shows("period=year", "<strong>4</strong>").await;
     assert_eq!(shop.patch("/api/v1/links/link-0", &json!({ "tags": [] })).await.status, 200);
     shows("period=year", "<dd>92 ").await;
-    summed(&fleet, 92).await;
     assert_eq!(shop.delete("/api/v1/links/link-1/stats").await.status, 204);
     shows("period=year", "<dd>88 ").await;
-    summed(&fleet, 88).await;
     let stats = shop.get("/api/v1/stats?days=100&group=code&limit=50").await.json();
     let clicks: Vec<&Value> = stats["groups"]["code"].as_array().unwrap().iter().map(|link| &link["people"]).collect();
     assert_eq!(clicks, [&json!(3); 23], "the team's links");
@@ -82,4 +75,22 @@ async fn all_clicks_of_a_tag_with_too_many_links_begin_with_those_of_the_team() 
     for words in [&format!("value=\"{}\"", first.trim()), ">link-0</a>"] {
         assert!(page.text().contains(words), "{words}: {}", page.text());
     }
+}
+
+#[tokio::test]
+async fn a_link_with_two_spellings_of_a_large_tag_counts_once_for_each_and_once_for_both() {
+    let fleet = Fleet::small(1).await;
+    let (browser, shop) = Browser::of_shop(&fleet.client(0)).await;
+    create(&shop, (0..1001).zip(std::iter::repeat("xmas"))).await;
+    shop.create(&json!({ "url": "https://example.com/", "alias": "both", "tags": ["Xmas", "xmas"] })).await;
+    for code in ["both", "both", "link-0"] {
+        shop.location(code).await;
+    }
+    let people = async |query: &str| shop.get(&format!("/api/v1/stats?{query}")).await.json()["people"].clone();
+    eventually("the clicks are counted", || async { people("").await == 3 }).await;
+    assert_eq!([people("tag=Xmas").await, people("tag=xmas").await], [2, 3]);
+    let page = browser.open("/ui/statistics?tag=xmas").await;
+    assert!(page.text().contains("<dd>3 "), "{}", page.text());
+    let file = browser.open("/ui/statistics?format=csv").await.text().to_lowercase();
+    assert!(file.matches("xmas").count() == 1 && file.contains("tag,xmas,3"), "{file}");
 }

@@ -2,21 +2,16 @@
 //! twice.
 
 mod batches;
+mod load;
 mod node;
 mod replay;
 mod stream;
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
+use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
-use stint_model::domain::identity::Identity;
-use stint_model::domain::permit::{Permit, Whose};
-use stint_model::ports::clock::SystemClock;
-use stint_service::long_reads::LongReads;
-use stint_service::stats::{LinkStats, Visible};
+use tokio::time::Instant;
 
-use self::node::{Database, fresh_database};
+use crate::support::fleet::Fleet;
 use crate::support::{Client, TestNode, eventually, in_parallel};
 
 async fn stats(client: &Client, alias: &str) -> Value {
@@ -139,11 +134,13 @@ async fn statistics_cover_1_to_366_days_and_other_queries_are_refused() {
 
 #[tokio::test]
 async fn clients_that_watch_the_same_clicks_share_one_read_a_second() {
-    let database = Database::at(&fresh_database().await);
-    let stats = LinkStats::new(Arc::clone(&database) as _, Arc::new(LongReads::new(8)), Arc::new(SystemClock));
-    let all = Visible::links(&Permit::new(Arc::new(Identity::admin())).unwrap(), Whose::All, None).unwrap();
-    let totals = in_parallel(50, 0..50, |_| stats.live_total(all)).await;
-    assert_eq!(totals, [Some(0); 50]);
-    let reads = database.reads.load(Ordering::SeqCst);
-    assert!(reads <= 2, "the next second may have begun in between, but there were {reads} reads");
+    let fleet = Fleet::small(1).await;
+    fleet.primary.execute("ALTER SYSTEM SET log_statement = 'all'");
+    fleet.primary.execute("SELECT pg_reload_conf()");
+    let (client, began) = (fleet.client(0), Instant::now());
+    let first_event =
+        async |_| client.open("/api/v1/stats/live").await.frame().await.unwrap().unwrap().into_data().unwrap();
+    assert_eq!(in_parallel(30, 0..30, first_event).await, ["data: {\"clicks\":0}\n\n"; 30]);
+    let reads = fleet.primary.log().matches("clicks FROM click_totals").count() as u64;
+    assert!((1..=began.elapsed().as_secs() + 2).contains(&reads), "{reads} reads in {:?}", began.elapsed());
 }

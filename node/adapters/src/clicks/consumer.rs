@@ -1,5 +1,5 @@
-//! Reads the chunks that any node has sent to the stream, adds them to the database, and removes them from the stream
-//! after the commit. A chunk that costs too much for one transaction is counted in pieces.
+//! Reads the chunks that any node has sent to the stream, appends them to the database's queue, and removes them from
+//! the stream after the commit. A chunk that costs too much for one transaction is appended in pieces.
 //!
 //! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or piece is
 //! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
@@ -11,12 +11,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use redis::RedisError;
-use stint_model::ports::click_store::{ClickChunk, ClickStore};
+use stint_model::ports::click_queue::ClickChunk;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_process::batch::portion::Portion;
 use stint_process::metrics::ClickMetrics;
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::ClickOptions;
@@ -25,6 +26,9 @@ use super::pieces::{MAX_COST, cost_of_chunk, mark, pieces};
 use super::redis_stream::{ClickStream, Entry};
 use super::writer::{WriteError, Writer};
 
+/// While another node has the turn to count, that node reads the stream too, so that more nodes cause no more
+/// transactions. This node still reads it this often, in case the other one can't reach Redis.
+const STANDBY_PAUSE: Duration = Duration::from_secs(5);
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How many entries are read at a time. Their sizes aren't known before, and Redis must answer within 250 ms.
@@ -40,7 +44,7 @@ const STALE_AFTER_MS: u64 = 6 * 24 * 60 * 60 * 1000;
 const CONSUMER_FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
 const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
 
-/// Counts the chunks in the stream.
+/// Moves the chunks in the stream to the database.
 #[derive(Debug)]
 pub(super) struct Consumer {
     stream: ClickStream,
@@ -104,7 +108,7 @@ enum Verdict {
 impl Consumer {
     pub(super) fn new(
         stream: ClickStream,
-        store: Arc<dyn ClickStore>,
+        writer: Writer<String>,
         clock: Arc<dyn Clock>,
         is_behind: Arc<AtomicBool>,
         metrics: ClickMetrics,
@@ -113,7 +117,7 @@ impl Consumer {
         let now = Instant::now();
         Self {
             stream,
-            writer: Writer::new(store, Arc::clone(&clock), metrics.counted.clone()),
+            writer,
             clock,
             is_behind,
             metrics,
@@ -130,8 +134,8 @@ impl Consumer {
         }
     }
 
-    /// Counts until `stop` is cancelled. Another node then takes over the entries that are not settled.
-    pub(super) async fn run(mut self, stop: CancellationToken) {
+    /// Reads until `stop` is cancelled. Another node then takes over the entries that are not settled.
+    pub(super) async fn run(mut self, mut is_standing_by: watch::Receiver<bool>, stop: CancellationToken) {
         let mut caught_up_at = Instant::now();
         while !stop.is_cancelled() {
             let outcome = self.process_batch().await;
@@ -142,15 +146,16 @@ impl Consumer {
                 continue;
             }
             let pause = if outcome.is_ok() { self.options.poll_every } else { RETRY_AFTER };
-            stop.run_until_cancelled(self.rest(pause)).await;
+            stop.run_until_cancelled(self.rest(pause, &mut is_standing_by)).await;
             caught_up_at = Instant::now();
         }
     }
 
     /// Waits for `pause`. If this node holds no entries, it then waits until the stream may have some.
-    async fn rest(&self, pause: Duration) {
-        tokio::time::sleep(pause).await;
+    async fn rest(&self, pause: Duration, is_standing_by: &mut watch::Receiver<bool>) {
+        sleep(pause).await;
         if self.open.is_empty() && self.packed.is_empty() {
+            drop(timeout(STANDBY_PAUSE, is_standing_by.wait_for(|is_standing_by| !is_standing_by)).await);
             self.stream.woken().await;
         }
     }
@@ -310,8 +315,10 @@ impl Consumer {
     fn log_outcome(&mut self, error: Option<&BatchError>) {
         let is_failing = error.is_some() || self.writer.failed().len() > 0;
         match (std::mem::replace(&mut self.failing, is_failing), error) {
-            (false, Some(error)) => tracing::warn!(error = %Chain(error), "could not count clicks; trying again"),
-            (true, None) if !is_failing => tracing::info!("clicks are counted again"),
+            (false, Some(error)) => {
+                tracing::warn!(error = %Chain(error), "could not move clicks from Redis to the database; trying again");
+            }
+            (true, None) if !is_failing => tracing::info!("clicks are moved from Redis to the database again"),
             _ => {}
         }
     }

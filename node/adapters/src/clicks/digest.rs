@@ -16,17 +16,17 @@ use metrics::Counter;
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::statistics::count::{Count, Groups};
 use stint_model::domain::statistics::period::{Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
 use stint_model::domain::statistics::values::Kind;
-use stint_model::ports::click_store::{Count, KnowsDomains};
+use stint_model::ports::click_store::KnowsDomains;
 
 use super::agent::{Agent, AgentKind, Agents};
 use super::collector::{Clicked, Collected, Collector, Profile};
 use super::countries::Countries;
 use super::origin::{campaign, language, referrer};
-use super::pieces::cost;
 use super::salts::Salts;
 
 /// The memory for visitors, referrers and other details, in bytes. Above this, clicks count without them.
@@ -64,7 +64,7 @@ struct OwnerClicks {
 
 #[derive(Debug)]
 struct LinkClicks {
-    tags: Box<[Subject]>,
+    tags: Vec<Subject>,
     domain: Option<DomainId>,
     tally: Tally,
 }
@@ -148,7 +148,7 @@ impl Digest {
             Entry::Vacant(place) if self.links.allows(owner.order.len()) => {
                 self.links.used += 1;
                 owner.order.push_back(key);
-                let tags = visit.tags().map(|tag| Subject::tag(owner_id, tag)).collect();
+                let tags = Subject::tags_of_link(owner_id, &visit.tags().collect::<Vec<_>>());
                 place.insert(LinkClicks { tags, domain, tally: Tally::default() })
             }
             Entry::Vacant(_) => {
@@ -169,10 +169,9 @@ impl Digest {
         }
     }
 
-    /// Takes counts that cost about `room`, in the order of their subjects: those of some links, of their owners,
-    /// tags and domains, and of all links.
+    /// Takes counts that cost about `room`.
     pub(super) fn take(&mut self, room: usize) -> Vec<Count> {
-        let (mut tallies, mut used) = (BTreeMap::new(), 0);
+        let (mut counts, mut used) = (Vec::new(), 0);
         let has_further_domains = self.domains.as_ref().is_some_and(|domains| domains.has_further());
         while used < room
             && let Some((owner, (key, quarter), link)) = self.take_link()
@@ -181,25 +180,18 @@ impl Digest {
             let on_domain = owners.clone().filter(|_| link.domain.is_some() || has_further_domains);
             let on_domain = on_domain.map(|owner| Subject::domain(owner, link.domain));
             let on_further = owners.filter(|_| link.domain.is_some()).map(Subject::further_domains);
-            let groups = link.tags.into_iter().chain(on_domain).chain(on_further);
-            for subject in groups.chain([Subject::owner(owner), Subject::ALL]) {
-                // The cost of a sum hardly grows with each further link.
-                let sum = tallies.entry((subject, quarter)).or_insert_with(|| {
-                    used += cost(&link.tally);
-                    Tally::default()
-                });
-                sum.merge(&link.tally);
-            }
-            used += cost(&link.tally);
-            // A link that was handed over can have waiting clicks under both owners.
-            tallies.entry((Subject::link(key), quarter)).and_modify(|sum| sum.merge(&link.tally)).or_insert(link.tally);
+            let mut groups = Groups { owner: Some(owner), others: link.tags };
+            groups.others.extend(on_domain.chain(on_further));
+            let count =
+                Count { subject: Subject::link(key), period: Period::Quarter(quarter), tally: link.tally, groups };
+            used += count.cost();
+            counts.push(count);
         }
         if room > 0 {
-            let missing = std::mem::take(&mut self.missing);
-            tallies.extend(missing.into_iter().map(|(quarter, tally)| ((Subject::MISSING, quarter), tally)));
+            let count = |(quarter, tally)| Count::new(Subject::MISSING, Period::Quarter(quarter), tally);
+            counts.extend(std::mem::take(&mut self.missing).into_iter().map(count));
         }
-        let count = |((subject, quarter), tally)| Count { subject, period: Period::Quarter(quarter), tally };
-        tallies.into_iter().map(count).collect()
+        counts
     }
 
     /// Takes the link that has waited longest, of the owner whose turn it is.

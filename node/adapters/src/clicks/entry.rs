@@ -2,30 +2,21 @@
 //! detected.
 
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use stint_idgen::Key;
+use stint_model::domain::statistics::count::Count;
 use stint_model::domain::statistics::period::{Day, Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
 use stint_model::domain::statistics::values::Values;
 use stint_model::domain::statistics::visitors::Visitors;
-use stint_model::ports::click_store::{ChunkId, ClickChunk, Count};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 
-/// The version of the format that is written.
-const VERSION: u8 = 2;
-/// The version before, which nodes still send while a fleet is being upgraded. It only has the clicks on each link and
-/// day.
+/// The version of the format that is written. Each count names the groups of its link.
+const VERSION: u8 = 3;
+/// Older nodes send the next two while a fleet is being upgraded. This one has a separate count for each group.
+const WITHOUT_GROUPS: u8 = 2;
+/// This one only has the clicks on each link and day.
 const DAYS_ONLY: u8 = 1;
-/// The maximum number of clicks in one count: more than all nodes redirect while a database is down.
-const MAX_CLICKS: u64 = 1 << 48;
-
-/// A chunk in the format Postcard, where small numbers take few bytes.
-#[derive(Debug, Serialize, Deserialize)]
-struct Wire<C> {
-    process: u128,
-    seq: u64,
-    counts: Vec<C>,
-}
 
 /// Subject, quarter hour, clicks by people, requests by programs, visitors, values.
 type WireCount = (i64, i32, u64, u64, Vec<u8>, Vec<u8>);
@@ -41,56 +32,48 @@ pub(super) enum Unreadable {
     NewerVersion,
 }
 
+/// The version, then the chunk's number and its counts in the format Postcard.
 pub(super) fn encode(chunk: &ClickChunk) -> Vec<u8> {
-    let counts = chunk.counts.iter().map(|Count { subject, period, tally }| {
-        let quarter = match period {
-            Period::Quarter(quarter) => *quarter,
-            // Only chunks of the version before have whole days, and they are never sent again.
-            Period::Day(day) => day.noon(),
-        };
-        let (visitors, values) = (tally.visitors.to_bytes(), tally.values.to_bytes());
-        (subject.number(), quarter.0, tally.people, tally.bots, visitors, values)
-    });
-    let wire = Wire::<WireCount> { process: chunk.id.process, seq: chunk.id.seq, counts: counts.collect() };
-    postcard::to_extend(&wire, vec![VERSION]).expect("numbers and bytes always fit into a growing vector")
+    let head = postcard::to_allocvec(&(VERSION, chunk.id.process, chunk.id.seq));
+    Count::write_all(&chunk.counts, head.expect("numbers always fit into a growing vector"))
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<ClickChunk, Unreadable> {
-    let (version, rest) = bytes.split_first().ok_or(Unreadable::Damaged)?;
-    let chunk = match *version {
-        VERSION => read(rest, count),
-        DAYS_ONLY => read(rest, count_of_day),
-        0 => None,
-        _ => return Err(Unreadable::NewerVersion),
+    if bytes.first() > Some(&VERSION) {
+        return Err(Unreadable::NewerVersion);
+    }
+    let ((version, process, seq), rest) = postcard::take_from_bytes(bytes).map_err(|_| Unreadable::Damaged)?;
+    let counts = match version {
+        VERSION => Count::read_all(rest),
+        WITHOUT_GROUPS => read_older(rest, count),
+        DAYS_ONLY => read_older(rest, count_of_day),
+        _ => None,
     };
-    chunk.ok_or(Unreadable::Damaged)
+    let counts = counts.filter(|_| seq >= 1 && i64::try_from(seq).is_ok()).ok_or(Unreadable::Damaged)?;
+    Ok(ClickChunk { id: ChunkId { process, seq }, counts })
 }
 
-fn read<C: DeserializeOwned>(bytes: &[u8], count: fn(C) -> Option<Count>) -> Option<ClickChunk> {
-    let (wire, rest) = postcard::take_from_bytes::<Wire<C>>(bytes).ok()?;
-    let counts: Vec<Count> = wire.counts.into_iter().map(count).collect::<Option<_>>()?;
+fn read_older<C: DeserializeOwned>(bytes: &[u8], count: fn(C) -> Option<Count>) -> Option<Vec<Count>> {
+    let (counts, rest) = postcard::take_from_bytes::<Vec<C>>(bytes).ok()?;
+    let counts: Vec<Count> = counts.into_iter().map(count).collect::<Option<_>>()?;
     let is_sorted = counts.is_sorted_by(|one, next| (one.subject, one.period) < (next.subject, next.period));
-    let seq_fits = wire.seq >= 1 && i64::try_from(wire.seq).is_ok();
-    let id = ChunkId { process: wire.process, seq: wire.seq };
-    (rest.is_empty() && is_sorted && seq_fits).then_some(ClickChunk { id, counts })
+    (rest.is_empty() && is_sorted && counts.iter().all(Count::is_possible)).then_some(counts)
 }
 
 fn count((subject, quarter, people, bots, visitors, values): WireCount) -> Option<Count> {
-    let is_possible = people <= MAX_CLICKS && bots <= MAX_CLICKS && people + bots > 0;
     let (visitors, values) = (Visitors::from_bytes(&visitors)?, Values::from_bytes(&values)?);
     let period = Period::Quarter(Quarter::new(quarter)?);
-    let tally = Tally { people, bots, visitors, values };
-    is_possible.then_some(Count { subject: Subject::from_number(subject)?, period, tally })
+    Some(Count::new(Subject::from_number(subject)?, period, Tally { people, bots, visitors, values }))
 }
 
 fn count_of_day((key, day, clicks): WireDay) -> Option<Count> {
-    let clicks = (1..=MAX_CLICKS).contains(&clicks).then_some(clicks)?;
-    let subject = Subject::link(Key::new(key)?);
-    Some(Count { subject, period: Period::Day(Day::new(day)?), tally: Tally::of_people(clicks) })
+    Some(Count::new(Subject::link(Key::new(key)?), Period::Day(Day::new(day)?), Tally::of_people(clicks)))
 }
 
 #[cfg(test)]
 mod tests {
+    use stint_model::domain::access::OwnerId;
+    use stint_model::domain::statistics::count::{Groups, MAX_CLICKS};
     use stint_model::domain::statistics::values::Kind;
 
     use super::*;
@@ -100,7 +83,8 @@ mod tests {
             let mut tally = Tally { people: *people, bots: *bots, ..Tally::default() };
             tally.visitors.insert(77);
             tally.values.count(Kind::Referrer, "news.example");
-            Count { subject: *subject, period: Period::Quarter(Quarter(*quarter)), tally }
+            let groups = Groups { owner: Some(OwnerId(3)), others: vec![Subject::MISSING] };
+            Count { subject: *subject, period: Period::Quarter(Quarter(*quarter)), tally, groups }
         };
         ClickChunk { id: ChunkId { process: u128::MAX - 5, seq: 77 }, counts: counts.iter().map(count).collect() }
     }
@@ -117,15 +101,29 @@ mod tests {
         }
     }
 
-    /// These bytes are from a node of the version before. They must stay readable.
+    /// The counts in the database's queue have this form too.
     #[test]
-    fn a_chunk_of_the_version_before_still_counts_for_its_days() {
+    fn the_format_stays_as_it_is() {
+        let chunk = ClickChunk { id: ChunkId { process: 7, seq: 9 }, ..chunk(&[(link(5), 1, 2, 3)]) };
+        let tally = b"\x02\x03\x04\x4d\0\0\0\x0f\x01\x0dnews.example\x01";
+        let groups = [1, 6, 1, 252, 255, 255, 255, 255, 255, 255, 255, 255, 1];
+        assert_eq!(encode(&chunk), [&[3, 7, 9, 1, 10, 0, 2][..], tally, &groups].concat());
+    }
+
+    #[test]
+    fn a_chunk_of_version_2_counts_only_for_its_subjects_which_must_be_in_order() {
+        let bytes = |first: u8, second: u8| [2, 7, 9, 2, 2 * first, 2, 3, 0, 0, 0, 2 * second, 2, 3, 0, 0, 0];
+        let count = |number| Count::new(link(number), Period::Quarter(Quarter(1)), Tally::of_people(3));
+        assert_eq!(decode(&bytes(5, 6)).unwrap().counts, [5, 6].map(count));
+        for wrong in [bytes(6, 5), bytes(5, 5)] {
+            assert_eq!(decode(&wrong), Err(Unreadable::Damaged));
+        }
+    }
+
+    #[test]
+    fn a_chunk_of_version_1_still_counts_for_its_days() {
         let bytes = [&[1, 7, 9, 2][..], &[10, 192, 184, 2, 3], &[12, 192, 184, 2, 1]].concat();
-        let day = |number, clicks| Count {
-            subject: link(number),
-            period: Period::Day(Day(20_000)),
-            tally: Tally::of_people(clicks),
-        };
+        let day = |number, clicks| Count::new(link(number), Period::Day(Day(20_000)), Tally::of_people(clicks));
         let expected = ClickChunk { id: ChunkId { process: 7, seq: 9 }, counts: vec![day(5, 3), day(6, 1)] };
         assert_eq!(decode(&bytes), Ok(expected));
     }
@@ -142,14 +140,8 @@ mod tests {
 
     #[test]
     fn a_chunk_with_invalid_numbers_is_damaged() {
-        let (five, six) = (link(5), link(6));
-        for wrong in [
-            [(five, 1, 0, 0); 1].as_slice(),
-            &[(five, 1, MAX_CLICKS + 1, 0)],
-            &[(five, -1, 1, 0)],
-            &[(six, 1, 1, 0), (five, 1, 1, 0)],
-            &[(five, 1, 1, 0), (five, 1, 1, 0)],
-        ] {
+        let five = link(5);
+        for wrong in [[(five, 1, 0, 0); 1].as_slice(), &[(five, 1, MAX_CLICKS + 1, 0)], &[(five, -1, 1, 0)]] {
             assert_eq!(decode(&encode(&chunk(wrong))), Err(Unreadable::Damaged), "{wrong:?}");
         }
         let unnumbered = ClickChunk { id: ChunkId { process: 1, seq: 0 }, counts: Vec::new() };

@@ -1,32 +1,25 @@
-//! What counts cost the database, and how they are divided so that no chunk costs much.
+//! Divides counts so that no chunk costs much.
 //!
 //! **These rules are part of the stream's format.** One node may count some pieces of an entry, and a node of another
 //! version the rest. If they divided it differently, clicks would count twice.
 
 use sha2::{Digest as _, Sha256};
-use stint_model::domain::statistics::tally::Tally;
-use stint_model::ports::click_store::{ChunkId, ClickChunk, Count};
+use stint_model::domain::statistics::count::Count;
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 
 /// The most that a chunk may cost. That is at most 227 counts.
 pub(super) const MAX_COST: usize = 32 << 10;
-/// What the rows of a count cost in addition to their bytes.
-const COST_OF_ROWS: usize = 128;
-
-/// What it costs to add a count with this tally to the database, in bytes.
-pub(super) fn cost(tally: &Tally) -> usize {
-    COST_OF_ROWS + tally.size()
-}
 
 /// The cost of all counts of a chunk.
 pub(super) fn cost_of_chunk(chunk: &ClickChunk) -> usize {
-    chunk.counts.iter().map(|count| cost(&count.tally)).sum()
+    chunk.counts.iter().map(Count::cost).sum()
 }
 
 /// Divides counts into pieces that cost at most [`MAX_COST`], and keeps their order.
 pub(super) fn divide(counts: Vec<Count>) -> Vec<Vec<Count>> {
     let (mut pieces, mut piece, mut used) = (Vec::new(), Vec::new(), 0);
     for count in counts {
-        let cost = cost(&count.tally);
+        let cost = count.cost();
         if used + cost > MAX_COST && !piece.is_empty() {
             pieces.push(std::mem::take(&mut piece));
             used = 0;
@@ -55,6 +48,7 @@ mod tests {
     use stint_idgen::Key;
     use stint_model::domain::statistics::period::{Period, Quarter};
     use stint_model::domain::statistics::subject::Subject;
+    use stint_model::domain::statistics::tally::Tally;
     use stint_model::domain::statistics::values::Kind;
 
     use super::*;
@@ -67,7 +61,7 @@ mod tests {
                 tally.visitors.insert(7);
                 tally.values.count(Kind::Referrer, "news.example");
             }
-            Count { subject: Subject::link(Key::new(number).unwrap()), period: Period::Quarter(Quarter(1)), tally }
+            Count::new(Subject::link(Key::new(number).unwrap()), Period::Quarter(Quarter(1)), tally)
         };
         let counts: Vec<Count> = (1..=700).map(count).collect();
         let pieces = pieces(ClickChunk { id: ChunkId { process: 7, seq: 9 }, counts: counts.clone() });

@@ -4,11 +4,12 @@
 //! Needs Redis 6.2 or later. If a command fails, it may still have been executed. That does no harm, because a repeated
 //! chunk is recognized by its number.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
-use redis::streams::{StreamAutoClaimReply, StreamId, StreamReadReply};
+use redis::streams::{StreamAutoClaimReply, StreamId, StreamInfoStreamReply, StreamReadReply};
 use redis::{Pipeline, RedisError, RedisResult, Script};
 use tokio::sync::Notify;
 
@@ -130,6 +131,15 @@ impl ClickStream {
     pub(super) async fn length(&self) -> Result<usize, RedisError> {
         let mut connection = self.server.connection().await?;
         self.report_error(redis::cmd("XLEN").arg(self.key(STREAM).await?).query_async(&mut connection).await)
+    }
+
+    /// When the first and the last entry were added, by Redis's clock. `None` if there are none.
+    pub(super) async fn times(&self) -> Result<Option<RangeInclusive<u64>>, RedisError> {
+        let mut connection = self.server.connection().await?;
+        let info: StreamInfoStreamReply =
+            redis::cmd("XINFO").arg("STREAM").arg(self.key(STREAM).await?).query_async(&mut connection).await?;
+        let [first, last] = [info.first_entry, info.last_entry].map(|entry| Entry::from(entry).added_at());
+        Ok(first.zip(last).map(|(first, last)| first..=last))
     }
 
     /// Creates the group, unless it exists. It reads from the beginning of the stream.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use stint_model::ports::click_store::{ChunkId, ClickChunk};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::error_chain::Chain;
 use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
@@ -185,7 +185,7 @@ impl Delivery {
         }
     }
 
-    /// Returns whether the database counted some chunks. Even if this is false, it may have counted them.
+    /// Returns whether the database accepted some chunks. Even if this is false, it may have them.
     async fn write_to_store(&mut self) -> bool {
         match self.writer.write().await {
             Ok(written) => {

@@ -1,21 +1,24 @@
-//! Wakes the consumer when the stream has entries, and keeps the metric for their number up to date.
+//! Wakes the consumer when the stream has entries, and keeps the metrics for their number and age up to date.
 //!
 //! An empty stream has nothing to read or to take over. So a node doesn't poll it, but waits for its first entry with a
 //! blocking `XREAD`. That takes no entry from the group, so none is left behind if the node stops or dies meanwhile.
 //! If Redis refuses this command, the node polls the stream's length instead.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use redis::RedisError;
 use redis::aio::MultiplexedConnection;
+use stint_model::ports::clock::Clock;
 use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 
 use super::redis_stream::ClickStream;
 use crate::redis_server::{PAUSE_AFTER_REFUSAL, Refusal};
 
-/// How often a stream that has entries is checked. A node wakes its own consumer when it adds entries, so only those of
-/// a node that has stopped wait for this.
+/// How often the age of the oldest entry is read. The answer contains two whole entries.
+const AGE_READ_EVERY: Duration = Duration::from_secs(5);
+/// How often a stream that has entries is checked. A node also wakes its consumer when it adds entries.
 const CHECKED_EVERY: Duration = Duration::from_millis(500);
 /// How long one blocking read waits. Proxies often close connections that are silent for a minute.
 const BLOCKED_FOR: Duration = Duration::from_secs(30);
@@ -32,11 +35,13 @@ pub(super) struct Watcher {
     blocking: Option<(MultiplexedConnection, u64)>,
     /// When a blocking read may be tried again after one has failed.
     next_wait: Instant,
+    clock: Arc<dyn Clock>,
+    next_age: Instant,
 }
 
 impl Watcher {
-    pub(super) fn new(stream: ClickStream, metrics: ClickMetrics) -> Self {
-        Self { stream, metrics, blocking: None, next_wait: Instant::now() }
+    pub(super) fn new(stream: ClickStream, clock: Arc<dyn Clock>, metrics: ClickMetrics) -> Self {
+        Self { stream, metrics, blocking: None, next_wait: Instant::now(), clock, next_age: Instant::now() }
     }
 
     /// Never returns.
@@ -44,6 +49,7 @@ impl Watcher {
         loop {
             let length = self.stream.length().await;
             self.metrics.set_stream_entries(length.as_ref().ok().copied());
+            self.measure_age(matches!(length, Ok(1..))).await;
             // The consumer is woken after errors too. If the server has become a replica, its read is the first
             // command that fails and makes the node reconnect.
             match length {
@@ -56,6 +62,17 @@ impl Watcher {
             }
             let is_refused = length.is_err_and(|error| Refusal::of(&error).is_some());
             sleep(if is_refused { PAUSE_AFTER_REFUSAL } else { CHECKED_EVERY }).await;
+        }
+    }
+
+    async fn measure_age(&mut self, has_entries: bool) {
+        if !has_entries {
+            self.metrics.stream_delay.set(0.0);
+        } else if Instant::now() >= self.next_age {
+            self.next_age = Instant::now() + AGE_READ_EVERY;
+            let times = self.stream.times().await.ok().flatten();
+            let age_ms = times.map_or(0, |times| self.clock.unix_ms().saturating_sub(*times.start()));
+            self.metrics.stream_delay.set(Duration::from_millis(age_ms));
         }
     }
 

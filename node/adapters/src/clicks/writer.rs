@@ -1,4 +1,4 @@
-//! Adds chunks to the database, in transactions that stay short whatever the chunks contain.
+//! Appends chunks to the database's queue, in transactions that stay short whatever the chunks contain.
 //!
 //! The chunks of a failed transaction are set aside, and each is tried again alone. So a chunk that always fails doesn't
 //! hold up the others. A chunk never changes and keeps its number, so it can be repeated if the result is unknown.
@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metrics::Counter;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
 use stint_process::batch::portion::Portion;
+use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use super::pieces::{MAX_COST, cost_of_chunk};
@@ -26,12 +26,12 @@ const MAX_FAILED: usize = 128;
 /// How long other chunks have the database to themselves after a chunk has failed again.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The chunks that wait for the database. Each has a label `T`, by which the caller learns that it was counted.
+/// The chunks that wait for the database. Each has a label `T`, by which the caller learns that it has arrived.
 #[derive(Debug)]
 pub(super) struct Writer<T> {
-    store: Arc<dyn ClickStore>,
+    queue: Arc<dyn ClickQueue>,
     clock: Arc<dyn Clock>,
-    counted: Counter,
+    appended: Arc<Notify>,
     portion: Portion,
     waiting: VecDeque<(T, ClickChunk)>,
     failed: VecDeque<(T, ClickChunk)>,
@@ -48,10 +48,10 @@ pub(super) enum WriteError {
 }
 
 impl<T: Send + Sync> Writer<T> {
-    /// A writer that adds the number of new clicks to `counted`.
-    pub(super) fn new(store: Arc<dyn ClickStore>, clock: Arc<dyn Clock>, counted: Counter) -> Self {
+    /// A writer that notifies `appended` after each transaction.
+    pub(super) fn new(queue: Arc<dyn ClickQueue>, clock: Arc<dyn Clock>, appended: Arc<Notify>) -> Self {
         let (waiting, failed) = (VecDeque::new(), VecDeque::new());
-        Self { store, clock, counted, portion: PORTION, waiting, failed, retry_at: Instant::now() }
+        Self { queue, clock, appended, portion: PORTION, waiting, failed, retry_at: Instant::now() }
     }
 
     /// The cost of the chunks that the caller should add before the next transaction.
@@ -79,7 +79,7 @@ impl<T: Send + Sync> Writer<T> {
         self.failed.iter().map(|(label, _)| label)
     }
 
-    /// All chunks that aren't counted yet.
+    /// All chunks that haven't arrived yet.
     pub(super) fn chunks(&self) -> impl Iterator<Item = &ClickChunk> {
         self.failed.iter().chain(&self.waiting).map(|(_, chunk)| chunk)
     }
@@ -99,9 +99,9 @@ impl<T: Send + Sync> Writer<T> {
         if chunks.is_empty() {
             return Ok(labels);
         }
-        match in_time(self.store.add_chunks(&chunks, self.now())).await {
-            Ok(counted) => {
-                self.counted.increment(counted);
+        match in_time(self.queue.enqueue(&chunks, self.now())).await {
+            Ok(()) => {
+                self.appended.notify_one();
                 self.portion.succeeded(chunks.iter().map(cost_of_chunk).sum(), started.elapsed());
                 Ok(labels)
             }
@@ -118,9 +118,9 @@ impl<T: Send + Sync> Writer<T> {
         }
     }
 
-    /// See [`ClickStore::divide_chunk`].
+    /// See [`ClickQueue::divide_chunk`].
     pub(super) async fn divide(&self, whole: ChunkId, mark: ChunkId) -> Result<bool, WriteError> {
-        in_time(self.store.divide_chunk(whole, mark, self.now())).await
+        in_time(self.queue.divide_chunk(whole, mark, self.now())).await
     }
 
     fn next_batch(&mut self) -> Vec<(T, ClickChunk)> {
@@ -139,6 +139,7 @@ impl<T: Send + Sync> Writer<T> {
     }
 }
 
-async fn in_time<R>(transaction: impl Future<Output = Result<R, StoreError>>) -> Result<R, WriteError> {
+/// Gives a transaction up if it takes too long.
+pub(super) async fn in_time<R>(transaction: impl Future<Output = Result<R, StoreError>>) -> Result<R, WriteError> {
     Ok(timeout(TIMEOUT, transaction).await.map_err(|_| WriteError::TimedOut)??)
 }

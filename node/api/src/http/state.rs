@@ -38,7 +38,7 @@ use stint_service::reports::ManageReports;
 use stint_service::resolve::ResolveLinks;
 use stint_service::shared_stats::ShareStats;
 use stint_service::short_domains::{KnownDomains, ShortDomains};
-use stint_service::stats::{LinkStats, RankLinks};
+use stint_service::stats::LinkStats;
 use stint_service::targets::TargetPolicy;
 use stint_service::workers::LeaseWorkers;
 use tokio_util::sync::CancellationToken;
@@ -134,8 +134,6 @@ pub struct Api {
     pub clicks: Arc<Collector>,
     /// Showing how often links were followed.
     pub stats: LinkStats,
-    /// Finding the top links and tags.
-    pub ranks: RankLinks,
     /// Sharing statistics.
     pub shared_stats: ShareStats,
     /// API keys.

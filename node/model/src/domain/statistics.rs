@@ -2,9 +2,10 @@
 //! whatever visitors send, and contain nothing by which a person could be recognized.
 
 pub mod calendar;
+pub mod count;
+pub mod figures;
 pub mod leaders;
 pub mod period;
-pub mod report;
 pub mod subject;
 pub mod tally;
 pub mod values;

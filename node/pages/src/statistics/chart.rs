@@ -3,7 +3,7 @@
 use jiff::Zoned;
 use stint_api::http::html::format::number;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
-use stint_model::domain::statistics::report::Counts;
+use stint_model::domain::statistics::figures::Counts;
 use stint_model::domain::timestamp::UnixMs;
 
 /// The highest number of parts between the horizontal lines.

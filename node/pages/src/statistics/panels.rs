@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use indexmap::IndexMap;
 use stint_api::http::html::format::number;
 use stint_model::domain::label::caseless;
-use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::{Kind, Ranking, Values};
 
 use super::StatisticsQuery;
@@ -51,12 +51,12 @@ pub(crate) struct Row {
 }
 
 /// The panels about which anything is known. `missing` has the codes that don't exist.
-pub(super) fn all(report: &Report, missing: &Values, query: &StatisticsQuery) -> Vec<Panel> {
+pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) -> Vec<Panel> {
     // Every tracked click has a referrer, even if it is empty.
-    let tracked = sum(&report.values.ranking(Kind::Referrer, 0));
+    let tracked = sum(&figures.values.ranking(Kind::Referrer, 0));
     let panel = |panel: (Kind, _, _)| match panel.0 {
         Kind::Code => Panel::new(panel, missing, [0; 2], query),
-        _ => Panel::new(panel, &report.values, [report.total.people, tracked], query),
+        _ => Panel::new(panel, &figures.values, [figures.total.people, tracked], query),
     };
     PANELS.into_iter().filter_map(panel).collect()
 }

@@ -4,7 +4,7 @@ use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::state::Api;
 use stint_model::domain::label::caseless;
 use stint_model::domain::link::Link;
-use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
 use stint_service::stats::{Ranked, Top};
 
@@ -73,12 +73,12 @@ pub(super) fn lists(
     query: &StatisticsQuery,
     audience: Audience,
     top: &Top,
-    report: &Report,
-    earlier: Option<&Report>,
+    figures: &Figures,
+    earlier: Option<&Figures>,
 ) -> Vec<TopList> {
     let compares = earlier.is_some();
     let before = |name: &str| earlier.map_or(0, |earlier| earlier.values.clicks_with(Kind::UtmCampaign, name));
-    let campaigns = grouped(&report.values, Kind::UtmCampaign, caseless).top.into_iter().take(ALL_ROWS);
+    let campaigns = grouped(&figures.values, Kind::UtmCampaign, caseless).top.into_iter().take(ALL_ROWS);
     let campaigns: Vec<_> = campaigns.map(|(item, clicks)| Ranked { before: before(&item), item, clicks }).collect();
     let campaign = |name: &String| (name.clone(), None, Some(query.with(&[("campaign", name)])));
     let tag = |name: &String| (name.clone(), None, Some(query.with(&[("tag", name), ("domain", "")])));

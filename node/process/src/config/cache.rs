@@ -31,13 +31,13 @@ pub struct CacheConfig {
 ///
 /// - `redis://[user[:password]@]host[:port][/db]` is one server. With `rediss://`, the connection uses TLS. The
 ///   server's certificate is checked against the system's roots, or against those in the file of
-///   `?ca_file=/path.pem`.
+///   `?ca_file=/path.pem`. For a cluster, the URL can name several of its servers, separated by commas.
 /// - `redis+sentinel://[user[:password]@]host[:port],…/service[/db]` asks Sentinels for the primary of `service`.
 ///   With `rediss+sentinel://`, the connections to the Sentinels and to Redis use TLS. If the Sentinels need other
 ///   credentials than Redis, add `?sentinel_user=…&sentinel_password=…`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RedisUrl {
-    /// The host and port of the server, or of each Sentinel. There is at least one.
+    /// The host and port of each server or Sentinel. There is at least one.
     pub nodes: Vec<(String, u16)>,
     /// The service for which to ask the Sentinels. `None` without Sentinels.
     pub service: Option<String>,
@@ -79,7 +79,7 @@ impl FromStr for RedisUrl {
         };
         // The URL parser accepts only one host, so each one gets a URL of its own.
         let parse = |host| Url::parse(&format!("redis://{login}{host}{rest}")).ok().filter(Url::has_host);
-        let urls = hosts.split(|character| has_sentinels && character == ',').map(parse);
+        let urls = hosts.split(',').map(parse);
         let urls: Vec<Url> = urls.collect::<Option<_>>().ok_or_else(malformed)?;
         let node = |url: &Url| {
             // Connecting to an IPv6 address needs it without brackets.

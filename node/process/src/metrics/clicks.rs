@@ -11,7 +11,7 @@ pub struct ClickMetrics {
     pub collected: Counter,
     /// `stint_clicks_total{outcome="shed"}`: dropped, because too much was waiting or the node had to stop.
     pub shed: Counter,
-    /// `stint_clicks_total{outcome="counted"}`: added to the database by this node, whichever node collected them.
+    /// `stint_clicks_total{outcome="counted"}`: added to the statistics by this node, whichever node collected them.
     pub counted: Counter,
     /// `stint_click_chunks_total{outcome="streamed"}`: handed to Redis.
     pub streamed: Counter,
@@ -24,6 +24,10 @@ pub struct ClickMetrics {
     /// `stint_click_chunks_total{outcome="stale"}`: too old to recognize whether they were already counted, and moved
     /// aside.
     pub stale: Counter,
+    /// `stint_click_delay_seconds{stage="stream"}`: the age of the oldest entry in Redis.
+    pub stream_delay: Gauge,
+    /// `stint_click_delay_seconds{stage="queue"}`: the age of the oldest batch in the database's queue.
+    pub queue_delay: Gauge,
     stream_entries: Gauge,
 }
 
@@ -36,13 +40,19 @@ impl ClickMetrics {
         );
         registry.describe_counter(
             "stint_click_chunks_total",
-            "Batches of clicks, by outcome: sent to Redis (`streamed`), read from Redis and counted (`consumed`), \
-             counted without Redis (`direct`), or not counted (`damaged`, `stale`).",
+            "Batches of clicks, by outcome: sent to Redis (`streamed`), moved from Redis to the database \
+             (`consumed`), sent to the database without Redis (`direct`), or not counted (`damaged`, `stale`).",
         );
         registry.describe_gauge(
             "stint_click_stream_entries",
             "Batches of clicks that wait in Redis, updated once a second. NaN while Redis is unavailable.",
         );
+        registry.describe_gauge(
+            "stint_click_delay_seconds",
+            "How late the statistics are: how long the oldest clicks have waited in Redis (`stream`), and in the \
+             database (`queue`). Under load, up to 30 s are normal.",
+        );
+        let delay = |stage| registry.gauge("stint_click_delay_seconds", &[("stage", stage)]);
         let clicks = |outcome| registry.counter("stint_clicks_total", &[("outcome", outcome)]);
         let chunks = |outcome| registry.counter("stint_click_chunks_total", &[("outcome", outcome)]);
         Self {
@@ -54,6 +64,8 @@ impl ClickMetrics {
             consumed: chunks("consumed"),
             damaged: chunks("damaged"),
             stale: chunks("stale"),
+            stream_delay: delay("stream"),
+            queue_delay: delay("queue"),
             stream_entries: registry.gauge("stint_click_stream_entries", &[]),
         }
     }

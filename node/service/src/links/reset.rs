@@ -13,7 +13,8 @@ impl ManageLinks {
     /// Deletes the link's clicks, and takes them out of the sums of its team, its domain and all links. The stored sums
     /// of tags stay, because nobody knows which tags the link had at each click. Its visits stay too.
     ///
-    /// Each day is one transaction. If this is cut off, it can be repeated.
+    /// Clicks that wait to be counted are discarded. Each day is one transaction.
+    /// If this is cut off, it can be repeated.
     pub async fn reset_statistics(&self, name: &str, by: &Permit<WriteLinks>) -> Result<(), LinkError> {
         let link = self.get_live(name, by.caller).await?;
         let details = self.codec.code(link.key).as_str().to_owned();
@@ -21,6 +22,8 @@ impl ManageLinks {
     }
 
     async fn remove_clicks(&self, link: &Link) -> Result<(), LinkError> {
+        self.clicks_in_transit.arrived().await?;
+        self.clicks.discard_queued(link.key).await?;
         // Clicks from before a hand-over are in the sums of another team.
         let changes = self.records_of(link).await?.history.entries;
         let handed_over = changes.iter().rfind(|it| it.action == Action::HandedOver).and_then(|it| it.at).map(Day::of);

@@ -1,58 +1,60 @@
-//! Which clicks a report is about, and from which stored sums they come.
+//! Which clicks statistics are about, and in which stored rows these clicks are.
 
 use std::sync::Arc;
 
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::permit::{Administer, Permit, ReadLinks};
+use stint_model::domain::permit::{Administer, Denied, Permit, ReadLinks, Whose};
 use stint_model::domain::statistics::subject::Subject;
 
-use super::Visible;
-use crate::lists::Among;
+use crate::lists::LinkFilter;
 
 /// Clicks that a sender may see.
 #[derive(Clone, Debug)]
 pub struct Selection {
     /// Whose turn the reads take.
     pub(super) viewer: OwnerId,
-    /// Their clicks are added up.
-    pub(super) subjects: Vec<Subject>,
-    /// If only the first domain is meant: the subjects of the other domains, and of the first.
-    pub(super) first_domain: Option<[Vec<Subject>; 2]>,
-    /// The links, unless it is a single one.
-    pub(super) among: Option<Among>,
-    /// The links that have the tag now, if the subjects are these instead of the tag.
-    pub(super) tagged: Option<Arc<[Link]>>,
-    /// The sums of their past clicks that may exist.
-    pub(super) summed: Vec<Subject>,
+    pub(super) source: Source,
     pub(super) campaign: Option<String>,
+    /// Whether `xmas` and `Xmas` are one tag among the top tags.
+    pub(super) ignores_case: bool,
+}
+
+/// Where the clicks are stored.
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    /// In the rows of one link, or of the codes that don't exist.
+    Single(Subject),
+    /// In the rows of owners, domains or tags. A tag's rows have the clicks that links got while they had it.
+    Groups(LinkFilter),
+    /// In the rows of each of these links.
+    Links(Arc<[Link]>),
 }
 
 impl Selection {
-    pub(crate) fn of_subject(viewer: OwnerId, subject: Subject) -> Self {
-        let (subjects, summed) = (vec![subject], Vec::new());
-        Self { viewer, subjects, first_domain: None, among: None, tagged: None, summed, campaign: None }
+    pub(crate) const fn of_subject(viewer: OwnerId, subject: Subject) -> Self {
+        Self { viewer, source: Source::Single(subject), campaign: None, ignores_case: false }
     }
 
-    /// The stored sums of these links. A tag has the clicks that its links got while they had it, on any domain.
-    pub fn of_links(by: &Permit<ReadLinks>, among: Among) -> Self {
-        Self::seen_by(by.caller.owner, among)
+    pub(crate) const fn of_filter(viewer: OwnerId, filter: LinkFilter) -> Self {
+        Self { viewer, source: Source::Groups(filter), campaign: None, ignores_case: false }
     }
 
-    pub(crate) fn seen_by(viewer: OwnerId, among: Among) -> Self {
-        let each = |subject: &dyn Fn(Option<OwnerId>) -> Subject| among.owners.iter().copied().map(subject).collect();
-        let tags = |owner: &OwnerId| among.tags.iter().map(|tag| Subject::tag(*owner, tag)).collect::<Vec<_>>();
-        let (subjects, first_domain) = match among.domain {
-            _ if !among.tags.is_empty() => (among.owners.iter().flatten().flat_map(tags).collect(), None),
-            OnDomain::Any => (each(&Subject::links_of), None),
-            OnDomain::First => {
-                let parts = [each(&Subject::further_domains), each(&|owner| Subject::domain(owner, None))];
-                (each(&Subject::links_of), Some(parts))
-            }
-            OnDomain::Further(id) => (each(&|owner| Subject::domain(owner, Some(id))), None),
-        };
-        Self { viewer, subjects, first_domain, among: Some(among), tagged: None, summed: Vec::new(), campaign: None }
+    /// One link, unless it belongs to another owner.
+    pub fn link(by: &Permit<ReadLinks>, link: &Link) -> Result<Self, Denied> {
+        let selection = Self::of_subject(by.caller.owner, Subject::link(link.key));
+        by.caller.may_touch(link.owner).then_some(selection).ok_or(Denied::OtherOwners)
+    }
+
+    /// The links of all owners or of one, on any domain or on one.
+    pub fn links(by: &Permit<ReadLinks>, whose: Whose, domain: OnDomain) -> Result<Self, Denied> {
+        Ok(Self::of_filter(by.caller.owner, LinkFilter::new(by, whose, domain, Vec::new())?))
+    }
+
+    /// The clicks that an owner's links got while they had a tag, in one of these spellings.
+    pub fn tag(by: &Permit<ReadLinks>, whose: Whose, spellings: Vec<String>) -> Result<Self, Denied> {
+        Ok(Self::of_filter(by.caller.owner, LinkFilter::new(by, whose, OnDomain::Any, spellings)?))
     }
 
     /// The codes that don't exist.
@@ -62,7 +64,7 @@ impl Selection {
 
     /// The codes that don't exist, if these are all clicks of all owners.
     pub fn with_missing_codes(&self) -> Option<Self> {
-        (self.subjects == [Subject::ALL] && self.first_domain.is_none() && self.campaign.is_none())
+        (self.subjects() == [Subject::ALL] && self.first_domain().is_none() && self.campaign.is_none())
             .then(|| Self::of_subject(self.viewer, Subject::MISSING))
     }
 
@@ -72,22 +74,36 @@ impl Selection {
         Self { campaign: campaign.map(str::to_owned), ..self }
     }
 
-    /// Whether it consists of single links, so that its reports have the clicks of each.
-    pub const fn has_links(&self) -> bool {
-        self.tagged.is_some()
+    /// Makes `xmas` and `Xmas` one tag among the top tags.
+    #[must_use]
+    pub fn ignoring_case(self) -> Self {
+        Self { ignores_case: true, ..self }
     }
 
-    /// Whether it has a tag's stored sums, and not all clicks of the links that have the tag now.
-    pub fn has_sums_of_tag(&self) -> bool {
-        self.tagged.is_none() && self.among.as_ref().is_some_and(|among| !among.tags.is_empty())
+    /// Whether it has the clicks that links got while they had a tag, and not those of the links that have it now.
+    pub const fn is_tagged_at_click(&self) -> bool {
+        matches!(&self.source, Source::Groups(filter) if !filter.tags.is_empty())
     }
-}
 
-impl From<Visible> for Selection {
-    fn from(Visible { subject, first_domain, viewer }: Visible) -> Self {
-        Self {
-            first_domain: first_domain.map(|parts| parts.map(|part| vec![part])),
-            ..Self::of_subject(viewer, subject)
+    /// The subjects whose clicks are added up.
+    pub(super) fn subjects(&self) -> Vec<Subject> {
+        match &self.source {
+            Source::Single(subject) => vec![*subject],
+            Source::Links(links) => links.iter().map(|link| Subject::link(link.key)).collect(),
+            Source::Groups(LinkFilter { owners, tags, .. }) if !tags.is_empty() => {
+                owners.iter().flatten().flat_map(|owner| Subject::of_spellings(*owner, tags)).collect()
+            }
+            Source::Groups(LinkFilter { owners, domain: OnDomain::Further(id), .. }) => {
+                owners.iter().map(|owner| Subject::domain(*owner, Some(*id))).collect()
+            }
+            Source::Groups(filter) => filter.owners.iter().copied().map(Subject::links_of).collect(),
         }
+    }
+
+    /// If only the first domain is meant: the subjects of the other domains, which are subtracted, and its own.
+    pub(super) fn first_domain(&self) -> Option<[Vec<Subject>; 2]> {
+        let Source::Groups(LinkFilter { owners, domain: OnDomain::First, .. }) = &self.source else { return None };
+        let further = owners.iter().copied().map(Subject::further_domains).collect();
+        Some([further, owners.iter().map(|owner| Subject::domain(*owner, None)).collect()])
     }
 }

@@ -1,11 +1,13 @@
 //! Clicks: each chunk is counted once, with everything that is known about its clicks.
 
 use stint_idgen::Key;
+use stint_model::domain::statistics::count::Count;
 use stint_model::domain::statistics::period::{Day, Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::{History, Tally};
 use stint_model::domain::statistics::values::Kind;
-use stint_model::ports::click_store::{ChunkId, ClickChunk, ClickStore, ClickTotals, Count, HistoryQuery, Part};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Part};
 
 use super::{at, key};
 
@@ -13,10 +15,8 @@ const TODAY: Day = Day(20_454);
 const YESTERDAY: Day = Day(20_453);
 
 fn chunk(process: u128, seq: u64, clicks: &[(i64, Day, u64)]) -> ClickChunk {
-    let count = |(number, day, clicks): &(i64, Day, u64)| Count {
-        subject: link(*number),
-        period: Period::Day(*day),
-        tally: Tally::of_people(*clicks),
+    let count = |(number, day, clicks): &(i64, Day, u64)| {
+        Count::new(link(*number), Period::Day(*day), Tally::of_people(*clicks))
     };
     ClickChunk { id: ChunkId { process, seq }, counts: clicks.iter().map(count).collect() }
 }
@@ -25,7 +25,7 @@ fn whole(day: Day) -> Part {
     Part { quarters: day.start().0..day.end().0, has_visitors: true, has_values: true }
 }
 
-fn link(number: i64) -> Subject {
+pub(crate) fn link(number: i64) -> Subject {
     Subject::link(key(number))
 }
 
@@ -34,11 +34,18 @@ fn click(subject: Subject, quarter: Quarter, visitor: u32, referrer: &'static st
     let mut tally = Tally::of_people(1);
     tally.visitors.insert(visitor);
     tally.values.count(Kind::Referrer, referrer);
-    Count { subject, period: Period::Quarter(quarter), tally }
+    Count::new(subject, Period::Quarter(quarter), tally)
 }
 
-async fn add(store: &dyn ClickStore, chunks: &[ClickChunk]) -> u64 {
-    store.add_chunks(chunks, at(0)).await.unwrap()
+/// Appends chunks to the queue, and counts all of it.
+pub(crate) async fn add(store: &dyn ClickStore, chunks: &[ClickChunk]) -> u64 {
+    store.enqueue(chunks, at(0)).await.unwrap();
+    count_all(store).await
+}
+
+pub(crate) async fn count_all(store: &dyn ClickStore) -> u64 {
+    let ids: Vec<_> = store.batches(u32::MAX).await.unwrap().iter().map(|batch| batch.id).collect();
+    store.count_batches(&ids).await.unwrap()
 }
 
 async fn total(store: &dyn ClickStore, number: i64) -> u64 {
@@ -122,8 +129,9 @@ pub(crate) async fn the_smallest_and_largest_keys_and_days_are_counted(store: &d
 pub(crate) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(store: &dyn ClickStore) {
     let old = chunk(1, 1, &[(5, TODAY, 1)]);
     let new = chunk(1, 64, &[(5, TODAY, 1)]);
-    store.add_chunks(std::slice::from_ref(&old), at(1000)).await.unwrap();
-    store.add_chunks(std::slice::from_ref(&new), at(2000)).await.unwrap();
+    store.enqueue(std::slice::from_ref(&old), at(1000)).await.unwrap();
+    store.enqueue(std::slice::from_ref(&new), at(2000)).await.unwrap();
+    count_all(store).await;
     assert_eq!(store.forget_chunks_before(at(1000), 9).await.unwrap(), 0);
     assert_eq!(store.forget_chunks_before(at(1001), 9).await.unwrap(), 1);
     assert_eq!(store.forget_chunks_before(at(1001), 9).await.unwrap(), 0);
@@ -133,9 +141,10 @@ pub(crate) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(store: &dyn 
 }
 
 pub(crate) async fn a_chunk_number_is_kept_as_long_as_a_newer_one_in_the_same_row(store: &dyn ClickStore) {
-    store.add_chunks(&[chunk(1, 1, &[(5, TODAY, 1)])], at(1000)).await.unwrap();
-    store.add_chunks(&[chunk(1, 2, &[(5, TODAY, 1)])], at(3000)).await.unwrap();
-    store.add_chunks(&[chunk(1, 3, &[(5, TODAY, 1)])], at(2000)).await.unwrap();
+    store.enqueue(&[chunk(1, 1, &[(5, TODAY, 1)])], at(1000)).await.unwrap();
+    store.enqueue(&[chunk(1, 2, &[(5, TODAY, 1)])], at(3000)).await.unwrap();
+    store.enqueue(&[chunk(1, 3, &[(5, TODAY, 1)])], at(2000)).await.unwrap();
+    count_all(store).await;
     assert_eq!(store.forget_chunks_before(at(3000), 9).await.unwrap(), 0);
     assert_eq!(add(store, &[chunk(1, 1, &[(5, TODAY, 1)])]).await, 0);
 }
@@ -148,7 +157,7 @@ pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(stor
         click(link(5), late, 1, "news.example"),
         click(link(5), early, 2, "mail.example"),
         click(link(5), early, 1, "mail.example"),
-        Count { subject: link(5), period: Period::Quarter(late), tally: programs },
+        Count::new(link(5), Period::Quarter(late), programs),
         click(link(6), early, 7, "news.example"),
         click(Subject::ALL, early, 7, "news.example"),
     ];
@@ -167,7 +176,6 @@ pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(stor
     let expected = History {
         days: vec![(TODAY, counted(&[early, late]))],
         quarters: vec![(early, counted(&[early])), (late, counted(&[late]))],
-        ..History::default()
     };
     assert_eq!(store.history(&query).await.unwrap(), expected);
     assert_eq!((expected.days[0].1.people, expected.days[0].1.bots), (4, 3));

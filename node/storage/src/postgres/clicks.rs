@@ -1,38 +1,30 @@
-//! Counts clicks in Postgres. Several nodes may do this at the same time. All lock rows in the same order, and if two
-//! nodes add the same chunk, the second waits until the first has committed.
+//! The statistics of clicks in Postgres.
 
+mod queue;
 mod reads;
 mod rows;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
 use stint_model::domain::statistics::leaders::Leaders;
-use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{
-    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
-};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
 use stint_model::ports::link_store::StoreError;
 
 use super::connection::was_rolled_back;
 use super::failed;
 use super::servers::Servers;
-use crate::click_sums::{Span, spans, sums, totals, was_added_whole};
-use crate::summed::{self, Step};
-
-/// How often a transaction is tried if Postgres cancels it in favour of another one.
-const ATTEMPTS: usize = 5;
-/// Begins a transaction whose statements all see the same clicks.
-const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
+use crate::clicks::reads::{clicks_of_each, history};
+use crate::clicks::rows::totals;
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -59,23 +51,12 @@ impl PgClickStore {
         self.servers.read(operation, work).await
     }
 
-    async fn try_to_add(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<u64, AddError> {
-        let primary = self.servers.writable_primary().map_err(AddError::Store)?;
-        let adding = async {
-            let mut transaction = primary.pool.begin().await?;
-            let fresh = record_chunks(&mut transaction, &spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
-            let sums = sums(chunks, fresh);
-            rows::add(&mut transaction, &sums).await?;
-            transaction.commit().await?;
-            Ok(sums.clicks)
-        };
-        adding.await.map_err(|error: sqlx::Error| {
-            if was_cancelled(&error) {
-                return AddError::Cancelled(error);
-            }
-            self.servers.report_failure(&primary, &error);
-            AddError::Store(failed("count clicks")(error))
-        })
+    /// Writes on the primary. Repeats this if Postgres has rolled it back, for example after a deadlock.
+    async fn write<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, sqlx::Error>>,
+    {
+        Ok(self.servers.write(operation, was_rolled_back, work).await?.1)
     }
 
     /// Runs each of `statements`, which delete up to `limit` rows below a number. Returns how many were deleted.
@@ -97,41 +78,8 @@ impl PgClickStore {
     }
 }
 
-/// Why a transaction failed.
-enum AddError {
-    /// Postgres cancelled it because of another one. Nothing was changed, and the next attempt may succeed.
-    Cancelled(sqlx::Error),
-    Store(StoreError),
-}
-
 #[async_trait]
 impl ClickStore for PgClickStore {
-    async fn add_chunks(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<u64, StoreError> {
-        let mut attempt = 1;
-        loop {
-            match self.try_to_add(chunks, now).await {
-                Ok(counted) => return Ok(counted),
-                Err(AddError::Store(error)) => return Err(error),
-                Err(AddError::Cancelled(error)) if attempt == ATTEMPTS => return Err(failed("count clicks")(error)),
-                Err(AddError::Cancelled(_)) => attempt += 1,
-            }
-        }
-    }
-
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        let primary = self.servers.writable_primary()?;
-        let dividing = async {
-            let mut transaction = primary.pool.begin().await?;
-            let fresh = record_chunks(&mut transaction, &spans([whole, mark]), now).await?;
-            if was_added_whole(whole, mark, &fresh) {
-                transaction.rollback().await.map(|()| false)
-            } else {
-                transaction.commit().await.map(|()| true)
-            }
-        };
-        self.servers.run_on(&primary, dividing).await.map_err(failed("divide a chunk of clicks"))
-    }
-
     async fn clicks(&self, subject: Subject, since: Day) -> Result<ClickTotals, StoreError> {
         // One statement, so that the total and the days are from the same moment.
         let find = |pool: PgPool| async move {
@@ -152,48 +100,19 @@ impl ClickStore for PgClickStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        let find = |pool: PgPool| async move {
-            if query.summed.is_empty() {
-                return summed::history(&mut *pool.acquire().await?, query).await;
-            }
-            summed::history(&mut *pool.begin_with(SNAPSHOT).await?, query).await
-        };
+        let find = |pool: PgPool| async move { history(&mut *pool.acquire().await?, query).await };
         self.read("read the history of clicks", find).await
     }
 
-    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
-        let find = |pool: PgPool| async move {
-            if wanted.summed.is_empty() {
-                return summed::clicks_within(&mut *pool.acquire().await?, wanted).await;
-            }
-            summed::clicks_within(&mut *pool.begin_with(SNAPSHOT).await?, wanted).await
-        };
+    async fn clicks_of_each(
+        &self,
+        subjects: &[Subject],
+        window: Window,
+        campaign: Option<&str>,
+    ) -> Result<HashMap<Subject, u64>, StoreError> {
+        let find =
+            |pool: PgPool| async move { clicks_of_each(&mut *pool.acquire().await?, subjects, window, campaign).await };
         self.read("count the clicks of a period", find).await
-    }
-
-    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
-        // A replica may not have the step before this one yet.
-        let read = |pool: PgPool| async move { Step::next(&mut *pool.begin_with(SNAPSHOT).await?, work).await };
-        let Some(step) = &self.servers.read("add up past clicks", read).await? else { return Ok(false) };
-        let store = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
-            let is_next = step.store(&mut *transaction).await?;
-            if is_next {
-                rows::add_summed(&mut transaction, &step.tallies).await?;
-            }
-            transaction.commit().await.map(|()| is_next)
-        };
-        Ok(self.servers.write("store the sums of past clicks", was_rolled_back, store).await?.1)
-    }
-
-    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
-        let find = |pool: PgPool| async move {
-            let find = "SELECT owner_id::bigint, coalesce(tags, '{}') FROM links WHERE url IS NOT NULL
-                        AND key = ANY (ARRAY (SELECT key FROM click_days WHERE -day = -$1::integer LIMIT $2))";
-            sqlx::query_as(find).bind(day.0).bind(i64::from(limit)).fetch_all(&pool).await
-        };
-        let links: Vec<(i64, Vec<String>)> = self.read("find the links that were clicked", find).await?;
-        Ok(links.into_iter().map(|(owner, tags)| (OwnerId(owner), tags)).collect())
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
@@ -207,11 +126,11 @@ impl ClickStore for PgClickStore {
 
     async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
         let remove = |pool: PgPool| async move {
-            let mut transaction = pool.begin().await?;
+            let mut transaction = begin_counting(&pool).await?;
             rows::remove(&mut transaction, link, groups, day).await?;
             transaction.commit().await
         };
-        self.servers.write("reset a link's statistics", was_rolled_back, remove).await.map(drop)
+        self.write("reset a link's statistics", remove).await
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
@@ -251,6 +170,7 @@ impl ClickStore for PgClickStore {
               FOR UPDATE SKIP LOCKED))";
         let leaders = "DELETE FROM click_leaders WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM click_leaders WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
+        // Only older releases fill these two tables.
         let summed_days = "DELETE FROM summed_days WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM summed_days WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 FOR UPDATE SKIP LOCKED))";
         let summed_links = "DELETE FROM summed_links WHERE ctid = ANY (ARRAY
@@ -261,39 +181,14 @@ impl ClickStore for PgClickStore {
     }
 }
 
-/// Records the numbers of chunks. Returns which of them are new.
-async fn record_chunks(
-    transaction: &mut Transaction<'_, Postgres>,
-    spans: &BTreeMap<Span, i64>,
-    now: UnixMs,
-) -> Result<BTreeMap<Span, i64>, sqlx::Error> {
-    let processes: Vec<String> = spans.keys().map(|(process, _)| format!("{process:032x}")).collect();
-    let numbers: Vec<i64> = spans.keys().map(|(_, span)| *span).collect();
-    let bits: Vec<i64> = spans.values().copied().collect();
-    let rows: Vec<(String, i64, i64)> = sqlx::query_as(
-        "INSERT INTO click_chunks AS held (process, span, seen, fresh, at)
-         SELECT process, span, seen, seen, $4
-         FROM unnest($1::text[]::uuid[], $2::bigint[], $3::bigint[]) AS given (process, span, seen)
-         ORDER BY process, span
-         ON CONFLICT (process, span) DO UPDATE SET
-             fresh = excluded.seen & ~held.seen, seen = held.seen | excluded.seen, at = greatest(held.at, excluded.at)
-         RETURNING replace(process::text, '-', ''), span, fresh",
-    )
-    .bind(processes)
-    .bind(numbers)
-    .bind(bits)
-    .bind(now.get())
-    .fetch_all(&mut **transaction)
-    .await?;
-    let fresh = rows.into_iter().map(|(process, span, fresh)| {
-        let process = u128::from_str_radix(&process, 16).map_err(|error| sqlx::Error::Decode(error.into()))?;
-        Ok(((process, span), fresh))
-    });
-    fresh.collect()
-}
-
-/// Whether Postgres cancelled the transaction because of another one: a deadlock (40P01) or a conflict (40001).
-fn was_cancelled(error: &sqlx::Error) -> bool {
-    let code = error.as_database_error().and_then(sqlx::error::DatabaseError::code);
-    matches!(code.as_deref(), Some("40P01" | "40001"))
+/// Begins a transaction that changes the statistics, after the one before has ended.
+///
+/// Its statements join thousands of keys with a table. Postgres would often read the whole table for that, and keep this
+/// plan while the table grows.
+async fn begin_counting(pool: &PgPool) -> sqlx::Result<Transaction<'static, Postgres>> {
+    let mut transaction = pool.begin().await?;
+    let lock = "SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)
+                FROM click_turn FOR UPDATE";
+    sqlx::query(lock).execute(&mut *transaction).await?;
+    Ok(transaction)
 }

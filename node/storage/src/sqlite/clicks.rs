@@ -1,58 +1,27 @@
 //! Counts clicks, in the same file as the links.
 
+mod queue;
 mod reads;
 mod rows;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use async_trait::async_trait;
-use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
-use stint_model::domain::access::OwnerId;
 use stint_model::domain::statistics::leaders::Leaders;
-use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{
-    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
-};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
 use stint_model::ports::link_store::StoreError;
 
 use super::{SqliteStore, begin, failed};
-use crate::click_sums::{Span, spans, sums, totals, was_added_whole};
-use crate::summed::{self, Step};
+use crate::clicks::reads::{clicks_of_each, history};
+use crate::clicks::rows::totals;
 
 #[async_trait]
 impl ClickStore for SqliteStore {
-    async fn add_chunks(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<u64, StoreError> {
-        let mut writer = self.writer().await?;
-        let mut transaction = begin!(writer, "begin counting clicks");
-        let mut fresh = BTreeMap::new();
-        for (span, bits) in spans(chunks.iter().map(|chunk| chunk.id)) {
-            fresh.insert(span, record_chunks(&mut transaction, span, bits, now).await?);
-        }
-        let sums = sums(chunks, fresh);
-        rows::add(&mut transaction, &sums).await?;
-        transaction.commit().await.map_err(failed("commit clicks"))?;
-        writer.done();
-        Ok(sums.clicks)
-    }
-
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        let mut writer = self.writer().await?;
-        let mut transaction = begin!(writer, "begin dividing a chunk of clicks");
-        let mut fresh = BTreeMap::new();
-        for (span, bits) in spans([whole, mark]) {
-            fresh.insert(span, record_chunks(&mut transaction, span, bits, now).await?);
-        }
-        let is_divided = !was_added_whole(whole, mark, &fresh);
-        let ended = if is_divided { transaction.commit().await } else { transaction.rollback().await };
-        ended.map_err(failed("divide a chunk of clicks"))?;
-        writer.done();
-        Ok(is_divided)
-    }
-
     async fn clicks(&self, subject: Subject, since: Day) -> Result<ClickTotals, StoreError> {
         // One statement, so that the total and the days are from the same moment.
         let rows: Vec<(Option<i32>, i64)> = sqlx::query_as(
@@ -75,36 +44,18 @@ impl ClickStore for SqliteStore {
     }
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
-        let read = async { summed::history(&mut *self.readers.begin().await?, query).await };
+        let read = async { history(&mut *self.readers.acquire().await?, query).await };
         read.await.map_err(failed("read the history of clicks"))
     }
 
-    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
-        let read = async { summed::clicks_within(&mut *self.readers.begin().await?, wanted).await };
+    async fn clicks_of_each(
+        &self,
+        subjects: &[Subject],
+        window: Window,
+        campaign: Option<&str>,
+    ) -> Result<HashMap<Subject, u64>, StoreError> {
+        let read = async { clicks_of_each(&mut *self.readers.acquire().await?, subjects, window, campaign).await };
         read.await.map_err(failed("count the clicks of a period"))
-    }
-
-    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
-        let read = async { Step::next(&mut *self.readers.begin().await?, work).await };
-        let Some(step) = read.await.map_err(failed("add up past clicks"))? else { return Ok(false) };
-        let (mut writer, failed) = (self.writer().await?, failed("store the sums of past clicks"));
-        let mut transaction = begin!(writer, "begin storing the sums of past clicks");
-        let is_next = step.store(&mut *transaction).await.map_err(&failed)?;
-        if is_next {
-            rows::add_summed(&mut transaction, &step.tallies).await?;
-        }
-        transaction.commit().await.map_err(failed)?;
-        writer.done();
-        Ok(is_next)
-    }
-
-    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
-        let find = "SELECT owner_id, coalesce(tags, '[]') FROM links
-                    WHERE url IS NOT NULL AND key IN (SELECT key FROM click_days WHERE day = ? LIMIT ?)";
-        let links = sqlx::query_as(find).bind(day.0).bind(limit).fetch_all(&self.readers).await;
-        let links: Vec<(i64, String)> = links.map_err(failed("find the links that were clicked"))?;
-        let read = |(owner, tags): (i64, String)| (OwnerId(owner), serde_json::from_str(&tags).unwrap_or_default());
-        Ok(links.into_iter().map(read).collect())
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
@@ -176,6 +127,7 @@ impl ClickStore for SqliteStore {
                 quarter.0,
             ),
             ("DELETE FROM click_leaders WHERE rowid IN (SELECT rowid FROM click_leaders WHERE day < ? LIMIT ?)", day.0),
+            // Only older releases fill these two tables.
             ("DELETE FROM summed_days WHERE rowid IN (SELECT rowid FROM summed_days WHERE day < ? LIMIT ?)", day.0),
             ("DELETE FROM summed_links WHERE key IN (SELECT key FROM summed_links WHERE day < ? LIMIT ?)", day.0),
         ];
@@ -188,27 +140,4 @@ impl ClickStore for SqliteStore {
         writer.done();
         Ok(deleted)
     }
-}
-
-/// Records the numbers of chunks. Returns which of them are new.
-async fn record_chunks(
-    transaction: &mut Transaction<'_, Sqlite>,
-    (process, span): Span,
-    bits: i64,
-    now: UnixMs,
-) -> Result<i64, StoreError> {
-    let (fresh,): (i64,) = sqlx::query_as(
-        "INSERT INTO click_chunks (process, span, seen, fresh, at) VALUES (?1, ?2, ?3, ?3, ?4)
-         ON CONFLICT (process, span) DO UPDATE SET
-             fresh = excluded.seen & ~seen, seen = seen | excluded.seen, at = max(at, excluded.at)
-         RETURNING fresh",
-    )
-    .bind(process.to_be_bytes().to_vec())
-    .bind(span)
-    .bind(bits)
-    .bind(now.get())
-    .fetch_one(&mut **transaction)
-    .await
-    .map_err(failed("record chunks of clicks"))?;
-    Ok(fresh)
 }

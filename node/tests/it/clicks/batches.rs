@@ -47,8 +47,11 @@ fn counted(fleet: &Fleet) -> u64 {
     fleet.primary.execute_on("stint", &sum).trim().parse().unwrap()
 }
 
-async fn wait_for_entries(fleet: &Fleet, entries: &str) {
-    eventually("entries are settled", || async { fleet.redis.ask(&["XLEN", "stint:clicks"]) == entries }).await;
+/// Waits until the stream is empty, and the database's queue has so many batches.
+async fn wait_for_batches(fleet: &Fleet, batches: &str) {
+    eventually("an empty stream", || async { fleet.redis.ask(&["XLEN", "stint:clicks"]) == "0" }).await;
+    let queued = || fleet.primary.execute_on("stint", "SELECT count(*) FROM click_queue");
+    eventually("the batches are counted", || async { queued().trim() == batches }).await;
 }
 
 /// One owner gets a click on each of many links with 20 tags. Then another owner gets one.
@@ -91,15 +94,19 @@ async fn a_huge_chunk_counts_once_in_pieces_and_one_that_always_fails_holds_up_n
     let number = "INSERT INTO click_chunks VALUES ('00000000-0000-0000-0000-000000000007', 0, 8, 8, 99999999999999)";
     fleet.primary.execute_on("stint", number);
     add_chunk(&fleet, 1, 0..1);
+    let node = serve(&fleet).await;
+    fleet.allocators.wait_for_log("serve-1", &["could not count clicks", "refused"]).await;
     for seq in [2, 3, 2] {
         add_chunk(&fleet, seq, 1..1001);
     }
     add_chunk(&fleet, 4, 1..6);
-    let _node = serve(&fleet).await;
-    wait_for_entries(&fleet, "1").await;
+    wait_for_batches(&fleet, "1").await;
     assert_eq!(counted(&fleet), 1005);
+    let delay = async || node.admin_client().sample::<f64>("stint_click_delay_seconds{stage=\"queue\"}").await.unwrap();
+    eventually("the metric shows the delay", || async { delay().await > 1.0 }).await;
     replace_check(&fleet, "");
-    wait_for_entries(&fleet, "0").await;
+    wait_for_batches(&fleet, "0").await;
+    eventually("the metric shows no delay", || async { delay().await == 0.0 }).await;
     assert_eq!(counted(&fleet), 1006, "the chunk that failed was kept");
 }
 
@@ -133,4 +140,26 @@ async fn old_statistics_are_deleted_soon_after_a_start_and_a_failed_batch_gets_s
     let _node = serve(&fleet).await;
     let days = || fleet.primary.execute_on("stint", "SELECT count(*) FROM click_days");
     eventually("only today is left", || async { days().trim() == "1" }).await;
+}
+
+#[tokio::test]
+async fn a_reset_covers_the_clicks_that_still_wait_in_the_queue_and_in_redis() {
+    let fleet = servers("RAISE 'not yet';").await;
+    let node = serve(&fleet).await;
+    let (client, code) = (node.client(), create(&node.client(), "https://example.com/").await);
+    client.location(&code).await;
+    wait_for_batches(&fleet, "1").await;
+    let slow_down = "
+        CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(1.5); RETURN NULL; END $$;
+        CREATE TRIGGER slow BEFORE INSERT ON click_queue EXECUTE FUNCTION slow()";
+    fleet.primary.execute_on("stint", slow_down);
+    client.location(&code).await;
+    eventually("the click is in Redis", || async { fleet.redis.ask(&["XLEN", "stint:clicks"]) == "1" }).await;
+    assert_eq!(client.delete(&format!("/api/v1/links/{code}/stats")).await.status, 204);
+    client.location(&code).await;
+    wait_for_batches(&fleet, "3").await;
+    replace_check(&fleet, "");
+    wait_for_batches(&fleet, "0").await;
+    assert_eq!(stats(&client, &code).await["clicks"], 1);
+    assert_eq!(client.get("/api/v1/stats").await.json()["people"], 1);
 }

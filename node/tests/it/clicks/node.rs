@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -15,13 +15,12 @@ use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
 use stint_model::domain::statistics::leaders::Leaders;
-use stint_model::domain::statistics::period::{Day, Quarter};
+use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{
-    ChunkId, ClickChunk, ClickStore, ClickTotals, HistoryQuery, Salt, Summing, Within,
-};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::link_store::StoreError;
@@ -67,8 +66,6 @@ pub(super) struct Database {
     url: String,
     store: PgClickStore,
     fault: Arc<AtomicU8>,
-    /// How often clicks were read.
-    pub(super) reads: AtomicU64,
 }
 
 impl Database {
@@ -78,7 +75,7 @@ impl Database {
 
     fn connect(url: &str, fault: Arc<AtomicU8>) -> Arc<Self> {
         let store = PgClickStore::new(Arc::new(Servers::single(url, 4).unwrap()));
-        Arc::new(Self { url: url.to_owned(), store, fault, reads: AtomicU64::new(0) })
+        Arc::new(Self { url: url.to_owned(), store, fault })
     }
 
     pub(super) fn set(&self, fault: Fault) {
@@ -109,13 +106,13 @@ impl Database {
 }
 
 #[async_trait]
-impl ClickStore for Database {
-    async fn add_chunks(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<u64, StoreError> {
+impl ClickQueue for Database {
+    async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError> {
         let lost = || StoreError::Unavailable { operation: "test", source: Arc::new(std::io::Error::other("lost")) };
         if self.is(Fault::Unreachable) {
             return Err(lost());
         }
-        let counted = self.store.add_chunks(chunks, now).await?;
+        self.store.enqueue(chunks, now).await?;
         if self.is(Fault::AnswerLost) {
             self.set(Fault::None);
             return Err(lost());
@@ -123,15 +120,45 @@ impl ClickStore for Database {
         if self.is(Fault::Hangs) {
             std::future::pending::<()>().await;
         }
-        Ok(counted)
+        Ok(())
     }
 
     async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
         self.store.divide_chunk(whole, mark, now).await
     }
 
+    async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
+        self.store.backlog().await
+    }
+
+    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
+        self.store.take_turn(process, time).await
+    }
+
+    async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
+        self.store.batches(per_owner).await
+    }
+
+    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+        self.store.count_batches(ids).await
+    }
+
+    fn transaction_time(&self) -> Duration {
+        self.store.transaction_time()
+    }
+
+    async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
+        self.store.drop_excess(max_cost).await
+    }
+
+    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
+        self.store.discard_queued(link).await
+    }
+}
+
+#[async_trait]
+impl ClickStore for Database {
     async fn clicks(&self, subject: Subject, since: Day) -> Result<ClickTotals, StoreError> {
-        self.reads.fetch_add(1, Ordering::SeqCst);
         self.store.clicks(subject, since).await
     }
 
@@ -143,16 +170,13 @@ impl ClickStore for Database {
         self.store.history(query).await
     }
 
-    async fn clicks_within(&self, wanted: Within<'_>) -> Result<HashMap<Subject, u64>, StoreError> {
-        self.store.clicks_within(wanted).await
-    }
-
-    async fn sum_up(&self, work: &Summing) -> Result<bool, StoreError> {
-        self.store.sum_up(work).await
-    }
-
-    async fn clicked_links(&self, day: Day, limit: u32) -> Result<Vec<(OwnerId, Vec<String>)>, StoreError> {
-        self.store.clicked_links(day, limit).await
+    async fn clicks_of_each(
+        &self,
+        subjects: &[Subject],
+        window: Window,
+        campaign: Option<&str>,
+    ) -> Result<HashMap<Subject, u64>, StoreError> {
+        self.store.clicks_of_each(subjects, window, campaign).await
     }
 
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError> {
@@ -212,6 +236,7 @@ impl Node {
                 &tasks,
                 ClickMetrics::new(&registry),
             )
+            .collector
         };
         Self { runtime: Some(runtime), tasks, sink, registry }
     }

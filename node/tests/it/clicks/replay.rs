@@ -13,12 +13,12 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
+use stint_model::domain::statistics::figures::{Counts, Figures};
 use stint_model::domain::statistics::period::Day;
-use stint_model::domain::statistics::report::{Counts, Report};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::values::{Kind, Values};
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ClickStore as _, Depth, HistoryQuery, Within};
+use stint_model::ports::click_store::{ClickStore as _, Depth, HistoryQuery};
 use stint_model::ports::clock::{Clock, SystemClock};
 
 use super::node::{Database, Fault, Node, fresh_database, link, options};
@@ -217,19 +217,18 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
             }
             let query = HistoryQuery::new(vec![subject], &calendar, None, Depth::Full);
             let history = database.history(&query).await.unwrap();
-            let wanted = Within { subjects: &[subject], summed: &[], window: calendar.window(), campaign: None };
-            let within = database.clicks_within(wanted).await.unwrap();
-            assert_eq!(within[&subject], Report::new(&calendar, &history).total.people);
-            let report = Report::new(&calendar, &history);
-            for (start, found) in calendar.starts().iter().zip(&report.intervals) {
+            let within = database.clicks_of_each(&[subject], calendar.window(), None).await.unwrap();
+            assert_eq!(within[&subject], Figures::new(&calendar, &history).total.people);
+            let figures = Figures::new(&calendar, &history);
+            for (start, found) in calendar.starts().iter().zip(&figures.intervals) {
                 let hour = by_hour.get(&start.strftime("%H %:z").to_string());
                 assert_eq!(*found, count(hour.into_iter().flatten().copied()), "{subject:?} {start}");
             }
             let all: Vec<&Click> = by_hour.into_values().flatten().collect();
-            assert_eq!(report.total, count(all.iter().copied()), "{subject:?} {zone:?}");
+            assert_eq!(figures.total, count(all.iter().copied()), "{subject:?} {zone:?}");
             let browsers = rank(&all, |number, _| BROWSERS[usize::from(number) % 3].1);
-            assert_eq!(ranking(&report.values, Kind::Browser), browsers);
-            assert_eq!(ranking(&report.values, Kind::Referrer), rank(&all, |_, referrer| REFERRERS[referrer].1));
+            assert_eq!(ranking(&figures.values, Kind::Browser), browsers);
+            assert_eq!(ranking(&figures.values, Kind::Referrer), rank(&all, |_, referrer| REFERRERS[referrer].1));
         }
     }
 }

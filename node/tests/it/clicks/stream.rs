@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use stint_adapters::clicks::ClickOptions;
+use stint_model::ports::click_queue::ClickQueue as _;
 
 use super::node::{Database, Fault, Node, fresh_database, migrate, options};
 use crate::support::{Postgres, Redis, eventually};
@@ -50,7 +51,7 @@ async fn clicks_of_two_nodes_reach_the_database_through_the_stream_once() {
     let sum = |read: &dyn Fn(&Node) -> u64| nodes.iter().map(read).sum::<u64>();
     eventually("an empty stream", || async { xlen(&redis) == 0 && pending(&redis) == 0 }).await;
     assert_eq!(sum(&|node| node.chunks("direct")), 0, "all clicks went through Redis");
-    assert_eq!(sum(&|node| node.clicks("counted")), 6000);
+    eventually("the metric", || async { sum(&|node| node.clicks("counted")) == 6000 }).await;
     assert_eq!(sum(&|node| node.clicks("shed")), 0);
     eventually("acknowledged chunks", || async {
         // There can be more if the machine is busy: then a node may take over chunks that the other was about to
@@ -67,13 +68,16 @@ async fn clicks_committed_by_a_killed_node_but_not_acknowledged_are_not_counted_
     hanging.set(Fault::Hangs);
     let dying = Node::start(&hanging, Some(&redis), options(QUEUE_SIZE));
     dying.follow(10, 7);
-    database.wait_for_clicks(10, 70).await;
+    eventually("the chunk is in the database", || async {
+        database.backlog().await.unwrap().is_some() || database.counted(10).await > 0
+    })
+    .await;
     assert!(pending(&redis) > 0, "the chunk is committed but not acknowledged");
     dying.kill();
     let successor = Node::start(&database, Some(&redis), options(QUEUE_SIZE));
     eventually("the other node acknowledges the chunk", || async { pending(&redis) == 0 && xlen(&redis) == 0 }).await;
-    assert!(successor.chunks("consumed") > 0);
-    assert_eq!(successor.clicks("counted"), 0, "these clicks were already counted");
+    eventually("it says so", || async { successor.chunks("consumed") > 0 }).await;
+    database.wait_for_clicks(10, 70).await;
     successor.follow(10, 1);
     database.wait_for_clicks(10, 80).await;
 }
@@ -142,6 +146,7 @@ async fn if_redis_loses_its_data_only_unread_chunks_are_lost_and_no_click_counts
     assert!(node.stop().await);
     let successor = Node::start(&database, Some(&redis), options(QUEUE_SIZE));
     eventually("an empty stream", || async { xlen(&redis) == 0 && pending(&redis) == 0 }).await;
+    eventually("an empty queue", || async { database.backlog().await.unwrap().is_none() }).await;
     let counted = database.counted(10).await;
     assert!((100 + last..=140 + last).contains(&counted), "{counted} of {}", 140 + last);
     drop(successor);

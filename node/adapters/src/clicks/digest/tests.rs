@@ -53,8 +53,17 @@ fn count(digest: &mut Digest, visit: Visit<'_>) {
     digest.collect(&collector).now_or_never().unwrap();
 }
 
-fn tally(counts: &[Count], subject: Subject) -> &Tally {
-    &counts.iter().find(|count| count.subject == subject).unwrap().tally
+fn tally(counts: &[Count], subject: Subject) -> Tally {
+    let mut sum = Tally::default();
+    for count in counts {
+        count
+            .groups
+            .subjects()
+            .chain([count.subject])
+            .filter(|it| *it == subject)
+            .for_each(|_| sum.merge(&count.tally));
+    }
+    sum
 }
 
 #[test]
@@ -77,7 +86,6 @@ fn a_click_counts_for_its_link_its_owner_its_tags_and_all_links() {
         (0..visitors).for_each(|visitor| count(&mut digest, person(link, visitor)));
     }
     let counts = digest.take(usize::MAX);
-    assert!(counts.is_sorted_by(|one, next| (one.subject, one.period) < (next.subject, next.period)));
     let (one, two) = (OwnerId(1), OwnerId(2));
     let expected = [
         (Subject::link(links[0].key), 3, 3),
@@ -91,7 +99,7 @@ fn a_click_counts_for_its_link_its_owner_its_tags_and_all_links() {
         let tally = tally(&counts, subject);
         assert_eq!((tally.people, tally.visitors.count()), (people, visitors), "{subject:?}");
     }
-    assert_eq!((counts.len(), digest.is_empty()), (9, true));
+    assert_eq!((counts.len(), digest.is_empty()), (3, true));
 }
 
 #[test]
@@ -193,7 +201,7 @@ fn owners_take_turns_and_tags_are_part_of_the_cost() {
     let batches: Vec<_> = std::iter::from_fn(|| Some(digest.take(ROOM)).filter(|counts| !counts.is_empty())).collect();
     assert_eq!(tally(&batches[0], Subject::owner(OwnerId(2))).people, 1);
     assert_eq!(batches.iter().map(|counts| tally(counts, Subject::ALL).people).sum::<u64>(), 101);
-    let costs = batches.iter().map(|counts| counts.iter().map(|count| cost(&count.tally)).sum::<usize>());
+    let costs = batches.iter().map(|counts| counts.iter().map(Count::cost).sum::<usize>());
     assert!(costs.max() < Some(ROOM + 5000));
 }
 

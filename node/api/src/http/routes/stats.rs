@@ -102,8 +102,8 @@ pub(crate) async fn watch_stats(
     Query(params): Query<StatsParams>,
     request: Parts,
 ) -> Result<Response, Problem> {
-    let subject = params.subject(&api, &authenticated.permit()?).await?;
-    live(api, request, subject)
+    let selection = params.watched(&api, &authenticated.permit()?).await?;
+    live(api, request, selection)
 }
 
 /// Reads statistics, and returns them in the format that the client wants.

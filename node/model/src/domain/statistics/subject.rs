@@ -1,9 +1,12 @@
 //! What statistics are about: one link, the links of an owner, tag or domain, all links, or codes that don't exist.
 
+use std::collections::HashSet;
+
 use sha2::{Digest, Sha256};
 use stint_idgen::Key;
 
 use crate::domain::access::OwnerId;
+use crate::domain::label::caseless;
 use crate::domain::short_domain::DomainId;
 
 /// Tags have the numbers from 2^61 on.
@@ -47,10 +50,28 @@ impl Subject {
         Self(TAGS | (hash & (TAGS - 1)))
     }
 
-    /// The sums of the past clicks of the links that have this tag now, or with an empty tag, of all links.
-    pub fn summed(owner: Option<OwnerId>, tag: &str) -> Self {
-        // No owner has a negative number.
-        Self::tag(OwnerId(owner.map_or(i64::MIN, |owner| !owner.0)), tag)
+    /// A second spelling of a tag on the same link, such as `xmas` after `Xmas`.
+    fn repeated_tag(owner: OwnerId, tag: &str) -> Self {
+        // No tag contains a comma.
+        Self::tag(owner, &format!(",{tag}"))
+    }
+
+    /// The subjects for which a click on a link with these tags counts.
+    pub fn tags_of_link(owner: OwnerId, tags: &[&str]) -> Vec<Self> {
+        let mut seen = HashSet::new();
+        let subject = |tag: &&str| {
+            let is_first = tags.len() == 1 || seen.insert(caseless(tag));
+            if is_first { Self::tag(owner, tag) } else { Self::repeated_tag(owner, tag) }
+        };
+        tags.iter().map(subject).collect()
+    }
+
+    /// The subjects to add up for one spelling of a tag, or for all its spellings. No click is in two of them.
+    pub fn of_spellings(owner: OwnerId, spellings: &[String]) -> Vec<Self> {
+        match spellings {
+            [tag] => vec![Self::tag(owner, tag), Self::repeated_tag(owner, tag)],
+            _ => spellings.iter().map(|tag| Self::tag(owner, tag)).collect(),
+        }
     }
 
     /// The links on a domain, of one owner or of all. Those on the first domain (`None`) are counted only while there

@@ -1,9 +1,6 @@
 //! Everything that is counted about the clicks of one period.
 
-use std::collections::BTreeMap;
-
 use super::period::{Day, Quarter};
-use super::subject::Subject;
 use super::values::{MAX_STORED, Values};
 use super::visitors::Visitors;
 
@@ -28,8 +25,6 @@ pub struct History {
     /// The quarter hours of some of these days, in order. They can have fewer clicks than their day, because the time
     /// of some clicks isn't known.
     pub quarters: Vec<(Quarter, Tally)>,
-    /// The clicks on each subject in the days that were asked for.
-    pub by_subject: BTreeMap<Subject, u64>,
 }
 
 impl History {
@@ -40,7 +35,6 @@ impl History {
         Self {
             days: without(self.days, &further.days, &first.days),
             quarters: without(self.quarters, &further.quarters, &first.quarters),
-            ..self
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::domain::label::caseless;
 
 /// The longest value, in bytes.
 const MAX_LENGTH: usize = 64;
-/// About how many bytes the values of one period may take in the database, which writes them again after each click.
+/// About how many bytes the values of one period may take in the database, which writes them again for new clicks.
 pub(crate) const MAX_STORED: usize = 4 << 10;
 /// The same for a report, which adds up many periods and isn't stored.
 pub(crate) const MAX_REPORTED: usize = 32 << 10;

@@ -1,12 +1,11 @@
-//! Which clicks a report needs, and how a store adds up their rows. That takes a tally for each period, and only a
-//! number for each subject.
+//! Which clicks a report needs, and how a store adds up their rows. That takes one tally for each period.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::{number, valid_day};
 use crate::domain::statistics::calendar::Calendar;
-use crate::domain::statistics::period::{Day, Period, Quarter, Window};
+use crate::domain::statistics::period::{Day, Period, Quarter};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::{History, Tally};
 use crate::domain::statistics::values::{Kind, MAX_STORED, Values};
@@ -17,8 +16,6 @@ use crate::ports::link_store::StoreError;
 pub struct HistoryQuery {
     /// The subjects whose clicks are added up.
     pub subjects: Vec<Subject>,
-    /// Sums of past clicks, which are read instead of their links' rows if they exist and fit. That changes no number.
-    pub summed: Vec<Subject>,
     /// The first day.
     pub first: Day,
     /// The last day.
@@ -29,8 +26,6 @@ pub struct HistoryQuery {
     pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number is known.
     pub campaign: Option<String>,
-    /// The days in which the clicks are also added up for each subject.
-    pub window: Option<Window>,
 }
 
 /// Consecutive quarter hours, and what is needed of them besides their numbers of clicks.
@@ -62,16 +57,15 @@ pub type HistoryRow<'a> = (i64, Option<i32>, i32, i64, i64, Option<&'a [u8]>, Op
 
 /// The rows that were read so far.
 #[derive(Debug)]
-pub struct HistorySums<'a> {
+pub struct HistoryBuilder<'a> {
     query: &'a HistoryQuery,
     periods: BTreeMap<Period, Tally>,
-    by_subject: BTreeMap<i64, i64>,
 }
 
 impl HistoryQuery {
     /// The whole days from `first` to `last`.
     pub const fn of_days(subjects: Vec<Subject>, first: Day, last: Day) -> Self {
-        Self { subjects, summed: Vec::new(), first, last, parts: Vec::new(), kind: None, campaign: None, window: None }
+        Self { subjects, first, last, parts: Vec::new(), kind: None, campaign: None }
     }
 
     /// What is needed for a report with these intervals.
@@ -80,13 +74,13 @@ impl HistoryQuery {
         let kind = (depth == Depth::Comparison).then_some(Kind::UtmCampaign);
         let mut days = calendar.days();
         let first = days.next().unwrap_or(Day(0));
-        let (campaign, window) = (campaign.map(str::to_owned), Some(calendar.window()));
-        Self { parts, kind, campaign, window, ..Self::of_days(subjects, first, days.next_back().unwrap_or(first)) }
+        let campaign = campaign.map(str::to_owned);
+        Self { parts, kind, campaign, ..Self::of_days(subjects, first, days.next_back().unwrap_or(first)) }
     }
 
     /// Begins to add up its rows.
-    pub const fn sums(&self) -> HistorySums<'_> {
-        HistorySums { query: self, periods: BTreeMap::new(), by_subject: BTreeMap::new() }
+    pub const fn builder(&self) -> HistoryBuilder<'_> {
+        HistoryBuilder { query: self, periods: BTreeMap::new() }
     }
 }
 
@@ -112,15 +106,12 @@ fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
     parts
 }
 
-impl HistorySums<'_> {
+impl HistoryBuilder<'_> {
     /// Adds a row, in any order. Damaged visitors and values are left out.
     ///
     /// # Errors
     /// [`StoreError::Corrupt`] if a number is invalid.
-    pub fn add(
-        &mut self,
-        (subject, quarter, day, people, bots, visitors, values): HistoryRow<'_>,
-    ) -> Result<(), StoreError> {
+    pub fn add(&mut self, (_, quarter, day, people, bots, visitors, values): HistoryRow<'_>) -> Result<(), StoreError> {
         let period = match quarter.map(Quarter::new) {
             Some(quarter) => Period::Quarter(quarter.ok_or(StoreError::Corrupt { what: "the time of clicks" })?),
             None => Period::Day(valid_day(day)?),
@@ -134,22 +125,12 @@ impl HistorySums<'_> {
             Tally { people: number(people)?, bots: number(bots)?, ..Tally::from_stored(visitors, None) }
         };
         sum.merge(&tally);
-        if let Some(sign) = self.query.window.map(|window| window.sign(period)).filter(|sign| *sign != 0) {
-            *self.by_subject.entry(subject).or_default() += sign * tally.people.cast_signed();
-        }
         Ok(())
-    }
-
-    /// Adds clicks of which only the number and the day are known.
-    pub fn add_people(&mut self, day: Day, people: u64) {
-        self.periods.entry(Period::Day(day)).or_default().people += people;
     }
 
     /// The clicks of all rows.
     pub fn finish(self) -> History {
-        let valid = |(subject, clicks)| Some((Subject::from_number(subject)?, u64::try_from(clicks).ok()?));
-        let mut history =
-            History { by_subject: self.by_subject.into_iter().filter_map(valid).collect(), ..History::default() };
+        let mut history = History::default();
         for (period, tally) in self.periods {
             match period {
                 Period::Day(day) => history.days.push((day, tally)),
@@ -166,15 +147,15 @@ mod tests {
 
     use super::*;
     use crate::domain::statistics::calendar::Interval;
-    use crate::domain::statistics::report::Report;
+    use crate::domain::statistics::figures::Figures;
 
     fn calendar(zone: &str, days: u16, interval: Interval) -> Calendar {
         Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-27".parse().unwrap(), days, interval).unwrap()
     }
 
     /// What a store would read if somebody clicked in two of three quarter hours. Some clicks have no time.
-    fn report(calendar: &Calendar, query: &HistoryQuery) -> Report {
-        let mut sums = query.sums();
+    fn figures(calendar: &Calendar, query: &HistoryQuery) -> Figures {
+        let mut history = query.builder();
         for day in query.first.0..=query.last.0 {
             let mut all = Tally::of_people(u64::from(day.unsigned_abs() % 2));
             for quarter in (Day(day).start().0..Day(day).end().0).filter(|quarter| quarter % 3 != 0) {
@@ -186,13 +167,13 @@ mod tests {
                 for part in query.parts.iter().filter(|part| part.quarters.contains(&quarter)) {
                     let visitors = part.has_visitors.then(|| one.visitors.to_bytes());
                     let values = part.has_values.then(|| one.values.to_bytes());
-                    sums.add((1, Some(quarter), day, 1, 0, visitors.as_deref(), values.as_deref())).unwrap();
+                    history.add((1, Some(quarter), day, 1, 0, visitors.as_deref(), values.as_deref())).unwrap();
                 }
             }
             let (visitors, values) = (all.visitors.to_bytes(), all.values.to_bytes());
-            sums.add((1, None, day, all.people.cast_signed(), 0, Some(&visitors), Some(&values))).unwrap();
+            history.add((1, None, day, all.people.cast_signed(), 0, Some(&visitors), Some(&values))).unwrap();
         }
-        Report::new(calendar, &sums.finish())
+        Figures::new(calendar, &history.finish())
     }
 
     #[test]
@@ -206,16 +187,16 @@ mod tests {
                 let query = |depth| HistoryQuery::new(Vec::new(), &calendar, campaign, depth);
                 let full = query(Depth::Full);
                 let every = Part { quarters: 0..i32::MAX, has_visitors: true, has_values: true };
-                let expected = report(&calendar, &HistoryQuery { parts: vec![every], ..full.clone() });
-                assert_eq!(report(&calendar, &full), expected, "{zone} {interval:?} {campaign:?}");
+                let expected = figures(&calendar, &HistoryQuery { parts: vec![every], ..full.clone() });
+                assert_eq!(figures(&calendar, &full), expected, "{zone} {interval:?} {campaign:?}");
                 for (depth, kind) in [(Depth::Overview, Kind::Country), (Depth::Comparison, Kind::UtmCampaign)] {
-                    let numbers = |it: &Report| {
+                    let numbers = |it: &Figures| {
                         let bars: Vec<u64> = it.intervals.iter().map(|counts| counts.people).collect();
-                        (it.total, bars, it.by_subject.clone(), it.values.ranking(kind, 9))
+                        (it.total, bars, it.values.ranking(kind, 9))
                     };
                     let is_of_one_day = |part: &Part| part.quarters.start / 96 == (part.quarters.end - 1) / 96;
                     assert!(query(depth).parts.iter().all(|it| it.has_visitors || it.has_values || is_of_one_day(it)));
-                    let found = numbers(&report(&calendar, &query(depth)));
+                    let found = numbers(&figures(&calendar, &query(depth)));
                     assert_eq!(found, numbers(&expected), "{zone} {interval:?} {campaign:?} {depth:?}");
                 }
             }

@@ -2,14 +2,13 @@
 
 use async_trait::async_trait;
 use sqlx::{FromRow, PgConnection};
-use stint_model::domain::statistics::period::{Day, Window};
+use stint_model::domain::statistics::period::Window;
 use stint_model::ports::click_store::HistoryQuery;
 
-use crate::click_sums::numbers;
-use crate::portable::{Value, bind};
+use crate::clicks::reads::{ClickStatements, Rows};
+use crate::clicks::rows::numbers;
 use crate::postgres::row::decode_error;
 use crate::postgres::streams::next_row;
-use crate::summed::{ClickStatements, Rows};
 
 /// The rows of a [`HistoryQuery`].
 ///
@@ -42,10 +41,6 @@ const HISTORY: &str = "
 
 #[async_trait]
 impl ClickStatements for PgConnection {
-    async fn portable(&mut self, sql: &'static str, values: &[Value<'_>]) -> sqlx::Result<Vec<(i32, Vec<u8>)>> {
-        bind(sql, values).fetch_all(self).await
-    }
-
     async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()> {
         let parts = query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
         let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
@@ -57,7 +52,7 @@ impl ClickStatements for PgConnection {
         Ok(())
     }
 
-    async fn within(&mut self, subjects: &[i64], window: Window, since: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+    async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>> {
         let find = "SELECT key, (
                         SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.key AND day BETWEEN $2 AND $3
                     )::bigint + (
@@ -69,26 +64,7 @@ impl ClickStatements for PgConnection {
                     )::bigint
                     FROM unnest($1::bigint[]) AS wanted (key)";
         let (Window { last, start, end, .. }, [early, late]) = (window, window.edges());
-        let bounds = [since.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+        let bounds = [window.first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
         bounds.into_iter().fold(sqlx::query_as(find).bind(subjects), sqlx::query::QueryAs::bind).fetch_all(self).await
-    }
-
-    async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>> {
-        let find = "SELECT link, CASE WHEN mark > 0 THEN mark
-                        ELSE coalesce((SELECT -1 FROM click_days WHERE key = link AND day <= $2 ORDER BY day LIMIT 1), 0) END
-                    FROM (
-                        SELECT link, coalesce((SELECT clicks FROM click_totals WHERE key = link), 0) + (
-                            SELECT coalesce(sum(CASE WHEN day = $2 THEN (clicks + bots) << 32 ELSE -clicks END), 0)
-                            FROM click_days WHERE key = link AND day >= $2
-                        )::bigint AS mark
-                        FROM unnest($1::bigint[]) AS link OFFSET 0
-                    ) AS marks";
-        sqlx::query_as(find).bind(links).bind(day.0).fetch_all(self).await
-    }
-
-    async fn day_before(&mut self, links: &[i64], day: Day) -> sqlx::Result<Option<i32>> {
-        let find = "SELECT max((SELECT day FROM click_days WHERE key = link AND day < $2 ORDER BY day DESC LIMIT 1))
-                    FROM unnest($1::bigint[]) AS link";
-        sqlx::query_scalar(find).bind(links).bind(day.0).fetch_one(self).await
     }
 }

@@ -1,61 +1,61 @@
 //! Changes the rows with counts, within a transaction. Totals are locked first, then days, quarter hours and leaders.
 
+use std::collections::HashSet;
+
 use sqlx::{Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 
-use crate::click_leaders::Contenders;
-use crate::click_sums::{ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored};
+use crate::clicks::additions::{Additions, ByTable};
+use crate::clicks::leaders::Contenders;
+use crate::clicks::rows::{
+    Addition, ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored,
+};
 
 /// The statements for a table of tallies.
 struct TallyTable {
-    /// Adds clicks, and returns the rows as they are then.
-    add: &'static str,
-    /// Replaces visitors and details.
-    merge: &'static str,
+    /// Returns the rows with these keys and periods.
+    read: &'static str,
+    /// Inserts rows, or replaces them if they are as they were read. Returns the keys and periods of those that it wrote.
+    write: &'static str,
     /// Deletes the rows of some subjects and periods, and returns them.
     take: &'static str,
 }
 
+#[rustfmt::skip]
 macro_rules! tally_table {
     ($table:literal, $period:literal) => {
         TallyTable {
-            add: concat!(
-                "INSERT INTO ",
-                $table,
-                " AS held (key, ",
-                $period,
-                ", clicks, bots, visitors, details)
-                 SELECT key, period, clicks, bots, visitors, details
-                 FROM unnest($1::bigint[], $2::integer[], $3::bigint[], $4::bigint[], $5::bytea[], $6::bytea[])
-                     AS added (key, period, clicks, bots, visitors, details)
-                 ORDER BY key, period
-                 ON CONFLICT (key, ",
-                $period,
-                ") DO UPDATE SET clicks = held.clicks + excluded.clicks, bots = held.bots + excluded.bots
-                 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, '') AS visitors, coalesce(details, '') AS details"
+            read: concat!(
+                "SELECT key, period, clicks, bots, coalesce(visitors, '') AS visitors, coalesce(details, '') AS details
+                 FROM unnest($1::bigint[], $2::integer[]) AS wanted (key, period) CROSS JOIN LATERAL (
+                     SELECT clicks, bots, visitors, details FROM ", $table, "
+                     WHERE key = wanted.key AND ", $period, " = wanted.period OFFSET 0
+                 ) AS held"
             ),
-            merge: concat!(
-                "UPDATE ",
-                $table,
-                " AS held SET visitors = merged.visitors, details = merged.details
-                 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
-                     AS merged (key, period, visitors, details)
-                 WHERE held.key = merged.key AND held.",
-                $period,
-                " = merged.period"
+            write: concat!(
+                "WITH merged (key, period, clicks, bots, visitors, details, before) AS (
+                     SELECT * FROM unnest(
+                         $1::bigint[], $2::integer[], $3::bigint[], $4::bigint[], $5::bytea[], $6::bytea[], $7::bigint[])
+                 ), replaced AS (
+                     UPDATE ", $table, " AS held
+                     SET clicks = merged.clicks, bots = merged.bots, visitors = merged.visitors, details = merged.details
+                     FROM merged
+                     WHERE before IS NOT NULL AND held.key = merged.key AND held.", $period, " = merged.period
+                         AND held.clicks + held.bots = before
+                     RETURNING held.key, merged.period
+                 ), inserted AS (
+                     INSERT INTO ", $table, " (key, ", $period, ", clicks, bots, visitors, details)
+                     SELECT key, period, clicks, bots, visitors, details FROM merged WHERE before IS NULL
+                     ON CONFLICT DO NOTHING RETURNING key, ", $period, "
+                 )
+                 TABLE replaced UNION ALL TABLE inserted"
             ),
             take: concat!(
-                "DELETE FROM ",
-                $table,
-                " WHERE key = ANY($1) AND ",
-                $period,
-                " BETWEEN $2 AND $3 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, '') AS visitors, coalesce(details, '') AS details"
+                "DELETE FROM ", $table, " WHERE key = ANY($1) AND ", $period, " BETWEEN $2 AND $3
+                 RETURNING key, ", $period, " AS period, clicks, bots, coalesce(visitors, '') AS visitors,
+                     coalesce(details, '') AS details"
             ),
         }
     };
@@ -65,20 +65,14 @@ const DAYS: TallyTable = tally_table!("click_days", "day");
 const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
 
 /// Adds clicks.
-pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, sums: &ClickSums) -> Result<(), sqlx::Error> {
-    let owners = add_totals(transaction, &sums.links).await?;
-    let days = add_tallies(transaction, &DAYS, &sums.links.days).await?;
-    add_tallies(transaction, &QUARTERS, &sums.links.quarters).await?;
-    add_totals(transaction, &sums.groups).await?;
-    add_tallies(transaction, &DAYS, &sums.groups.days).await?;
-    add_tallies(transaction, &QUARTERS, &sums.groups.quarters).await?;
+pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, added: &Additions) -> Result<(), sqlx::Error> {
+    let owners = add_totals(transaction, &added.links).await?;
+    let days = add_tallies(transaction, &DAYS, &added.links.days).await?;
+    add_tallies(transaction, &QUARTERS, &added.links.quarters).await?;
+    add_totals(transaction, &added.groups).await?;
+    add_tallies(transaction, &DAYS, &added.groups.days).await?;
+    add_tallies(transaction, &QUARTERS, &added.groups.quarters).await?;
     note_leaders(transaction, &Contenders::new(owners, &days)).await
-}
-
-/// Adds the days and quarter hours of sums of past clicks.
-pub(super) async fn add_summed(transaction: &mut Transaction<'_, Postgres>, sums: &Sums) -> Result<(), sqlx::Error> {
-    add_tallies(transaction, &DAYS, &sums.days).await?;
-    add_tallies(transaction, &QUARTERS, &sums.quarters).await.map(drop)
 }
 
 /// Removes a link's total and its clicks of one day, also from the sums of `groups`.
@@ -134,9 +128,9 @@ async fn note_leaders(transaction: &mut Transaction<'_, Postgres>, links: &Conte
 /// Returns the owner of each subject that is a live link.
 async fn add_totals(
     transaction: &mut Transaction<'_, Postgres>,
-    sums: &Sums,
+    added: &ByTable,
 ) -> Result<Vec<(i64, Option<i32>)>, sqlx::Error> {
-    if sums.totals.is_empty() {
+    if added.totals.is_empty() {
         return Ok(Vec::new());
     }
     sqlx::query_as(
@@ -149,8 +143,8 @@ async fn add_totals(
              clicks = held.clicks + excluded.clicks, owner_id = excluded.owner_id, domain_id = excluded.domain_id
          RETURNING key, owner_id",
     )
-    .bind(sums.totals.keys().map(|subject| subject.number()).collect::<Vec<_>>())
-    .bind(sums.totals.values().map(|clicks| stored(*clicks)).collect::<Vec<_>>())
+    .bind(added.totals.keys().map(|subject| subject.number()).collect::<Vec<_>>())
+    .bind(added.totals.values().map(|clicks| stored(*clicks)).collect::<Vec<_>>())
     .fetch_all(&mut **transaction)
     .await
 }
@@ -161,30 +155,38 @@ async fn add_tallies(
     table: &TallyTable,
     tallies: &Tallies,
 ) -> Result<Vec<TallyRow>, sqlx::Error> {
-    if tallies.is_empty() {
-        return Ok(Vec::new());
+    let mut written = Vec::with_capacity(tallies.len());
+    for some in additions(tallies).chunks(ROWS_AT_ONCE) {
+        let mut left = some.to_vec();
+        while !left.is_empty() {
+            written.extend(try_to_add(transaction, table, &mut left).await?);
+        }
     }
-    let rows = new_rows(tallies);
-    let held: Vec<TallyRow> = sqlx::query_as(table.add)
-        .bind(rows.iter().map(|row| row.key).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.period).collect::<Vec<_>>())
+    Ok(written)
+}
+
+/// Reads the rows without locking them, because a lock is written to the log too. A node of an older release, which
+/// takes no turns, may change one meanwhile. That addition stays in `left`.
+async fn try_to_add(
+    transaction: &mut Transaction<'_, Postgres>,
+    table: &TallyTable,
+    left: &mut Vec<Addition<'_>>,
+) -> Result<Vec<TallyRow>, sqlx::Error> {
+    let (keys, periods): (Vec<i64>, Vec<i32>) = left.iter().map(|(row, _)| *row).unzip();
+    let held = sqlx::query_as(table.read).bind(&keys).bind(&periods).fetch_all(&mut **transaction).await?;
+    let (mut rows, before): (Vec<_>, Vec<_>) = merged_rows(left, &held).into_iter().unzip();
+    let written: Vec<(i64, i32)> = sqlx::query_as(table.write)
+        .bind(keys)
+        .bind(periods)
         .bind(rows.iter().map(|row| row.clicks).collect::<Vec<_>>())
         .bind(rows.iter().map(|row| row.bots).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.visitors.clone()).collect::<Vec<_>>())
-        .bind(rows.iter().map(|row| row.details.clone()).collect::<Vec<_>>())
+        .bind(rows.iter().map(|row| &row.visitors[..]).collect::<Vec<_>>())
+        .bind(rows.iter().map(|row| &row.details[..]).collect::<Vec<_>>())
+        .bind(before.iter().map(|row| row.map(|row| row.clicks + row.bots)).collect::<Vec<_>>())
         .fetch_all(&mut **transaction)
         .await?;
-    // The rows are locked until the commit, so no other node changes them in between.
-    let merged = merged_rows(tallies, &held);
-    if merged.is_empty() {
-        return Ok(held);
-    }
-    sqlx::query(table.merge)
-        .bind(merged.iter().map(|row| row.key).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.period).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.visitors.clone()).collect::<Vec<_>>())
-        .bind(merged.iter().map(|row| row.details.clone()).collect::<Vec<_>>())
-        .execute(&mut **transaction)
-        .await?;
-    Ok(held)
+    let written: HashSet<_> = written.into_iter().collect();
+    left.retain(|(row, _)| !written.contains(row));
+    rows.retain(|row| written.contains(&(row.key, row.period)));
+    Ok(rows)
 }

@@ -1,26 +1,29 @@
 //! Clicks in a real Postgres: the conformance tests, and several nodes at the same time.
 
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use sqlx::{Connection as _, PgConnection};
-use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::count::Count;
 use stint_model::domain::statistics::period::Period;
 use stint_model::domain::statistics::tally::Tally;
-use stint_model::ports::click_store::{Count, HistoryRow};
+use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue as _};
+use stint_model::ports::click_store::HistoryRow;
 use stint_model::ports::link_search::{ClickPosition, LinkSearch as _};
 use stint_model::ports::link_store::LinkStore as _;
 use stint_process::lifecycle::Tasks;
 use stint_testbed::postgres::fresh_database;
 
 use super::*;
+use crate::clicks::reads::ClickStatements as _;
 use crate::conformance::DELETE;
 use crate::conformance::Store as _;
+use crate::conformance::clicks::{add, link};
 use crate::conformance::clicks_conform;
 use crate::postgres::PgStore;
 use crate::postgres::tests::{KILL_OTHERS, key, plain};
-use crate::summed::ClickStatements as _;
 
 clicks_conform!(crate::postgres::clicks::tests::fresh);
 
@@ -41,26 +44,52 @@ fn connected(url: &str) -> Arc<Servers> {
 
 /// Chunk `seq` of process 1. It has a click on each link from `from` on, in no particular order.
 fn chunk(seq: u64, from: i64, links: i64) -> ClickChunk {
-    let count = |number| Count { subject: link(number), period: Period::Day(Day(20_000)), tally: Tally::of_people(1) };
+    let count = |number| Count::new(link(number), Period::Day(Day(20_000)), Tally::of_people(1));
     ClickChunk { id: ChunkId { process: 1, seq }, counts: (from..from + links).map(count).collect() }
 }
 
-fn link(number: i64) -> Subject {
-    Subject::link(Key::new(number).unwrap())
+#[tokio::test]
+async fn one_process_has_the_turn_until_it_ends() {
+    let (store, ()) = fresh().await;
+    // The turn of an hour stands for a clock that was set back.
+    for (process, seconds, expected) in [(1, 50, true), (2, 50, false), (1, 0, true), (2, 3600, true), (3, 50, true)] {
+        assert_eq!(store.take_turn(process, Duration::from_secs(seconds)).await.unwrap(), expected, "{process}");
+    }
+}
+
+#[tokio::test]
+async fn what_an_older_node_writes_after_a_row_was_read_is_kept() {
+    const BOT: &str = "INSERT INTO click_days AS held (key, day, clicks, bots) VALUES (5, 20000, 0, 1)
+                       ON CONFLICT (key, day) DO UPDATE SET bots = held.bots + 1";
+    const WAITING: &str =
+        "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    let url = migrated().await;
+    let (node, pool) = (PgClickStore::new(connected(&url)), PgPool::connect(&url).await.unwrap());
+    // First both insert the row, then both change it.
+    for seq in [1, 2] {
+        let mut older = pool.begin().await.unwrap();
+        sqlx::query(BOT).execute(&mut *older).await.unwrap();
+        let commit = async {
+            while sqlx::query(WAITING).fetch_optional(&pool).await.unwrap().is_none() {}
+            older.commit().await.unwrap();
+        };
+        futures_util::future::join(add(&node, &[chunk(seq, 5, 1)]), commit).await;
+    }
+    let row: (i64, i64) = sqlx::query_as("SELECT clicks, bots FROM click_days").fetch_one(&pool).await.unwrap();
+    assert_eq!(row, (2, 2));
 }
 
 #[tokio::test]
 async fn two_nodes_that_add_the_same_chunks_at_the_same_time_count_each_once() {
     let url = migrated().await;
     let nodes = [PgClickStore::new(connected(&url)), PgClickStore::new(connected(&url))];
-    let now = UnixMs::new(0).unwrap();
     let chunks: Vec<_> = (1..=300).map(|seq| chunk(seq, i64::try_from(seq % 7).unwrap() + 1, 40)).collect();
     let backwards: Vec<_> = chunks.iter().rev().cloned().collect();
     let adding = [(&nodes[0], &chunks), (&nodes[1], &backwards), (&nodes[0], &backwards), (&nodes[1], &chunks)];
     let adding = adding.map(|(node, chunks)| async move {
         let mut counted = 0;
         for some in chunks.chunks(7) {
-            counted += node.add_chunks(some, now).await.unwrap();
+            counted += add(node, some).await;
         }
         counted
     });
@@ -80,16 +109,13 @@ async fn a_chunk_counts_when_it_is_repeated_after_a_cancelled_transaction() {
     let url = migrated().await;
     let node = PgClickStore::new(connected(&url));
     let pool = sqlx::PgPool::connect(&url).await.unwrap();
-    let now = UnixMs::new(0).unwrap();
-    node.add_chunks(&[chunk(1, 5, 1)], now).await.unwrap();
+    add(&node, &[chunk(1, 5, 1)]).await;
     let mut holder = pool.begin().await.unwrap();
     sqlx::query("SELECT * FROM click_totals FOR UPDATE").fetch_all(&mut *holder).await.unwrap();
-    let waiting = tokio::time::timeout(std::time::Duration::from_millis(200), async {
-        node.add_chunks(&[chunk(2, 5, 1)], now).await
-    });
+    let waiting = tokio::time::timeout(Duration::from_millis(200), async { add(&node, &[chunk(2, 5, 1)]).await });
     assert!(waiting.await.is_err(), "it waits for the row");
     holder.rollback().await.unwrap();
-    assert_eq!(node.add_chunks(&[chunk(2, 5, 1)], now).await.unwrap(), 1);
+    assert_eq!(add(&node, &[chunk(2, 5, 1)]).await, 1);
     assert_eq!(node.clicks(link(5), Day(0)).await.unwrap().total, 2);
 }
 
@@ -97,7 +123,7 @@ async fn a_chunk_counts_when_it_is_repeated_after_a_cancelled_transaction() {
 async fn clicks_are_read_even_if_the_connection_has_died() {
     let url = migrated().await;
     let node = PgClickStore::new(connected(&url));
-    node.add_chunks(&[chunk(1, 5, 1)], UnixMs::new(0).unwrap()).await.unwrap();
+    add(&node, &[chunk(1, 5, 1)]).await;
     let pool = node.servers.primary().unwrap().pool.clone();
     while pool.num_idle() == 0 {
         tokio::task::yield_now().await;
@@ -112,9 +138,8 @@ async fn links_are_listed_by_their_clicks_until_they_are_deleted() {
     let url = migrated().await;
     let (clicks, links) = (PgClickStore::new(connected(&url)), PgStore::new(connected(&url), &Tasks::default()));
     links.create((1..=4).map(|number| plain(number, &format!("https://{number}.example/"))).collect()).await.unwrap();
-    let now = UnixMs::new(0).unwrap();
     // Link 3 gets three clicks, link 2 two, link 1 one, and link 4 none.
-    clicks.add_chunks(&[chunk(1, 1, 3), chunk(2, 2, 2), chunk(3, 3, 1)], now).await.unwrap();
+    add(&clicks, &[chunk(1, 1, 3), chunk(2, 2, 2), chunk(3, 3, 1)]).await;
     let listed = async |owner: Option<i64>, after, limit| {
         let page = links.list_by_clicks(owner.map(OwnerId), OnDomain::Any, after, limit).await.unwrap();
         page.into_iter().map(|(link, clicks)| (link.key.get(), clicks)).collect::<Vec<_>>()
@@ -125,7 +150,7 @@ async fn links_are_listed_by_their_clicks_until_they_are_deleted() {
     }
     assert!(listed(Some(2), None, 2).await.is_empty());
     links.edit(key(3), DELETE).await.unwrap().unwrap();
-    clicks.add_chunks(&[chunk(4, 3, 1)], now).await.unwrap();
+    add(&clicks, &[chunk(4, 3, 1)]).await;
     assert_eq!(listed(None, None, 2).await, [(2, 2), (1, 1)]);
 }
 
@@ -134,7 +159,7 @@ async fn reading_many_rows_lets_other_work_use_the_thread() {
     let url = migrated().await;
     let clicks = chunk(1, 1, 5000);
     let query = HistoryQuery::of_days(clicks.counts.iter().map(|count| count.subject).collect(), Day(0), Day(20_000));
-    PgClickStore::new(connected(&url)).add_chunks(&[clicks], UnixMs::new(0).unwrap()).await.unwrap();
+    add(&PgClickStore::new(connected(&url)), &[clicks]).await;
     let (mut connection, rows) = (PgConnection::connect(&url).await.unwrap(), AtomicU32::new(0));
     let mut take = |_: HistoryRow<'_>| {
         rows.fetch_add(1, Ordering::Relaxed);

@@ -28,10 +28,13 @@ const SHARD_KEYS: [(&str, &str); 15] = [
     ("click_chunks", "process"),
 ];
 
-/// The tables that would stay on one server: the first two are read in order, and the others are small.
-const NOT_SHARDED: [&str; 17] = [
+/// The tables that would stay on one server: the first three are read in order, and the others are small.
+const NOT_SHARDED: [&str; 20] = [
     "changes",
     "search_queue",
+    "click_queue",
+    "click_resets",
+    "click_turn",
     "owners",
     "api_keys",
     "people",

@@ -4,18 +4,13 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::json;
 use sqlx::{FromRow, SqliteConnection};
-use stint_model::domain::statistics::period::{Day, Window};
+use stint_model::domain::statistics::period::Window;
 use stint_model::ports::click_store::{HistoryQuery, Part};
 
-use crate::portable::{Value, bind};
-use crate::summed::{ClickStatements, Rows};
+use crate::clicks::reads::{ClickStatements, Rows};
 
 #[async_trait]
 impl ClickStatements for SqliteConnection {
-    async fn portable(&mut self, sql: &'static str, values: &[Value<'_>]) -> sqlx::Result<Vec<(i32, Vec<u8>)>> {
-        bind(sql, values).fetch_all(self).await
-    }
-
     async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()> {
         let part = |it: &Part| json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
         let parts: serde_json::Value = query.parts.iter().map(part).collect();
@@ -40,7 +35,7 @@ impl ClickStatements for SqliteConnection {
         Ok(())
     }
 
-    async fn within(&mut self, subjects: &[i64], window: Window, since: Day) -> sqlx::Result<Vec<(i64, i64)>> {
+    async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>> {
         let find = "SELECT wanted.value, (
                         SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.value AND day BETWEEN ?2 AND ?3
                     ) + (
@@ -52,28 +47,8 @@ impl ClickStatements for SqliteConnection {
                     )
                     FROM json_each(?1) AS wanted";
         let (Window { last, start, end, .. }, [early, late]) = (window, window.edges());
-        let bounds = [since.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
+        let bounds = [window.first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
         let find = sqlx::query_as(find).bind(json!(subjects).to_string());
         bounds.into_iter().fold(find, sqlx::query::QueryAs::bind).fetch_all(self).await
-    }
-
-    async fn marks(&mut self, links: &[i64], day: Day) -> sqlx::Result<Vec<(i64, i64)>> {
-        let find = "WITH marks AS MATERIALIZED (
-                        SELECT link.value AS link, coalesce((SELECT clicks FROM click_totals WHERE key = link.value), 0) + (
-                            SELECT coalesce(sum(iif(day = ?2, (clicks + bots) << 32, -clicks)), 0)
-                            FROM click_days WHERE key = link.value AND day >= ?2
-                        ) AS mark
-                        FROM json_each(?1) AS link
-                    )
-                    SELECT link, iif(mark > 0, mark, -EXISTS (SELECT 1 FROM click_days WHERE key = link AND day <= ?2))
-                    FROM marks";
-        sqlx::query_as(find).bind(json!(links).to_string()).bind(day.0).fetch_all(self).await
-    }
-
-    async fn day_before(&mut self, links: &[i64], day: Day) -> sqlx::Result<Option<i32>> {
-        let find =
-            "SELECT max((SELECT day FROM click_days WHERE key = link.value AND day < ?2 ORDER BY day DESC LIMIT 1))
-                    FROM json_each(?1) AS link";
-        sqlx::query_scalar(find).bind(json!(links).to_string()).bind(day.0).fetch_one(self).await
     }
 }

@@ -6,59 +6,45 @@ use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::ports::link_store::StoreError;
 
-use crate::click_leaders::Contenders;
-use crate::click_sums::{ClickSums, Sums, Tallies, TallyRow, merged_rows, new_rows, numbers, remainder, stored};
+use crate::clicks::additions::{Additions, ByTable};
+use crate::clicks::leaders::Contenders;
+use crate::clicks::rows::{ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored};
 use crate::sqlite::failed;
 
-/// The statements for a table of tallies. Their first parameter is a JSON array of rows, with the positions of blobs in
-/// the second one.
+/// The statements for a table of tallies.
 struct TallyTable {
-    /// Adds clicks, and returns the rows as they are then.
-    add: &'static str,
-    /// Replaces visitors and details.
-    merge: &'static str,
+    /// Returns the rows with the keys and periods in a JSON array.
+    read: &'static str,
+    /// Inserts or replaces the rows from [`parameters`].
+    write: &'static str,
     /// Deletes the rows of the subjects in a JSON array, from one period to another, and returns them.
     take: &'static str,
 }
 
 // "WHERE true" keeps the parser from taking ON CONFLICT for a join's ON.
+#[rustfmt::skip]
 macro_rules! tally_table {
     ($table:literal, $period:literal) => {
         TallyTable {
-            add: concat!(
-                "INSERT INTO ",
-                $table,
-                " (key, ",
-                $period,
-                ", clicks, bots, visitors, details)
+            read: concat!(
+                "SELECT held.key, ", $period, " AS period, clicks, bots, coalesce(visitors, x'') AS visitors,
+                     coalesce(details, x'') AS details
+                 FROM json_each(?) CROSS JOIN ", $table, " AS held
+                 WHERE held.key = value ->> 0 AND ", $period, " = value ->> 1"
+            ),
+            write: concat!(
+                "INSERT INTO ", $table, " (key, ", $period, ", clicks, bots, visitors, details)
                  SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, substr(?2, value ->> 4, value ->> 5),
                      substr(?2, value ->> 6, value ->> 7)
                  FROM json_each(?1) WHERE true
-                 ON CONFLICT (key, ",
-                $period,
-                ") DO UPDATE SET clicks = clicks + excluded.clicks, bots = bots + excluded.bots
-                 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, x'') AS visitors, coalesce(details, x'') AS details"
-            ),
-            merge: concat!(
-                "UPDATE ",
-                $table,
-                " SET visitors = substr(?2, value ->> 4, value ->> 5), details = substr(?2, value ->> 6, value ->> 7)
-                 FROM json_each(?1) AS merged WHERE ",
-                $table,
-                ".key = value ->> 0 AND ",
-                $period,
-                " = value ->> 1"
+                 ON CONFLICT (key, ", $period, ") DO UPDATE SET
+                     clicks = excluded.clicks, bots = excluded.bots, visitors = excluded.visitors, details = excluded.details"
             ),
             take: concat!(
-                "DELETE FROM ",
-                $table,
-                " WHERE key IN (SELECT value FROM json_each(?1)) AND ",
-                $period,
-                " BETWEEN ?2 AND ?3 RETURNING key, ",
-                $period,
-                " AS period, clicks, bots, coalesce(visitors, x'') AS visitors, coalesce(details, x'') AS details"
+                "DELETE FROM ", $table, "
+                 WHERE key IN (SELECT value FROM json_each(?1)) AND ", $period, " BETWEEN ?2 AND ?3
+                 RETURNING key, ", $period, " AS period, clicks, bots, coalesce(visitors, x'') AS visitors,
+                     coalesce(details, x'') AS details"
             ),
         }
     };
@@ -68,21 +54,15 @@ const DAYS: TallyTable = tally_table!("click_days", "day");
 const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
 
 /// Adds clicks.
-pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, sums: &ClickSums) -> Result<(), StoreError> {
+pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, added: &Additions) -> Result<(), StoreError> {
     let mut contenders = None;
-    for sums in [&sums.links, &sums.groups] {
-        let owners = add_totals(transaction, sums).await?;
-        let days = add_tallies(transaction, &DAYS, &sums.days).await?;
-        add_tallies(transaction, &QUARTERS, &sums.quarters).await?;
+    for added in [&added.links, &added.groups] {
+        let owners = add_totals(transaction, added).await?;
+        let days = add_tallies(transaction, &DAYS, &added.days).await?;
+        add_tallies(transaction, &QUARTERS, &added.quarters).await?;
         contenders.get_or_insert_with(|| Contenders::new(owners, &days));
     }
     note_leaders(transaction, &contenders.unwrap_or_default()).await.map_err(failed("note the links with most clicks"))
-}
-
-/// Adds the days and quarter hours of sums of past clicks.
-pub(super) async fn add_summed(transaction: &mut Transaction<'_, Sqlite>, sums: &Sums) -> Result<(), StoreError> {
-    add_tallies(transaction, &DAYS, &sums.days).await?;
-    add_tallies(transaction, &QUARTERS, &sums.quarters).await.map(drop)
 }
 
 /// Removes a link's total and its clicks of one day, also from the sums of `groups`.
@@ -130,9 +110,9 @@ async fn note_leaders(transaction: &mut Transaction<'_, Sqlite>, links: &Contend
 /// Returns the owner of each subject that is a live link.
 async fn add_totals(
     transaction: &mut Transaction<'_, Sqlite>,
-    sums: &Sums,
+    added: &ByTable,
 ) -> Result<Vec<(i64, Option<i32>)>, StoreError> {
-    let totals: Vec<_> = sums.totals.iter().map(|(subject, clicks)| (subject.number(), stored(*clicks))).collect();
+    let totals: Vec<_> = added.totals.iter().map(|(subject, clicks)| (subject.number(), stored(*clicks))).collect();
     // "WHERE true" has the same purpose as above.
     sqlx::query_as(
         "INSERT INTO click_totals (key, clicks, owner_id, domain_id)
@@ -154,20 +134,18 @@ async fn add_tallies(
     table: &TallyTable,
     tallies: &Tallies,
 ) -> Result<Vec<TallyRow>, StoreError> {
-    let (rows, blobs) = parameters(&new_rows(tallies));
-    let held: Vec<TallyRow> = sqlx::query_as(table.add)
-        .bind(rows)
-        .bind(blobs)
-        .fetch_all(&mut **transaction)
-        .await
-        .map_err(failed("add clicks"))?;
-    let merged = merged_rows(tallies, &held);
-    if merged.is_empty() {
-        return Ok(held);
+    let mut written = Vec::with_capacity(tallies.len());
+    for some in additions(tallies).chunks(ROWS_AT_ONCE) {
+        let wanted = serde_json::json!(some.iter().map(|(row, _)| row).collect::<Vec<_>>()).to_string();
+        let read = sqlx::query_as(table.read).bind(wanted).fetch_all(&mut **transaction);
+        let held = read.await.map_err(failed("read clicks"))?;
+        let merged: Vec<_> = merged_rows(some, &held).into_iter().map(|(row, _)| row).collect();
+        let (rows, blobs) = parameters(&merged);
+        let write = sqlx::query(table.write).bind(rows).bind(blobs).execute(&mut **transaction);
+        write.await.map_err(failed("add clicks"))?;
+        written.extend(merged);
     }
-    let (rows, blobs) = parameters(&merged);
-    let merging = sqlx::query(table.merge).bind(rows).bind(blobs).execute(&mut **transaction).await;
-    merging.map(|_| held).map_err(failed("merge visitors and details"))
+    Ok(written)
 }
 
 /// The rows as JSON, and all their blobs one after the other. A row names the position and length of each of its blobs.

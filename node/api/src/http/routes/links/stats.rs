@@ -12,7 +12,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::statistics::calendar::Interval;
 use stint_model::domain::statistics::period::Day;
 use stint_model::ports::click_store::ClickTotals;
-use stint_service::stats::Visible;
+use stint_service::stats::Selection;
 use utoipa::ToSchema;
 
 use super::{find, refused};
@@ -57,7 +57,8 @@ pub(crate) struct DayClicks {
 /// Show how often a link was followed
 ///
 /// HEAD requests, prefetches, and programs that identify themselves (bots, chat previews) don't count as clicks. A
-/// click appears within about a second. With `interval` or `group`, the response says more about the clicks.
+/// click appears within two seconds, or within 30 under load. With `interval` or `group`, the
+/// response says more about the clicks.
 #[utoipa::path(
     get,
     path = "/api/v1/links/{code}/stats",
@@ -83,12 +84,12 @@ pub(crate) async fn link_stats(
     params.refuse_filters()?;
     let view = params.view(&api)?;
     let link = find(&api, &code, &reader).await?;
-    let subject = Visible::link(&reader, &link)?;
+    let selection = Selection::link(&reader, &link)?;
     if view.format == StatsFormat::Csv {
-        return answer(&api, &view, &subject.into()).await;
+        return answer(&api, &view, &selection).await;
     }
-    let totals = api.stats.of(subject, &params.calendar(&api, Interval::Day)?).await?;
-    let period = if params.wants_period() { Some(view.read(&api, &subject.into()).await?) } else { None };
+    let totals = api.stats.by_day(&reader, &link, &params.calendar(&api, Interval::Day)?).await?;
+    let period = if params.wants_period() { Some(view.read(&api, &selection).await?) } else { None };
     Ok(Json(LinkStatsResponse::new(&api, &link, &totals, period)).into_response())
 }
 
@@ -140,7 +141,7 @@ pub(crate) async fn watch_link(
 ) -> Result<Response, Problem> {
     let reader = authenticated.permit()?;
     let link = find(&api, &code, &reader).await?;
-    live(api, request, Visible::link(&reader, &link)?)
+    live(api, request, Selection::link(&reader, &link)?)
 }
 
 impl LinkStatsResponse {

@@ -10,7 +10,7 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
 use futures_util::stream::unfold;
-use stint_service::stats::Visible;
+use stint_service::stats::Selection;
 use tokio::time::{sleep, timeout};
 
 use super::wire::LiveCount;
@@ -26,18 +26,18 @@ const LONGEST: Duration = Duration::from_mins(10);
 const UNBUFFERED: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
 
-/// The total number of clicks on `subject`, now and after each change, as the response to `request`.
-pub(crate) fn live(api: Arc<Api>, request: Parts, subject: Visible) -> Result<Response, Problem> {
+/// The total number of the selected clicks, now and after each change, as the response to `request`.
+pub(crate) fn live(api: Arc<Api>, request: Parts, of: Selection) -> Result<Response, Problem> {
     let end = timeout(LONGEST, stay_open(&api, request)?);
-    let events = unfold((api, None), move |(api, shown)| async move {
+    let events = unfold((api, of, None), |(api, of, shown)| async move {
         let mut pause = if shown.is_some() { READ_EVERY } else { Duration::ZERO };
         loop {
             sleep(std::mem::replace(&mut pause, READ_EVERY)).await;
             // If the database doesn't answer, the next attempt may succeed.
-            let clicks = api.stats.live_total(subject).await;
+            let clicks = api.stats.live_total(&of).await;
             if let Some(clicks) = clicks.filter(|clicks| shown != Some(*clicks)) {
                 let count = serde_json::to_string(&LiveCount { clicks }).unwrap_or_default();
-                return Some((Ok::<_, Infallible>(Event::default().data(count)), (api, Some(clicks))));
+                return Some((Ok::<_, Infallible>(Event::default().data(count)), (api, of, Some(clicks))));
             }
         }
     });

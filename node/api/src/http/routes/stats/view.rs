@@ -8,11 +8,10 @@ use jiff::tz::TimeZone;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
-use stint_model::domain::statistics::report::Report;
+use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
 use stint_model::ports::click_store::Depth;
-use stint_service::lists::Among;
-use stint_service::stats::{Case, Comparison, Ranked, Selection, Top, Visible};
+use stint_service::stats::{Ranked, Report, ReportRequest, Selection, Top};
 
 use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
 use crate::http::error::{Problem, ProblemKind};
@@ -28,7 +27,7 @@ const TAGS: &str = "tag";
 
 /// Valid parameters.
 pub struct StatsView {
-    calendar: Calendar,
+    request: ReportRequest,
     pub(super) interval: Interval,
     groups: Vec<Kind>,
     /// Which of [`LINKS`] and [`TAGS`] are wanted.
@@ -44,10 +43,10 @@ fn refused(detail: impl Into<String>) -> Problem {
 }
 
 impl StatsParams {
-    /// The links that are meant.
-    async fn links(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<(Whose, OnDomain, Option<&str>), Problem> {
+    /// The clicks that are meant.
+    pub(super) async fn selection(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
         let (whose, domain) = (whose(self.owner.as_deref())?, on_domain(api, self.domain.as_deref()).await?);
-        let Some(tag) = &self.tag else { return Ok((whose, domain, None)) };
+        let Some(tag) = &self.tag else { return Ok(Selection::links(reader, whose, domain)?) };
         if domain != OnDomain::Any {
             return Err(refused("there are no sums for a `tag` on a `domain`; use one of them"));
         }
@@ -55,26 +54,16 @@ impl StatsParams {
         if whose == Whose::All {
             return Err(refused("`tag` can't be used with `owner=all`; name one owner"));
         }
-        Ok((whose, domain, Some(tag)))
+        let tag = Selection::tag(reader, whose, vec![tag.to_owned()])?;
+        Ok(if self.tagged == Some(Tagged::Now) { api.stats.with_current_links(tag).await? } else { tag })
     }
 
-    /// Their total.
-    pub(super) async fn subject(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Visible, Problem> {
-        Ok(match self.links(api, reader).await? {
-            (.., Some(_)) if self.tagged == Some(Tagged::Now) => {
-                return Err(refused("`tagged=now` can't be watched; leave it out"));
-            }
-            (whose, OnDomain::Any, tag) => Visible::links(reader, whose, tag)?,
-            (whose, domain, _) => Visible::on_domain(reader, whose, domain)?,
-        })
-    }
-
-    /// Their clicks.
-    pub(super) async fn selection(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
-        let (whose, domain, tag) = self.links(api, reader).await?;
-        let among = Among::new(reader, whose, domain, tag.map(str::to_owned).into_iter().collect())?;
-        let sums = Selection::of_links(reader, among);
-        Ok(if self.tagged == Some(Tagged::Now) { api.ranks.with_current_links(sums).await? } else { sums })
+    /// The same, if their total is cheap enough to be read every second.
+    pub(super) async fn watched(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
+        if self.tag.is_some() && self.tagged == Some(Tagged::Now) {
+            return Err(refused("`tagged=now` can't be watched; leave it out"));
+        }
+        self.selection(api, reader).await
     }
 
     /// Refuses parameters that select links.
@@ -132,11 +121,13 @@ impl StatsParams {
         if names.iter().any(|name| *name != TAGS && Kind::ALL.iter().all(|kind| kind.name() != *name)) {
             return Err(refused("`group` has an unknown name; see /docs for all groups"));
         }
+        let tops: Vec<_> = [LINKS, TAGS].into_iter().filter(|name| names.contains(name)).collect();
+        let top_links = if tops.is_empty() { 0 } else { limit };
         Ok(StatsView {
-            calendar,
+            request: ReportRequest { top_links, ..ReportRequest::new(calendar, Depth::Full) },
             interval,
             groups: Kind::ALL.into_iter().filter(|kind| names.is_empty() || names.contains(&kind.name())).collect(),
-            tops: [LINKS, TAGS].into_iter().filter(|name| names.contains(name)).collect(),
+            tops,
             limit,
             wants_current_links: self.tagged == Some(Tagged::Now),
             format: self.format.unwrap_or(StatsFormat::Json),
@@ -145,24 +136,18 @@ impl StatsParams {
 }
 
 impl StatsView {
-    /// A table with everything about a period, with or without its tags.
-    pub fn table(calendar: Calendar, interval: Interval, with_tags: bool) -> Self {
+    /// A table with everything about the period of a page, with or without its tags.
+    pub fn table(of_page: ReportRequest, interval: Interval, with_tags: bool) -> Self {
         let (groups, tops) = (Kind::ALL.to_vec(), if with_tags { vec![LINKS, TAGS] } else { vec![LINKS] });
-        Self { calendar, interval, groups, tops, limit: MAX_LIMIT, wants_current_links: true, format: StatsFormat::Csv }
+        let request = ReportRequest { depth: Depth::Full, before: None, top_links: MAX_LIMIT, ..of_page };
+        Self { request, interval, groups, tops, limit: MAX_LIMIT, wants_current_links: true, format: StatsFormat::Csv }
     }
 
     /// Reads the statistics.
     pub(crate) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
-        let (calendar, report) = (&self.calendar, api.stats.report(of, &self.calendar, Depth::Full).await?);
-        let top = if self.tops.is_empty() {
-            Top::default()
-        } else if of.has_links() {
-            Top::of_reports(of, &report, None, Case::Exact)
-        } else {
-            let periods = Comparison { period: calendar.whole(), before: None, shown: self.limit };
-            api.ranks.top(of, periods, Case::Exact).await?
-        };
-        let intervals = calendar.starts().iter().zip(&report.intervals).map(|(start, counts)| IntervalStats {
+        let Report { period: figures, top, .. } = api.stats.report(of, &self.request).await?;
+        let calendar = &self.request.period;
+        let intervals = calendar.starts().iter().zip(&figures.intervals).map(|(start, counts)| IntervalStats {
             start: rfc_3339(start),
             people: counts.people,
             bots: counts.bots,
@@ -172,19 +157,19 @@ impl StatsView {
             from: calendar.starts().first().map_or_else(String::new, rfc_3339),
             to: rfc_3339(calendar.end()),
             time_zone: calendar.end().time_zone().iana_name().unwrap_or("UTC").to_owned(),
-            people: report.total.people,
-            bots: report.total.bots,
-            visitors: report.total.visitors,
+            people: figures.total.people,
+            bots: figures.total.bots,
+            visitors: figures.total.visitors,
             intervals: intervals.collect(),
-            partial: (top.is_partial || (self.wants_current_links && of.has_sums_of_tag())).then_some(true),
-            groups: self.groups(api, &report, top),
+            partial: (top.is_partial || (self.wants_current_links && of.is_tagged_at_click())).then_some(true),
+            groups: self.groups(api, &figures, top),
         })
     }
 
-    fn groups(&self, api: &Api, report: &Report, top: Top) -> BTreeMap<String, Vec<ValueStats>> {
+    fn groups(&self, api: &Api, figures: &Figures, top: Top) -> BTreeMap<String, Vec<ValueStats>> {
         let value = |value, people| ValueStats { value, short_url: None, people };
         let of_kind = |kind: &Kind| {
-            let ranking = report.values.ranking(*kind, self.limit);
+            let ranking = figures.values.ranking(*kind, self.limit);
             let top = ranking.top.into_iter().map(|(text, people)| value(Some(text), people));
             (kind.name(), top.chain((ranking.others > 0).then(|| value(None, ranking.others))).collect::<Vec<_>>())
         };

@@ -7,7 +7,7 @@ use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::ports::entropy::random_128;
 use stint_service::lists::ListRequest;
-use stint_service::stats::Visible;
+use stint_service::stats::Selection;
 
 use super::output::{Fields, Output};
 use super::params::Params;
@@ -99,7 +99,7 @@ async fn newest(api: &Api, reader: &Permit<ReadLinks>, limit: usize) -> Result<V
 }
 
 async fn totals(api: &Api, reader: &Permit<ReadLinks>) -> Result<Fields, Problem> {
-    let clicks = api.stats.total(Visible::links(reader, Whose::Own, None)?).await?;
+    let clicks = api.stats.total(&Selection::links(reader, Whose::Own, OnDomain::Any)?).await?;
     let links = api.lists.count(reader, Whose::Own, 1_000_000).await?;
     Ok(Fields::default().with("total_links", links).with("total_clicks", clicks))
 }

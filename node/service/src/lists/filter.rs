@@ -14,7 +14,7 @@ use super::{ClickPage, ListLinks, ListPage, MAX_TAGS_IN_USE};
 
 /// Links that a sender may see.
 #[derive(Clone, Debug)]
-pub struct Among {
+pub(crate) struct LinkFilter {
     /// `None` stands for all owners.
     pub(crate) owners: Vec<Option<OwnerId>>,
     pub(crate) domain: OnDomain,
@@ -22,9 +22,14 @@ pub struct Among {
     pub(crate) tags: Vec<String>,
 }
 
-impl Among {
+impl LinkFilter {
     /// These links, if the sender may see them.
-    pub fn new(by: &Permit<ReadLinks>, whose: Whose, domain: OnDomain, tags: Vec<String>) -> Result<Self, Denied> {
+    pub(crate) fn new(
+        by: &Permit<ReadLinks>,
+        whose: Whose,
+        domain: OnDomain,
+        tags: Vec<String>,
+    ) -> Result<Self, Denied> {
         Ok(Self { owners: by.owners_of(whose)?, domain, tags })
     }
 
@@ -47,14 +52,14 @@ impl ListLinks {
     /// Returns a page of a list. With a search text, only links that match it.
     pub(crate) async fn newest(
         &self,
-        among: &Among,
+        filter: &LinkFilter,
         search: &str,
         deleted: bool,
         after: Option<ListPosition>,
         limit: usize,
     ) -> Result<ListPage, StoreError> {
         // New tags lose the spaces around them, but stored ones may have them.
-        let mut tags: Vec<_> = among.tags.iter().flat_map(|tag| [Some(Tag::trim(tag)), Some(tag.as_str())]).collect();
+        let mut tags: Vec<_> = filter.tags.iter().flat_map(|tag| [Some(Tag::trim(tag)), Some(tag.as_str())]).collect();
         tags.extend(tags.is_empty().then_some(None));
         // No tag has a NUL, and Postgres refuses to look for one.
         tags.retain(|tag| tag.is_none_or(|tag| !tag.contains('\0')));
@@ -62,9 +67,9 @@ impl ListLinks {
         tags.dedup();
         let mut merged = None;
         for (&owner, &tag) in
-            among.owners.iter().flat_map(|owner| tags.iter().map(move |tag| (owner, tag))).collect::<Vec<_>>()
+            filter.owners.iter().flat_map(|owner| tags.iter().map(move |tag| (owner, tag))).collect::<Vec<_>>()
         {
-            let query = ListQuery { owner, tag: tag.map(str::to_owned), domain: among.domain, deleted, after, limit };
+            let query = ListQuery { owner, tag: tag.map(str::to_owned), domain: filter.domain, deleted, after, limit };
             let page = self.page(query, search).await?;
             merged = Some(match merged {
                 Some(others) => merge(others, page, limit),
@@ -72,21 +77,21 @@ impl ListLinks {
             });
         }
         let mut page = merged.unwrap_or(ListPage { links: Vec::new(), next: None });
-        page.links.retain(|link| among.has_owner_of(link));
+        page.links.retain(|link| filter.has_owner_of(link));
         Ok(page)
     }
 
     /// Returns a page of the links that were followed most, whatever their tags are.
     pub(crate) async fn most_clicked(
         &self,
-        among: &Among,
+        filter: &LinkFilter,
         after: Option<ClickPosition>,
         limit: usize,
     ) -> Result<ClickPage, StoreError> {
         let (mut links, mut end) = (Vec::new(), None);
         let position = |(link, clicks): &(Link, i64)| (*clicks, link.key);
-        for owner in &among.owners {
-            let page = self.search.list_by_clicks(*owner, among.domain, after, limit).await?;
+        for owner in &filter.owners {
+            let page = self.search.list_by_clicks(*owner, filter.domain, after, limit).await?;
             end = end.max(page.last().filter(|_| is_full_page(page.iter().map(|(link, _)| link), limit)).map(position));
             links.extend(page);
         }
@@ -94,7 +99,7 @@ impl ListLinks {
         if links.len() > limit {
             end = end.max(links[..limit].last().map(position));
         }
-        links.retain(|link| Some(position(link)) >= end && among.has_owner_of(&link.0));
+        links.retain(|link| Some(position(link)) >= end && filter.has_owner_of(&link.0));
         Ok(ClickPage { links, next: end.map(|(clicks, key)| ClickPosition { clicks, key }) })
     }
 

@@ -6,18 +6,18 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::statistics::leaders::Leaders;
 use stint_model::domain::statistics::subject::Subject;
 
-use super::click_sums::TallyRow;
+use super::rows::TallyRow;
 
 /// A row of (subject, day, links).
-pub(super) type LeadersRow = (i64, i32, Vec<u8>);
+pub(crate) type LeadersRow = (i64, i32, Vec<u8>);
 
 /// The links that have just got clicks, with their totals of the day, by the subject and day of a row.
 #[derive(Debug, Default)]
-pub(super) struct Contenders(BTreeMap<(i64, i32), Vec<(i64, u64)>>);
+pub(crate) struct Contenders(BTreeMap<(i64, i32), Vec<(i64, u64)>>);
 
 impl Contenders {
     /// `owners` has the owner of each link that people have clicked, unless it is deleted. `days` are the links' rows.
-    pub(super) fn new(owners: Vec<(i64, Option<i32>)>, days: &[TallyRow]) -> Self {
+    pub(crate) fn new(owners: Vec<(i64, Option<i32>)>, days: &[TallyRow]) -> Self {
         let (owners, mut all): (HashMap<_, _>, _) = (owners.into_iter().collect(), Self::default());
         for row in days.iter().filter(|row| row.clicks > 0) {
             let Some(Some(owner)) = owners.get(&row.key) else { continue };
@@ -29,12 +29,12 @@ impl Contenders {
     }
 
     /// The subjects and days of the rows that can change, in order.
-    pub(super) fn rows(&self) -> (Vec<i64>, Vec<i32>) {
+    pub(crate) fn rows(&self) -> (Vec<i64>, Vec<i32>) {
         self.0.keys().copied().unzip()
     }
 
     /// The new content of those of these rows that change.
-    pub(super) fn changed(&self, stored: Vec<LeadersRow>) -> Vec<LeadersRow> {
+    pub(crate) fn changed(&self, stored: Vec<LeadersRow>) -> Vec<LeadersRow> {
         let change = |(subject, day, before): LeadersRow| {
             let mut leaders = Leaders::from_stored(&before);
             leaders.note(self.0.get(&(subject, day))?);

@@ -1,10 +1,7 @@
 //! Puts together the statistics that people see, from the stored clicks.
 
-use std::collections::BTreeMap;
-
 use super::calendar::Calendar;
 use super::period::{Day, Quarter};
-use super::subject::Subject;
 use super::tally::{History, Tally};
 use super::values::{MAX_REPORTED, Values};
 
@@ -21,40 +18,37 @@ pub struct Counts {
 
 /// The statistics of a range of time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Report {
+pub struct Figures {
     /// The numbers of the whole range.
     pub total: Counts,
     /// The numbers of each interval.
     pub intervals: Vec<Counts>,
     /// What is known about the clicks by people.
     pub values: Values,
-    /// The clicks by people on each subject.
-    pub by_subject: BTreeMap<Subject, u64>,
 }
 
-impl Report {
+impl Figures {
     /// The report for the intervals of `calendar`. `history` must have all days of the calendar, and the quarter hours
     /// of each day that doesn't belong to a single interval.
     ///
     /// Clicks whose time of day isn't known count for their UTC date, at noon in the calendar's time zone.
     pub fn new(calendar: &Calendar, history: &History) -> Self {
-        let (intervals, by_subject) = (vec![Counts::default(); calendar.len()], history.by_subject.clone());
-        let mut report = Self { intervals, by_subject, ..Self::default() };
+        let mut figures = Self { intervals: vec![Counts::default(); calendar.len()], ..Self::default() };
         for (day, tally) in &history.days {
             let start = history.quarters.partition_point(|(quarter, _)| *quarter < day.start());
             let end = history.quarters.partition_point(|(quarter, _)| *quarter < day.end());
             let quarters = &history.quarters[start..end];
             let whole = calendar.position_of_day(*day);
             if whole.is_none() && !quarters.is_empty() {
-                report.add_parts(calendar, *day, tally, quarters);
+                figures.add_parts(calendar, *day, tally, quarters);
             } else if let Some(at) = whole.or_else(|| calendar.position_of_date(*day)) {
-                report.intervals[at].add(tally);
-                report.add_details(tally);
+                figures.intervals[at].add(tally);
+                figures.add_details(tally);
             }
         }
-        report.total.people = report.intervals.iter().map(|interval| interval.people).sum();
-        report.total.bots = report.intervals.iter().map(|interval| interval.bots).sum();
-        report
+        figures.total.people = figures.intervals.iter().map(|interval| interval.people).sum();
+        figures.total.bots = figures.intervals.iter().map(|interval| interval.bots).sum();
+        figures
     }
 
     /// Adds a day that belongs to several intervals, or of which only a part belongs to the range.
@@ -97,6 +91,8 @@ impl Counts {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use std::collections::BTreeSet;
 
     use jiff::tz::TimeZone;
@@ -133,7 +129,7 @@ mod tests {
             days.entry(quarter.day()).or_insert_with(Tally::default).merge(&tally);
             quarters.entry(quarter).or_insert_with(Tally::default).merge(&tally);
         }
-        History { days: days.into_iter().collect(), quarters: quarters.into_iter().collect(), ..History::default() }
+        History { days: days.into_iter().collect(), quarters: quarters.into_iter().collect() }
     }
 
     /// The numbers from `from` until `to`, counted one by one.
@@ -153,17 +149,17 @@ mod tests {
             {
                 let zone = TimeZone::get(zone).unwrap();
                 let calendar = Calendar::new(&zone, "2026-10-27".parse().unwrap(), days, interval).unwrap();
-                let report = Report::new(&calendar, &history);
+                let figures = Figures::new(&calendar, &history);
                 let bounds: Vec<_> = calendar.starts().iter().chain([calendar.end()]).map(Zoned::timestamp).collect();
                 let expected: Vec<_> = bounds.windows(2).map(|pair| counted(&clicks, pair[0], pair[1])).collect();
-                assert_eq!(report.intervals, expected, "{zone:?} {interval:?}");
-                assert_eq!(report.total, counted(&clicks, bounds[0], bounds[bounds.len() - 1]), "{zone:?}");
+                assert_eq!(figures.intervals, expected, "{zone:?} {interval:?}");
+                assert_eq!(figures.total, counted(&clicks, bounds[0], bounds[bounds.len() - 1]), "{zone:?}");
                 let days = history.days.iter().map(|(day, tally)| (Period::Day(*day), tally));
                 let rows = days.chain(history.quarters.iter().map(|(at, tally)| (Period::Quarter(*at), tally)));
                 let signed = rows.map(|(period, tally)| calendar.window().sign(period) * tally.people.cast_signed());
-                assert_eq!(signed.sum::<i64>(), report.total.people.cast_signed(), "{zone:?}");
-                let referrers = report.values.ranking(Kind::Referrer, 10).top;
-                assert_eq!(referrers.iter().map(|(_, clicks)| clicks).sum::<u64>(), report.total.people);
+                assert_eq!(signed.sum::<i64>(), figures.total.people.cast_signed(), "{zone:?}");
+                let referrers = figures.values.ranking(Kind::Referrer, 10).top;
+                assert_eq!(referrers.iter().map(|(_, clicks)| clicks).sum::<u64>(), figures.total.people);
             }
         }
     }
@@ -180,7 +176,7 @@ mod tests {
         for quarters in [history.quarters.clone(), Vec::new()] {
             history.quarters = quarters;
             let calendar = Calendar::new(&berlin, "2026-10-31".parse().unwrap(), 14, Interval::Day).unwrap();
-            assert_eq!(Report::new(&calendar, &history).total.people, all);
+            assert_eq!(Figures::new(&calendar, &history).total.people, all);
         }
         let (day, tally) = &history.days[2];
         assert_eq!(day.to_string(), "2026-10-24");
@@ -188,7 +184,7 @@ mod tests {
             for interval in [Interval::Day, Interval::Hour] {
                 let calendar = Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-24".parse().unwrap(), 1, interval);
                 let history = History { days: vec![(*day, tally.clone())], ..History::default() };
-                assert_eq!(Report::new(&calendar.unwrap(), &history).total.people, tally.people, "{zone}");
+                assert_eq!(Figures::new(&calendar.unwrap(), &history).total.people, tally.people, "{zone}");
             }
         }
     }

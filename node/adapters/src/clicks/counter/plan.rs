@@ -1,0 +1,92 @@
+//! Decides which batches of a round share a transaction, and when the next round begins.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::time::Duration;
+
+use stint_model::ports::click_queue::Batch;
+
+const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
+const LONGEST_PAUSE: Duration = Duration::from_secs(20);
+/// The pause gets a second for this cost, which is that of about 20 clicks on different links. With fewer clicks a
+/// second, each pause is shorter than the one before. With more, it grows to the longest.
+const COST_PER_SECOND: u64 = 16 << 10;
+
+/// The time from the beginning of a round with these batches to the next one.
+pub(super) fn pause_after(batches: &[Batch]) -> Duration {
+    let cost: u64 = batches.iter().map(|batch| batch.cost as u64).sum();
+    Duration::from_millis(cost * 1000 / COST_PER_SECOND).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
+}
+
+/// The batches that are left in a round. Owners take turns, and those with the least to count begin.
+#[derive(Debug)]
+pub(super) struct Plan {
+    owners: VecDeque<VecDeque<Batch>>,
+}
+
+impl Plan {
+    pub(super) fn new(mut batches: Vec<Batch>) -> Self {
+        // A part's batches stay together. The part that has waited longest comes first, as a round may be cut short.
+        batches.sort_unstable_by_key(|batch| batch.id);
+        let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.part), batch.id)).collect();
+        batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.part)]);
+        let mut owners = BTreeMap::<_, VecDeque<Batch>>::new();
+        for batch in batches {
+            owners.entry(batch.owner).or_default().push_back(batch);
+        }
+        let mut owners: Vec<_> = owners.into_values().collect();
+        owners.sort_by_cached_key(|batches| batches.iter().map(|batch| batch.cost).sum::<usize>());
+        Self { owners: owners.into() }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.owners.is_empty()
+    }
+
+    /// Takes batches until they cost `room`. Returns their numbers and their cost.
+    pub(super) fn take(&mut self, room: usize) -> (Vec<i64>, usize) {
+        let (mut ids, mut cost) = (Vec::new(), 0);
+        while cost < room
+            && let Some(mut batches) = self.owners.pop_front()
+        {
+            while cost < room
+                && let Some(batch) = batches.pop_front()
+            {
+                ids.push(batch.id);
+                cost += batch.cost;
+            }
+            if !batches.is_empty() {
+                self.owners.push_back(batches);
+            }
+        }
+        (ids, cost)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stint_model::domain::access::OwnerId;
+
+    use super::*;
+
+    fn batch(id: i64, owner: i64, part: i32) -> Batch {
+        Batch { id, owner: Some(OwnerId(owner)), part, cost: 800 }
+    }
+
+    #[test]
+    fn small_owners_come_first_large_ones_take_turns_and_parts_stay_together() {
+        let waiting = [(1, 9), (1, 2), (1, 9), (1, 2), (2, 0), (2, 0), (2, 0), (3, 0)];
+        let mut plan = Plan::new((1..).zip(waiting).map(|(id, (owner, part))| batch(id, owner, part)).collect());
+        assert_eq!([(); 4].map(|()| plan.take(1600).0), [[8, 5], [1, 3], [6, 7], [2, 4]]);
+        assert!(plan.is_done());
+    }
+
+    #[test]
+    fn the_pause_settles_at_the_shortest_on_a_quiet_service_and_at_the_longest_under_load() {
+        for (rate, first, last) in [(10, LONGEST_PAUSE, SHORTEST_PAUSE), (50, SHORTEST_PAUSE, LONGEST_PAUSE)] {
+            let next = |pause: Duration, _| {
+                pause_after(&(0..(pause * rate).as_secs()).map(|_| batch(1, 1, 1)).collect::<Vec<_>>())
+            };
+            assert_eq!((0..6).fold(first, next), last);
+        }
+    }
+}

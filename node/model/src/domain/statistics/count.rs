@@ -1,0 +1,123 @@
+//! Clicks that aren't in the statistics yet, and the form in which they are sent and stored.
+
+use serde::{Deserialize, Serialize};
+
+use super::period::{Day, Period, Quarter};
+use super::subject::Subject;
+use super::tally::Tally;
+use super::values::Values;
+use super::visitors::Visitors;
+use crate::domain::access::OwnerId;
+
+/// The most clicks in one count: more than all nodes redirect while a database is down.
+pub const MAX_CLICKS: u64 = 1 << 48;
+/// What the rows of a subject cost in addition to their bytes.
+const COST_OF_ROWS: usize = 128;
+
+/// The clicks on a subject in one period.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Count {
+    pub subject: Subject,
+    pub period: Period,
+    pub tally: Tally,
+    /// What else these clicks count for.
+    pub groups: Groups,
+}
+
+/// The groups to which a link belonged when it was clicked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Groups {
+    /// With an owner, the clicks also count for all links. Older releases send a separate count for each group instead.
+    pub owner: Option<OwnerId>,
+    /// Its tags and its domain.
+    pub others: Vec<Subject>,
+}
+
+/// A count in the format Postcard. It must stay readable.
+#[derive(Serialize, Deserialize)]
+struct Stored<'a> {
+    subject: i64,
+    is_whole_day: bool,
+    period: i32,
+    people: u64,
+    bots: u64,
+    visitors: &'a [u8],
+    values: &'a [u8],
+    owner: Option<i64>,
+    others: Vec<i64>,
+}
+
+impl Groups {
+    /// The subject of each group.
+    pub fn subjects(&self) -> impl Iterator<Item = Subject> {
+        let of_owner = self.owner.into_iter().flat_map(|owner| [Subject::owner(owner), Subject::ALL]);
+        self.others.iter().copied().chain(of_owner)
+    }
+}
+
+impl Count {
+    /// Clicks that count for nothing but their subject.
+    pub fn new(subject: Subject, period: Period, tally: Tally) -> Self {
+        Self { subject, period, tally, groups: Groups::default() }
+    }
+
+    /// The clicks by people on a link.
+    pub const fn clicks(&self) -> u64 {
+        if self.subject.is_link() { self.tally.people } else { 0 }
+    }
+
+    /// What it costs to add this count to the rows of one subject, in bytes. The result must not change, because nodes
+    /// of all releases divide large chunks by it.
+    pub fn cost(&self) -> usize {
+        COST_OF_ROWS + self.tally.size() + size_of_val(&self.groups.others[..])
+    }
+
+    /// Whether a node can have counted this many clicks.
+    pub const fn is_possible(&self) -> bool {
+        let Tally { people, bots, .. } = self.tally;
+        people <= MAX_CLICKS && bots <= MAX_CLICKS && people + bots > 0
+    }
+
+    /// Appends the stored form of `counts` to `bytes`.
+    pub fn write_all(counts: &[Self], bytes: Vec<u8>) -> Vec<u8> {
+        counts.iter().fold(append(&counts.len(), bytes), |bytes, count| count.write(bytes))
+    }
+
+    fn write(&self, bytes: Vec<u8>) -> Vec<u8> {
+        let (Period::Day(Day(period)) | Period::Quarter(Quarter(period))) = self.period;
+        let stored = Stored {
+            subject: self.subject.number(),
+            is_whole_day: matches!(self.period, Period::Day(_)),
+            period,
+            people: self.tally.people,
+            bots: self.tally.bots,
+            visitors: &self.tally.visitors.to_bytes(),
+            values: &self.tally.values.to_bytes(),
+            owner: self.groups.owner.map(|owner| owner.0),
+            others: self.groups.others.iter().map(|subject| subject.number()).collect(),
+        };
+        append(&stored, bytes)
+    }
+
+    /// Reads the stored form. `None` if it is damaged.
+    pub fn read_all(bytes: &[u8]) -> Option<Vec<Self>> {
+        let (stored, []) = postcard::take_from_bytes::<Vec<Stored<'_>>>(bytes).ok()? else { return None };
+        stored.into_iter().map(Self::read).collect()
+    }
+
+    fn read(stored: Stored<'_>) -> Option<Self> {
+        let Stored { people, bots, period, owner, .. } = stored;
+        let period =
+            if stored.is_whole_day { Period::Day(Day::new(period)?) } else { Period::Quarter(Quarter::new(period)?) };
+        let visitors = Visitors::from_bytes(stored.visitors)?;
+        let tally = Tally { people, bots, visitors, values: Values::from_bytes(stored.values)? };
+        let others = stored.others.into_iter().map(Subject::from_number).collect::<Option<_>>()?;
+        let groups = Groups { owner: owner.map(OwnerId), others };
+        let count = Self { subject: Subject::from_number(stored.subject)?, period, tally, groups };
+        (count.is_possible() && owner.is_none_or(|owner| u32::try_from(owner).is_ok())).then_some(count)
+    }
+}
+
+fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
+    postcard::to_extend(value, bytes).expect("numbers and bytes always fit into a growing vector")
+}

@@ -1,0 +1,99 @@
+//! The queue in the database where clicks are safe until they are added to the statistics.
+//!
+//! Nodes deliver clicks in numbered *chunks*. The queue keeps them in *batches*, each with one owner's counts.
+//! **Invariant: a chunk enters the queue once, and a batch leaves it in the transaction that counts it.**
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use stint_idgen::Key;
+
+use super::link_store::StoreError;
+use crate::domain::access::OwnerId;
+use crate::domain::statistics::count::Count;
+use crate::domain::timestamp::UnixMs;
+
+/// Identifies a chunk of clicks, so that it is counted once even if it is delivered several times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ChunkId {
+    /// The process that collected the clicks. The number is random and new at each start.
+    pub process: u128,
+    /// The chunk's number in that process, starting with 1.
+    pub seq: u64,
+}
+
+/// The clicks that one process collected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClickChunk {
+    pub id: ChunkId,
+    pub counts: Vec<Count>,
+}
+
+impl ClickChunk {
+    /// The number of clicks by people.
+    pub fn clicks(&self) -> u64 {
+        self.counts.iter().map(Count::clicks).sum()
+    }
+}
+
+/// A batch in the queue, without its counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Batch {
+    /// Later batches have higher numbers.
+    pub id: i64,
+    pub owner: Option<OwnerId>,
+    /// A link always belongs to the same part. Counting a part's batches together writes each of its links once.
+    pub part: i32,
+    /// What it costs to count this batch alone, in the unit of [`Count::cost`].
+    pub cost: usize,
+}
+
+/// The two ends of a queue that isn't empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backlog {
+    /// When the oldest batch arrived.
+    pub since: UnixMs,
+    /// The number of the newest batch.
+    pub newest: i64,
+}
+
+/// Keeps clicks until they are counted. A call that fails may have had its effect, and can safely be repeated.
+#[async_trait]
+pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
+    /// Appends chunks in one transaction, except those that were appended before.
+    async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError>;
+
+    /// Makes sure that a chunk is counted either whole or in pieces, which have numbers of their own. Returns false if
+    /// it was added whole. Otherwise, it records both `whole` and `mark`, so that the chunk is never added whole, and
+    /// later calls return true as well.
+    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError>;
+
+    /// `None` if the queue is empty.
+    async fn backlog(&self) -> Result<Option<Backlog>, StoreError>;
+
+    /// Makes `process` the one that counts, for this time from now. Returns false if it is another process's turn. Turns
+    /// only save work: the counts are right without them.
+    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError>;
+
+    /// The oldest batches of each owner.
+    async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError>;
+
+    /// Moves these batches into the statistics, in one transaction. Returns the clicks of those that were still waiting.
+    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError>;
+
+    /// How long [`ClickQueue::count_batches`] may take without holding up other work.
+    fn transaction_time(&self) -> Duration;
+
+    /// Deletes the newest batches of each owner whose batches cost more than this together. Returns their clicks.
+    async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError>;
+
+    /// Makes sure that the link's clicks that are in the queue now are never counted.
+    async fn discard_queued(&self, link: Key) -> Result<(), StoreError>;
+}
+
+/// The clicks that are on their way from the nodes to the queue.
+#[async_trait]
+pub trait ClicksInTransit: Send + Sync + std::fmt::Debug + 'static {
+    /// Waits until the clicks from before this call have arrived. Fails if that takes several seconds.
+    async fn arrived(&self) -> Result<(), StoreError>;
+}

@@ -1,0 +1,67 @@
+//! Adds up batches from the queue, so that each row of the statistics is written once.
+
+use std::collections::{BTreeMap, HashMap};
+
+use stint_model::domain::statistics::count::{Count, Groups};
+use stint_model::domain::statistics::period::Period;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+
+use super::queue::counts;
+use super::rows::Tallies;
+
+/// What some batches add to the statistics. Nodes of all releases lock the rows of links first, in the order of keys.
+#[derive(Debug, Default)]
+pub(crate) struct Additions {
+    /// The number of clicks by people, including those that a reset has discarded.
+    pub(crate) clicks: u64,
+    pub(crate) links: ByTable,
+    pub(crate) groups: ByTable,
+}
+
+/// What is added to each of the three tables.
+#[derive(Debug, Default)]
+pub(crate) struct ByTable {
+    /// The clicks by people.
+    pub(crate) totals: BTreeMap<Subject, u64>,
+    pub(crate) days: Tallies,
+    pub(crate) quarters: Tallies,
+}
+
+impl Additions {
+    /// `batches` has the numbers and bytes of batches, and `resets` the rows of `click_resets`.
+    pub(crate) async fn of(batches: Vec<(i64, Vec<u8>)>, resets: Vec<(i64, i64)>) -> sqlx::Result<Self> {
+        let resets: HashMap<i64, i64> = resets.into_iter().collect();
+        let mut additions = Self::default();
+        // Many links have the same groups. Adding these links up first saves most merges into large tallies.
+        let mut by_groups = BTreeMap::<(Groups, Period), Tally>::new();
+        for (id, bytes) in batches {
+            for count in counts(id, &bytes)? {
+                additions.clicks += count.clicks();
+                let Count { subject, period, tally, groups } = count;
+                if resets.get(&subject.number()).is_none_or(|last_batch| id > *last_batch) {
+                    additions.add(subject, period, &tally);
+                    by_groups.entry((groups, period)).or_default().merge(&tally);
+                }
+            }
+            // Redirects use this thread too.
+            tokio::task::yield_now().await;
+        }
+        for ((groups, period), tally) in by_groups {
+            groups.subjects().for_each(|group| additions.add(group, period, &tally));
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(additions)
+    }
+
+    fn add(&mut self, subject: Subject, period: Period, tally: &Tally) {
+        let tables = if subject.is_link() { &mut self.links } else { &mut self.groups };
+        if tally.people > 0 {
+            *tables.totals.entry(subject).or_default() += tally.people;
+        }
+        tables.days.entry((subject, period.day().0)).or_default().merge(tally);
+        if let Period::Quarter(quarter) = period {
+            tables.quarters.entry((subject, quarter.0)).or_default().merge(tally);
+        }
+    }
+}

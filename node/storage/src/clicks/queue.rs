@@ -1,0 +1,109 @@
+//! The rows of `click_queue`, and the statements about them that both databases understand.
+
+use std::collections::{BTreeMap, HashSet};
+
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::statistics::count::Count;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::Tally;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk};
+
+use super::rows::stored;
+
+/// An owner's links are divided into 2^4 parts. More parts allow shorter transactions, but take more rows.
+const PART_BITS: u32 = 4;
+/// A batch is closed when it costs this much. It then has about 230 subjects at most.
+const FULL_BATCH: usize = 32 << 10;
+/// The first byte of a batch's counts.
+const FORMAT: u8 = 1;
+
+/// Returns the row for [`backlog`].
+pub(crate) const BACKLOG: &str = "SELECT at, (SELECT max(id) FROM click_queue) FROM click_queue ORDER BY id LIMIT 1";
+/// Returns the rows for [`batch`].
+pub(crate) const BATCHES: &str = "
+    SELECT id, owner_id, part, cost FROM (
+        SELECT id, owner_id, part, cost, row_number() OVER (PARTITION BY owner_id ORDER BY id) AS place FROM click_queue
+    ) AS placed WHERE place <= $1";
+pub(crate) const DROP_EXCESS: &str = "
+    DELETE FROM click_queue WHERE id IN (
+        SELECT id FROM (SELECT id, sum(cost) OVER (PARTITION BY owner_id ORDER BY id) AS used FROM click_queue) AS running
+        WHERE used > $1 LIMIT 50000
+    ) RETURNING clicks";
+pub(crate) const NOTE_RESET: &str = "
+    INSERT INTO click_resets (key, last_batch) SELECT $1, id FROM click_queue WHERE id = (SELECT max(id) FROM click_queue)
+    ON CONFLICT (key) DO UPDATE SET last_batch = excluded.last_batch";
+pub(crate) const RESETS: &str = "SELECT key, last_batch FROM click_resets";
+/// Deletes the resets whose batches have all left the queue.
+pub(crate) const FORGET_RESETS: &str =
+    "DELETE FROM click_resets WHERE coalesce(last_batch < (SELECT min(id) FROM click_queue), true)";
+
+/// A row to append.
+#[derive(Debug)]
+pub(crate) struct NewBatch {
+    pub(crate) clicks: i64,
+    pub(crate) owner: Option<i64>,
+    pub(crate) part: i32,
+    pub(crate) cost: i32,
+    pub(crate) counts: Vec<u8>,
+}
+
+/// Adds up the counts of these chunks, and divides them by owner and part.
+pub(crate) fn new_batches<'a>(chunks: impl Iterator<Item = &'a ClickChunk>) -> Vec<NewBatch> {
+    let mut parts = BTreeMap::<_, BTreeMap<_, Tally>>::new();
+    for Count { subject, period, tally, groups } in chunks.flat_map(|chunk| &chunk.counts) {
+        let tallies = parts.entry((groups.owner, part_of(*subject))).or_default();
+        tallies.entry((*subject, *period, groups)).and_modify(|sum| sum.merge(tally)).or_insert_with(|| tally.clone());
+    }
+    let mut batches = Vec::new();
+    for ((owner, part), tallies) in parts {
+        let mut counts = tallies.into_iter().map(|((subject, period, groups), tally)| Count {
+            subject,
+            period,
+            tally,
+            groups: groups.clone(),
+        });
+        while counts.len() > 0 {
+            batches.push(fill_batch(owner, part, &mut counts));
+        }
+    }
+    batches
+}
+
+fn fill_batch(owner: Option<OwnerId>, part: i32, waiting: &mut impl Iterator<Item = Count>) -> NewBatch {
+    let (mut counts, mut groups, mut cost) = (Vec::new(), HashSet::new(), 0);
+    while cost < FULL_BATCH
+        && let Some(count) = waiting.next()
+    {
+        let new_groups = count.groups.subjects().filter(|group| groups.insert(*group)).count();
+        cost += count.cost() * (1 + new_groups);
+        counts.push(count);
+    }
+    NewBatch {
+        clicks: stored(counts.iter().map(Count::clicks).sum()),
+        owner: owner.map(|owner| owner.0),
+        part,
+        cost: cost.try_into().unwrap_or(i32::MAX),
+        counts: Count::write_all(&counts, vec![FORMAT]),
+    }
+}
+
+/// Fibonacci hashing, so that keys with a common step are spread too.
+fn part_of(subject: Subject) -> i32 {
+    let hash = subject.number().cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (hash.to_be_bytes()[0] >> (u8::BITS - PART_BITS)).into()
+}
+
+/// The counts of a batch.
+pub(crate) fn counts(id: i64, bytes: &[u8]) -> sqlx::Result<Vec<Count>> {
+    let unreadable = || format!("row {id} of click_queue is damaged, or from a newer release");
+    bytes.strip_prefix(&[FORMAT]).and_then(Count::read_all).ok_or_else(|| sqlx::Error::Decode(unreadable().into()))
+}
+
+pub(crate) fn backlog((at, newest): (i64, i64)) -> Backlog {
+    Backlog { since: UnixMs::from_clock(at.unsigned_abs()), newest }
+}
+
+pub(crate) fn batch((id, owner, part, cost): (i64, Option<i64>, i32, i32)) -> Batch {
+    Batch { id, owner: owner.map(OwnerId), part, cost: cost.unsigned_abs() as usize }
+}

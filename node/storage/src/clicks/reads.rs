@@ -1,0 +1,59 @@
+//! Reads the clicks of many subjects. Rows are added up as they arrive, so their number costs no memory.
+
+use std::collections::HashMap;
+
+use async_trait::async_trait;
+use stint_model::domain::statistics::period::{Day, Period, Quarter, Window};
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::statistics::tally::History;
+use stint_model::domain::statistics::values::{Kind, Values};
+use stint_model::ports::click_store::{HistoryQuery, HistoryRow, Part};
+use stint_model::ports::link_store::StoreError;
+
+use super::rows::numbers;
+
+/// Takes the rows of a query, one by one.
+pub(crate) type Rows<'a> = dyn FnMut(HistoryRow<'_>) -> Result<(), StoreError> + Send + 'a;
+
+/// The statements that read clicks, on one connection.
+#[async_trait]
+pub(crate) trait ClickStatements: Send {
+    /// Reads the rows of `query.subjects`.
+    async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()>;
+
+    /// The clicks of each subject in `window`. Subjects are given by their numbers.
+    async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>>;
+}
+
+/// Answers a query.
+pub(crate) async fn history(db: &mut dyn ClickStatements, query: &HistoryQuery) -> sqlx::Result<History> {
+    let mut history = query.builder();
+    db.rows(query, &mut |row| history.add(row)).await?;
+    Ok(history.finish())
+}
+
+/// How often people clicked each subject.
+pub(crate) async fn clicks_of_each(
+    db: &mut dyn ClickStatements,
+    subjects: &[Subject],
+    window: Window,
+    campaign: Option<&str>,
+) -> sqlx::Result<HashMap<Subject, u64>> {
+    let mut clicks = HashMap::new();
+    if let Some(campaign) = campaign {
+        let edges = window.edges().into_iter().filter(|quarters| !quarters.is_empty());
+        let parts = edges.map(|quarters| Part { quarters, has_visitors: false, has_values: true }).collect();
+        let query = HistoryQuery { parts, ..HistoryQuery::of_days(subjects.to_vec(), window.first, window.last) };
+        let mut add = |(subject, quarter, day, .., values): HistoryRow<'_>| {
+            let sign = window.sign(quarter.map_or(Period::Day(Day(day)), |at| Period::Quarter(Quarter(at))));
+            let people = Values::stored_clicks_with(values.unwrap_or_default(), Kind::UtmCampaign, campaign);
+            *clicks.entry(subject).or_default() += sign * people.cast_signed();
+            Ok(())
+        };
+        db.rows(&query, &mut add).await?;
+    } else {
+        clicks.extend(db.within(&numbers(subjects), window).await?);
+    }
+    let clicked = clicks.into_iter().filter(|(_, clicks)| *clicks > 0);
+    Ok(clicked.filter_map(|(key, clicks)| Some((Subject::from_number(key)?, clicks.unsigned_abs()))).collect())
+}

@@ -1,0 +1,140 @@
+//! The queue of clicks in Postgres. Any number of nodes append to it at the same time. If two append the same chunk, the
+//! second waits until the first has committed.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use sqlx::{PgPool, Postgres, Transaction};
+use stint_idgen::Key;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::link_store::StoreError;
+
+use super::{PgClickStore, begin_counting, rows};
+use crate::clicks::additions::Additions;
+use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
+use crate::clicks::queue;
+
+#[async_trait]
+impl ClickQueue for PgClickStore {
+    async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError> {
+        let append = |pool: PgPool| async move {
+            let mut transaction = pool.begin().await?;
+            let fresh = record_chunks(&mut transaction, &spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
+            let batches = queue::new_batches(fresh_chunks(chunks, fresh));
+            sqlx::query(
+                "INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts)
+                 SELECT $1, * FROM unnest($2::bigint[], $3::bigint[], $4::integer[], $5::integer[], $6::bytea[])",
+            )
+            .bind(now.get())
+            .bind(batches.iter().map(|batch| batch.clicks).collect::<Vec<_>>())
+            .bind(batches.iter().map(|batch| batch.owner).collect::<Vec<_>>())
+            .bind(batches.iter().map(|batch| batch.part).collect::<Vec<_>>())
+            .bind(batches.iter().map(|batch| batch.cost).collect::<Vec<_>>())
+            .bind(batches.iter().map(|batch| &batch.counts[..]).collect::<Vec<_>>())
+            .execute(&mut *transaction)
+            .await?;
+            transaction.commit().await
+        };
+        self.write("queue clicks", append).await
+    }
+
+    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
+        let divide = |pool: PgPool| async move {
+            let mut transaction = pool.begin().await?;
+            let fresh = record_chunks(&mut transaction, &spans([whole, mark]), now).await?;
+            if was_added_whole(whole, mark, fresh) {
+                transaction.rollback().await.map(|()| false)
+            } else {
+                transaction.commit().await.map(|()| true)
+            }
+        };
+        self.write("divide a chunk of clicks", divide).await
+    }
+
+    async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
+        let find = |pool: PgPool| async move { sqlx::query_as(queue::BACKLOG).fetch_optional(&pool).await };
+        Ok(self.servers.read("look for queued clicks", find).await?.map(queue::backlog))
+    }
+
+    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
+        // A turn that ends far ahead was taken while the server's clock was wrong.
+        let take = "UPDATE click_turn SET process = $1, until = now() + make_interval(secs => $2)
+                    WHERE process = $1 OR until NOT BETWEEN now() AND now() + interval '1 minute'";
+        let take = |pool: PgPool| async move {
+            sqlx::query(take).bind(format!("{process:032x}")).bind(time.as_secs_f64()).execute(&pool).await
+        };
+        Ok(self.write("take the turn to count clicks", take).await?.rows_affected() > 0)
+    }
+
+    async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
+        let find = |pool: PgPool| async move {
+            sqlx::query_as(queue::BATCHES).bind(i64::from(per_owner)).fetch_all(&pool).await
+        };
+        Ok(self.servers.read("list the queued clicks", find).await?.into_iter().map(queue::batch).collect())
+    }
+
+    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+        let count = |pool: PgPool| async move {
+            let mut transaction = begin_counting(&pool).await?;
+            let take = sqlx::query_as("DELETE FROM click_queue WHERE id = ANY($1) RETURNING id, counts");
+            let batches = take.bind(ids).fetch_all(&mut *transaction).await?;
+            let resets = sqlx::query_as(queue::RESETS).fetch_all(&mut *transaction).await?;
+            if !resets.is_empty() {
+                sqlx::query(queue::FORGET_RESETS).execute(&mut *transaction).await?;
+            }
+            let additions = Additions::of(batches, resets).await?;
+            rows::add(&mut transaction, &additions).await?;
+            transaction.commit().await.map(|()| additions.clicks)
+        };
+        self.write("count clicks", count).await
+    }
+
+    /// Only a reset, and deleting or handing over one of the clicked links, wait for the transaction.
+    fn transaction_time(&self) -> Duration {
+        Duration::from_millis(500)
+    }
+
+    async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
+        let delete = |pool: PgPool| async move {
+            sqlx::query_scalar(queue::DROP_EXCESS).bind(i64::from(max_cost)).fetch_all(&pool).await
+        };
+        Ok(self.write("drop queued clicks", delete).await?.into_iter().map(i64::unsigned_abs).sum())
+    }
+
+    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
+        let note = |pool: PgPool| async move {
+            let mut transaction = begin_counting(&pool).await?;
+            sqlx::query(queue::NOTE_RESET).bind(link.get()).execute(&mut *transaction).await?;
+            transaction.commit().await
+        };
+        self.write("discard a link's queued clicks", note).await
+    }
+}
+
+/// Records the numbers of chunks. Returns which of them are new.
+async fn record_chunks(transaction: &mut Transaction<'_, Postgres>, spans: &Spans, now: UnixMs) -> sqlx::Result<Spans> {
+    let processes: Vec<String> = spans.keys().map(|(process, _)| format!("{process:032x}")).collect();
+    let numbers: Vec<i64> = spans.keys().map(|(_, span)| *span).collect();
+    let bits: Vec<i64> = spans.values().copied().collect();
+    let rows: Vec<(String, i64, i64)> = sqlx::query_as(
+        "INSERT INTO click_chunks AS held (process, span, seen, fresh, at)
+         SELECT process, span, seen, seen, $4
+         FROM unnest($1::text[]::uuid[], $2::bigint[], $3::bigint[]) AS given (process, span, seen)
+         ORDER BY process, span
+         ON CONFLICT (process, span) DO UPDATE SET
+             fresh = excluded.seen & ~held.seen, seen = held.seen | excluded.seen, at = greatest(held.at, excluded.at)
+         RETURNING replace(process::text, '-', ''), span, fresh",
+    )
+    .bind(processes)
+    .bind(numbers)
+    .bind(bits)
+    .bind(now.get())
+    .fetch_all(&mut **transaction)
+    .await?;
+    let fresh = rows.into_iter().map(|(process, span, fresh)| {
+        let process = u128::from_str_radix(&process, 16).map_err(|error| sqlx::Error::Decode(error.into()))?;
+        Ok(((process, span), fresh))
+    });
+    fresh.collect()
+}

@@ -1,0 +1,134 @@
+//! The queue of clicks in SQLite.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use sqlx::{Sqlite, Transaction};
+use stint_idgen::Key;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::link_store::StoreError;
+
+use super::rows;
+use crate::clicks::additions::Additions;
+use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
+use crate::clicks::queue;
+use crate::sqlite::{SqliteStore, begin, failed};
+
+/// After a move to Postgres, the numbers of batches continue after the highest one in the queue. No reset may cover them.
+const LOWER_RESETS: &str = "UPDATE click_resets SET last_batch = min(last_batch, (SELECT max(id) FROM click_queue))";
+
+#[async_trait]
+impl ClickQueue for SqliteStore {
+    async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError> {
+        let mut writer = self.writer().await?;
+        let mut transaction = begin!(writer, "begin queueing clicks");
+        let fresh = record_chunks(&mut transaction, spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
+        for batch in queue::new_batches(fresh_chunks(chunks, fresh)) {
+            sqlx::query("INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts) VALUES (?, ?, ?, ?, ?, ?)")
+                .bind(now.get())
+                .bind(batch.clicks)
+                .bind(batch.owner)
+                .bind(batch.part)
+                .bind(batch.cost)
+                .bind(batch.counts)
+                .execute(&mut *transaction)
+                .await
+                .map_err(failed("queue clicks"))?;
+        }
+        transaction.commit().await.map_err(failed("queue clicks"))?;
+        writer.done();
+        Ok(())
+    }
+
+    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
+        let mut writer = self.writer().await?;
+        let mut transaction = begin!(writer, "begin dividing a chunk of clicks");
+        let fresh = record_chunks(&mut transaction, spans([whole, mark]), now).await?;
+        let is_divided = !was_added_whole(whole, mark, fresh);
+        let ended = if is_divided { transaction.commit().await } else { transaction.rollback().await };
+        ended.map_err(failed("divide a chunk of clicks"))?;
+        writer.done();
+        Ok(is_divided)
+    }
+
+    async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
+        let found = sqlx::query_as(queue::BACKLOG).fetch_optional(&self.readers).await;
+        Ok(found.map_err(failed("look for queued clicks"))?.map(queue::backlog))
+    }
+
+    /// Only one process can open the file.
+    async fn take_turn(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+
+    async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
+        let found = sqlx::query_as(queue::BATCHES).bind(per_owner).fetch_all(&self.readers).await;
+        Ok(found.map_err(failed("list the queued clicks"))?.into_iter().map(queue::batch).collect())
+    }
+
+    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+        let mut writer = self.writer().await?;
+        let mut transaction = begin!(writer, "begin counting clicks");
+        let additions = take_batches(&mut transaction, ids).await.map_err(failed("take clicks from the queue"))?;
+        rows::add(&mut transaction, &additions).await?;
+        transaction.commit().await.map_err(failed("commit clicks"))?;
+        writer.done();
+        Ok(additions.clicks)
+    }
+
+    /// All other writes wait for the transaction.
+    fn transaction_time(&self) -> Duration {
+        Duration::from_millis(200)
+    }
+
+    async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
+        let mut writer = self.writer().await?;
+        let deleted = sqlx::query_scalar(queue::DROP_EXCESS).bind(max_cost).fetch_all(&mut *writer).await;
+        let clicks = deleted.map_err(failed("drop queued clicks"))?.into_iter().map(i64::unsigned_abs).sum();
+        writer.done();
+        Ok(clicks)
+    }
+
+    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
+        let mut writer = self.writer().await?;
+        let note = sqlx::query(queue::NOTE_RESET).bind(link.get());
+        note.execute(&mut *writer).await.map_err(failed("discard a link's queued clicks"))?;
+        writer.done();
+        Ok(())
+    }
+}
+
+async fn take_batches(transaction: &mut Transaction<'_, Sqlite>, ids: &[i64]) -> sqlx::Result<Additions> {
+    let take = "DELETE FROM click_queue WHERE id IN (SELECT value FROM json_each(?)) RETURNING id, counts";
+    let batches = sqlx::query_as(take).bind(serde_json::json!(ids).to_string()).fetch_all(&mut **transaction).await?;
+    let resets = sqlx::query_as(queue::RESETS).fetch_all(&mut **transaction).await?;
+    for statement in [queue::FORGET_RESETS, LOWER_RESETS] {
+        sqlx::query(statement).execute(&mut **transaction).await?;
+    }
+    Additions::of(batches, resets).await
+}
+
+/// Records the numbers of chunks. Returns which of them are new.
+async fn record_chunks(
+    transaction: &mut Transaction<'_, Sqlite>,
+    mut spans: Spans,
+    now: UnixMs,
+) -> Result<Spans, StoreError> {
+    for ((process, span), bits) in &mut spans {
+        *bits = sqlx::query_scalar(
+            "INSERT INTO click_chunks (process, span, seen, fresh, at) VALUES (?1, ?2, ?3, ?3, ?4)
+             ON CONFLICT (process, span) DO UPDATE SET
+                 fresh = excluded.seen & ~seen, seen = seen | excluded.seen, at = max(at, excluded.at)
+             RETURNING fresh",
+        )
+        .bind(process.to_be_bytes().to_vec())
+        .bind(span)
+        .bind(*bits)
+        .bind(now.get())
+        .fetch_one(&mut **transaction)
+        .await
+        .map_err(failed("record chunks of clicks"))?;
+    }
+    Ok(spans)
+}
