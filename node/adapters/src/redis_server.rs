@@ -5,6 +5,7 @@
 //! because Redis may have lost its data in between.
 
 mod address;
+mod connection;
 mod key_space;
 mod refusals;
 mod startup_check;
@@ -15,10 +16,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+pub use connection::Connection;
 pub(crate) use key_space::KeySpace;
 use parking_lot::RwLock;
-use redis::aio::{MultiplexedConnection, PubSub};
-use redis::{AsyncConnectionConfig, ErrorKind, RedisError};
+use redis::aio::PubSub;
+use redis::{ErrorKind, RedisError};
 pub(crate) use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
 pub use startup_check::{RedisRefused, StartupCheck};
 use stint_model::domain::deployment::DeploymentId;
@@ -44,7 +46,7 @@ const LATE_UNBLOCKING: Duration = Duration::from_secs(2);
 /// server share it. An announcement from another deployment only causes one more read.
 pub(crate) const CHANNEL: &str = "stint:changes";
 
-/// A Redis server. Clones share the connection.
+/// A Redis server or cluster. Clones share the connection.
 #[derive(Clone, Debug)]
 pub struct RedisServer {
     shared: Arc<Shared>,
@@ -93,7 +95,7 @@ struct Shared {
 /// The current connection, if there is one, and when the next attempt may begin.
 #[derive(Debug)]
 struct Slot {
-    connection: Option<MultiplexedConnection>,
+    connection: Option<Connection>,
     generation: u64,
     pause: Duration,
     /// When the next attempt to connect may begin, and why the last one failed.
@@ -147,7 +149,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
-    pub async fn connection(&self) -> Result<MultiplexedConnection, RedisError> {
+    pub async fn connection(&self) -> Result<Connection, RedisError> {
         self.connection_with_generation().await.map(|(connection, _)| connection)
     }
 
@@ -155,7 +157,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
-    pub(crate) async fn connection_with_generation(&self) -> Result<(MultiplexedConnection, u64), RedisError> {
+    pub(crate) async fn connection_with_generation(&self) -> Result<(Connection, u64), RedisError> {
         if let Some(open) = self.current() {
             return Ok(open);
         }
@@ -191,16 +193,12 @@ impl RedisServer {
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
     pub(crate) async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
-        let made = timeout(self.shared.timeouts.connect, async {
-            self.shared.address.client().await?.get_async_pubsub().await
-        });
-        made.await.unwrap_or_else(|_| Err(too_late()))
+        self.dial(async { self.shared.address.client().await?.get_async_pubsub().await }).await
     }
 
     /// A new connection for commands that block for up to `longest`, which only the caller uses.
-    pub(crate) async fn open_blocking(&self, longest: Duration) -> Result<MultiplexedConnection, RedisError> {
-        let opening = self.open_connection(longest + LATE_UNBLOCKING);
-        timeout(self.shared.timeouts.connect, opening).await.unwrap_or_else(|_| Err(too_late()))
+    pub(crate) async fn open_blocking(&self, longest: Duration) -> Result<Connection, RedisError> {
+        self.open_connection(longest + LATE_UNBLOCKING).await
     }
 
     /// Logs the cause if an error is a [`Refusal`], and returns whether it is one. The connection stays in use.
@@ -257,7 +255,7 @@ impl RedisServer {
         }
     }
 
-    fn current(&self) -> Option<(MultiplexedConnection, u64)> {
+    fn current(&self) -> Option<(Connection, u64)> {
         let slot = self.shared.slot.read();
         slot.connection.clone().map(|connection| (connection, slot.generation))
     }
@@ -274,17 +272,18 @@ impl RedisServer {
         }
     }
 
-    async fn connect(&self) -> Result<(MultiplexedConnection, u64), RedisError> {
-        let opened = timeout(self.shared.timeouts.connect, self.open_connection(self.shared.timeouts.response)).await;
+    async fn connect(&self) -> Result<(Connection, u64), RedisError> {
+        let opened = self.open_connection(self.shared.timeouts.response).await;
         let mut slot = self.shared.slot.write();
-        match opened.unwrap_or_else(|_| Err(too_late())) {
+        match opened {
             Ok(connection) => {
                 slot.generation += 1;
                 slot.connection = Some(connection.clone());
                 slot.pause = FIRST_PAUSE;
                 slot.last_failure = None;
                 self.shared.state.send_replace(RedisState::Up { generation: slot.generation });
-                tracing::info!(server = %self.shared.address, generation = slot.generation, "connected to Redis");
+                let cluster = connection.has_slots();
+                tracing::info!(server = %self.shared.address, generation = slot.generation, cluster, "connected to Redis");
                 Ok((connection, slot.generation))
             }
             Err(error) => {
@@ -298,16 +297,14 @@ impl RedisServer {
         }
     }
 
-    async fn open_connection(&self, response: Duration) -> Result<MultiplexedConnection, RedisError> {
-        let config = AsyncConnectionConfig::new()
-            .set_connection_timeout(Some(self.shared.timeouts.connect))
-            .set_response_timeout(Some(response));
-        let client = self.shared.address.client().await?;
-        let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
-        // Connecting succeeds even if the server wants a password or is paused. PING doesn't.
-        redis::cmd("PING").exec_async(&mut connection).await?;
-        self.shared.address.check_role(&mut connection).await?;
-        Ok(connection)
+    async fn open_connection(&self, response: Duration) -> Result<Connection, RedisError> {
+        self.dial(Box::pin(Connection::open(&self.shared.address, self.shared.timeouts.connect, response))).await
+    }
+
+    /// Runs one attempt to connect, within its time limit.
+    async fn dial<T>(&self, attempt: impl Future<Output = Result<T, RedisError>>) -> Result<T, RedisError> {
+        let outcome = timeout(self.shared.timeouts.connect, attempt).await.unwrap_or_else(|_| Err(too_late()));
+        outcome.inspect_err(|_| self.shared.address.try_another())
     }
 }
 

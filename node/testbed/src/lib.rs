@@ -11,6 +11,7 @@ pub mod postgres;
 pub mod process;
 pub mod prometheus;
 pub mod redis;
+pub mod redis_cluster;
 pub mod tcp_proxy;
 
 use std::sync::atomic::{AtomicU16, Ordering};

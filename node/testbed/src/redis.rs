@@ -68,10 +68,19 @@ impl Redis {
         Self::launch_program(&["--sentinel"], &settings)
     }
 
+    /// Starts a server in cluster mode, without hash slots.
+    pub(crate) fn in_cluster_mode() -> Self {
+        // The default port of the cluster bus is 10,000 higher, which may be above the last one.
+        Self::start_with(&format!(
+            "cluster-enabled yes\ncluster-port {}\ncluster-node-timeout 3000\nrepl-diskless-sync-delay 0\n\
+             repl-ping-replica-period 1\n",
+            free_port()
+        ))
+    }
+
     /// Starts a server in cluster mode that has all hash slots. Serverless caches of AWS look like this.
     pub fn cluster() -> Self {
-        // The default port of the cluster bus is 10,000 higher, which may be above the last one.
-        let server = Self::start_with(&format!("cluster-enabled yes\ncluster-port {}\n", free_port()));
+        let server = Self::in_cluster_mode();
         assert_eq!(server.ask(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]), "OK");
         let deadline = Instant::now() + STARTED_WITHIN;
         while !server.ask(&["CLUSTER", "INFO"]).contains("cluster_state:ok") {

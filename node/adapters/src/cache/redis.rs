@@ -6,7 +6,9 @@
 //! Redis until there is a new connection. Writes are queued and delay no request.
 
 mod hints;
+mod keys;
 mod scripts;
+mod session;
 #[cfg(test)]
 mod tests;
 mod trust;
@@ -15,14 +17,12 @@ mod writes;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::{FutureExt as _, join};
 pub use hints::listen;
 use parking_lot::Mutex;
 use redis::RedisError;
-use redis::aio::MultiplexedConnection;
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
@@ -37,16 +37,14 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
+use self::keys::Names;
 use self::scripts::Scripts;
-use self::trust::{Epoch, Session, Trust, TrustScope};
+use self::session::Bookmarks;
+use self::trust::{Session, Trust, TrustScope};
 use self::value::{Stamp, Value};
 use self::writes::{Waiting, Write};
-use crate::redis_server::{KeySpace, PAUSE_AFTER_REFUSAL, RedisServer, Refusal};
+use crate::redis_server::{PAUSE_AFTER_REFUSAL, RedisServer, Refusal};
 
-/// How long a floor is kept: much longer than a value may wait to be written, or a replica may lag.
-const FLOOR_KEPT: Duration = Duration::from_mins(10);
-/// How many changes one call of the script records. It blocks Redis for well under a millisecond.
-const CHANGES_PER_CALL: usize = 200;
 /// How many full batches are read at the same time. This only matters if Redis is far away.
 const CONCURRENT_READS: usize = 4;
 /// How many writes may wait. A busy node stores about as many in a second.
@@ -73,6 +71,7 @@ type Fetched = Option<(TrustScope, Vec<u8>)>;
 struct Shared {
     server: RedisServer,
     trust: Trust,
+    bookmarks: Bookmarks,
     /// When a replay may begin, if Redis has refused a command.
     next_replay: Mutex<Instant>,
     scripts: Scripts,
@@ -81,13 +80,6 @@ struct Shared {
     floors: Arc<MemoryLinkCache>,
     metrics: CacheMetrics,
     clock: Arc<dyn Clock>,
-    entropy: Arc<dyn Entropy>,
-}
-
-/// Builds the names of values in Redis.
-#[derive(Debug)]
-struct Names {
-    prefix: Vec<u8>,
 }
 
 /// The prefix of all names of a deployment.
@@ -104,18 +96,25 @@ impl RedisLinkCache {
         floors: Arc<MemoryLinkCache>,
         metrics: CacheMetrics,
         clock: Arc<dyn Clock>,
-        entropy: Arc<dyn Entropy>,
+        entropy: &dyn Entropy,
         stop: CancellationToken,
     ) -> (Self, impl Future<Output = ()> + Send + 'static) {
         let (queue, waiting) = mpsc::channel(QUEUE_LENGTH);
-        let names = Names { prefix: prefix.as_bytes().to_owned() };
-        let (trust, next_replay, scripts) = (Trust::default(), Mutex::new(Instant::now()), Scripts::default());
-        let shared = Arc::new(Shared { server, trust, next_replay, scripts, names, floors, metrics, clock, entropy });
+        let shared = Arc::new(Shared {
+            server,
+            trust: Trust::default(),
+            bookmarks: Bookmarks::default(),
+            next_replay: Mutex::new(Instant::now()),
+            scripts: Scripts::default(),
+            names: Names { prefix: prefix.as_bytes().to_owned(), process: random_128(entropy) },
+            floors,
+            metrics,
+            clock,
+        });
         let reading = Arc::clone(&shared);
         let (reads, reader) = Batcher::new(stop.clone(), CONCURRENT_READS, move |names: Vec<Vec<u8>>| {
             let shared = Arc::clone(&reading);
-            let count = names.len();
-            async move { Ok(shared.fetch(names).await.unwrap_or_else(|| vec![None; count])) }
+            async move { Ok(shared.fetch(names).await) }
         });
         let writer = writes::write(Arc::clone(&shared), waiting, stop);
         (Self { shared, reads, queue }, join(reader, writer).map(drop))
@@ -160,97 +159,6 @@ impl RedisLinkCache {
 }
 
 impl Shared {
-    /// Reads the values with one command. `None` if that fails, or if the node doesn't trust Redis.
-    async fn fetch(&self, names: Vec<Vec<u8>>) -> Option<Vec<Fetched>> {
-        let scope = self.trust.scope()?;
-        let Ok((mut connection, generation)) = self.server.connection_with_generation().await else {
-            // The next connection has another generation, so nothing in the current session can be trusted any more.
-            self.lose(scope.session);
-            return None;
-        };
-        if generation != scope.session.generation {
-            self.lose(scope.session);
-            return None;
-        }
-        let mut command = redis::cmd("MGET");
-        for name in names.into_iter().chain([self.names.epoch()]) {
-            command.arg(scope.session.space.key(name));
-        }
-        let asked = command.query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
-        let answer = timeout(self.server.timeouts().redirect, asked).await;
-        let answer = answer.unwrap_or_else(|_| Err(std::io::Error::from(std::io::ErrorKind::TimedOut).into()));
-        let mut values = answer.inspect_err(|error| self.failed(scope.session, error)).ok()?;
-        if values.pop().flatten().as_deref() != Some(&scope.session.epoch) {
-            self.lose(scope.session);
-            return None;
-        }
-        Some(values.into_iter().map(|bytes| Some((scope, bytes?))).collect())
-    }
-
-    /// Records changes, in calls of limited size. Returns true if all of them were certainly recorded in the current
-    /// session.
-    async fn record_changes(&self, timeline: u32, changes: &[(Key, i64)]) -> bool {
-        let Ok((mut connection, generation)) = self.server.connection_with_generation().await else { return false };
-        let session = self.trust.session().filter(|session| session.generation == generation);
-        let Ok(space) = self.server.key_space().await else { return false };
-        for chunk in changes.chunks(CHANGES_PER_CALL) {
-            match self.record_chunk(&mut connection, space, timeline, chunk).await {
-                Ok(epoch) if session.is_some_and(|session| epoch.as_deref() == Some(&session.epoch)) => {}
-                Ok(_) => {
-                    session.inspect(|session| self.lose(*session));
-                    return false;
-                }
-                Err(error) => {
-                    self.failed(session.unwrap_or(Session { generation, epoch: Epoch::default(), space }), &error);
-                    return false;
-                }
-            }
-        }
-        session.is_some()
-    }
-
-    async fn record_chunk(
-        &self,
-        connection: &mut MultiplexedConnection,
-        space: KeySpace,
-        timeline: u32,
-        changes: &[(Key, i64)],
-    ) -> Result<Option<Vec<u8>>, RedisError> {
-        let mut call = self.scripts.note.prepare_invoke();
-        call.key(space.key(self.names.epoch())).arg(FLOOR_KEPT.as_secs());
-        for (key, version) in changes {
-            let name = self.names.link(*key);
-            call.arg(value::encode_floor(&name, timeline, *version)).key(space.key(name));
-        }
-        call.invoke_async(connection).await
-    }
-
-    /// Reads the epoch of Redis's memory, or sets one if there is none.
-    async fn read_session(&self) -> Result<Session, RedisError> {
-        let (mut connection, generation) = self.server.connection_with_generation().await?;
-        let space = self.server.claim_key_space().await.inspect_err(|error| self.note_error(error))?;
-        let key = space.key(self.names.epoch());
-        let fresh: Epoch = random_128(&*self.entropy);
-        let mut pipeline = redis::pipe();
-        pipeline.cmd("SET").arg(&key).arg(&fresh[..]).arg("NX").ignore();
-        // Like every lookup, this names two keys in different hash slots. So cluster mode shows when the node starts.
-        pipeline.cmd("MGET").arg(&key).arg(space.key(self.names.unused()));
-        match pipeline.query_async::<(Vec<Option<Vec<u8>>>,)>(&mut connection).await {
-            Ok((values,)) => {
-                if let Some(Ok(epoch)) = values.into_iter().next().flatten().map(Epoch::try_from) {
-                    return Ok(Session { generation, epoch, space });
-                }
-                // Another program's value. It is deleted here, and the next call sets a new epoch.
-                redis::cmd("DEL").arg(&key).exec_async(&mut connection).await?;
-                Err((redis::ErrorKind::Parse, "the epoch in Redis is invalid").into())
-            }
-            Err(error) => {
-                self.failed(Session { generation, epoch: Epoch::default(), space }, &error);
-                Err(error)
-            }
-        }
-    }
-
     fn failed(&self, session: Session, error: &RedisError) {
         self.note_error(error);
         self.server.report_failure_of(session.generation, error);
@@ -319,19 +227,16 @@ impl SharedCache for RedisLinkCache {
         if Instant::now() < *self.shared.next_replay.lock() {
             return false;
         }
-        let Ok(session) = self.shared.read_session().await else { return false };
+        let Ok(session) = self.shared.begin_session().await else { return false };
         self.shared.trust.begin(session);
         true
     }
 
     async fn finish_replay(&self, covered: FeedPosition) -> bool {
         let Some(session) = self.shared.trust.session() else { return false };
-        // Reads the epoch again, because Redis may have been emptied after the last change was recorded.
-        let is_the_same = self.shared.read_session().await.is_ok_and(|found| found == session);
-        let is_trusted = is_the_same && self.shared.trust.finish(session, covered);
-        if !is_the_same {
-            self.shared.trust.lose(session);
-        }
+        // Redis may have been emptied after the last change was recorded.
+        self.shared.check_session(session).await;
+        let is_trusted = self.shared.trust.finish(session, covered);
         self.shared.update_trust_metric();
         is_trusted
     }
@@ -341,32 +246,6 @@ fn read_key(name: &[u8], scope: &TrustScope, bytes: &[u8]) -> Option<Key> {
     match value::decode(name, None, bytes)? {
         (stamp, Value::Key(key)) if scope.includes_key(stamp) => Some(key),
         _ => None,
-    }
-}
-
-impl Names {
-    fn epoch(&self) -> Vec<u8> {
-        self.of(b'e', &[])
-    }
-
-    fn unused(&self) -> Vec<u8> {
-        self.of(b'u', &[])
-    }
-
-    fn link(&self, key: Key) -> Vec<u8> {
-        self.of(b'l', &key.get().to_be_bytes())
-    }
-
-    fn alias(&self, alias: &Alias) -> Vec<u8> {
-        self.of(b'a', alias.as_str().as_bytes())
-    }
-
-    fn of(&self, kind: u8, id: &[u8]) -> Vec<u8> {
-        let mut name = Vec::with_capacity(self.prefix.len() + 1 + id.len());
-        name.extend(&self.prefix);
-        name.push(kind);
-        name.extend(id);
-        name
     }
 }
 

@@ -8,12 +8,11 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use redis::aio::MultiplexedConnection;
 use redis::streams::{StreamAutoClaimReply, StreamId, StreamInfoStreamReply, StreamReadReply};
 use redis::{Pipeline, RedisError, RedisResult, Script};
 use tokio::sync::Notify;
 
-use crate::redis_server::{RedisServer, Refusal};
+use crate::redis_server::{Connection, RedisServer, Refusal};
 
 /// The name of the first deployment's stream.
 const STREAM: &str = "stint:clicks";
@@ -118,7 +117,7 @@ impl ClickStream {
     /// Blocks `connection` until the stream has an entry, or for `time`. Returns whether it has one.
     pub(super) async fn has_entry_within(
         &self,
-        connection: &mut MultiplexedConnection,
+        connection: &mut Connection,
         time: Duration,
     ) -> Result<bool, RedisError> {
         let mut read = redis::cmd("XREAD");
@@ -196,11 +195,14 @@ impl ClickStream {
         }
         let mut connection = self.server.connection().await?;
         let space = self.server.key_space().await?;
-        let mut settling = redis::pipe();
+        // Not in the pipeline below, because a cluster has this stream in another slot.
         for bytes in aside.iter().filter_map(|entry| entry.bytes.as_deref()) {
-            let add = settling.cmd("XADD").arg(space.key(ASIDE)).arg("MAXLEN").arg(MAX_ASIDE);
-            add.arg("*").arg(FIELD).arg(bytes).ignore();
+            let mut add = redis::cmd("XADD");
+            add.arg(space.key(ASIDE)).arg("MAXLEN").arg(MAX_ASIDE).arg("*").arg(FIELD).arg(bytes);
+            // A full Redis must still get rid of the entries.
+            drop(self.report_error(add.exec_async(&mut connection).await));
         }
+        let mut settling = redis::pipe();
         settling.cmd("XACK").arg(space.key(STREAM)).arg(GROUP).arg(settled).ignore();
         settling.cmd("XDEL").arg(space.key(STREAM)).arg(settled).ignore();
         self.send(&mut connection, &settling).await
@@ -219,7 +221,7 @@ impl ClickStream {
         Ok(self.server.key_space().await?.key(name))
     }
 
-    async fn send(&self, connection: &mut MultiplexedConnection, pipeline: &Pipeline) -> Result<(), RedisError> {
+    async fn send(&self, connection: &mut Connection, pipeline: &Pipeline) -> Result<(), RedisError> {
         self.report_error(pipeline.query_async(connection).await)
     }
 

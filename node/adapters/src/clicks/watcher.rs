@@ -8,13 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use redis::RedisError;
-use redis::aio::MultiplexedConnection;
 use stint_model::ports::clock::Clock;
 use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 
 use super::redis_stream::ClickStream;
-use crate::redis_server::{PAUSE_AFTER_REFUSAL, Refusal};
+use crate::redis_server::{Connection, PAUSE_AFTER_REFUSAL, Refusal};
 
 /// How often the age of the oldest entry is read. The answer contains two whole entries.
 const AGE_READ_EVERY: Duration = Duration::from_secs(5);
@@ -32,7 +31,7 @@ pub(super) struct Watcher {
     metrics: ClickMetrics,
     /// The connection for blocking reads, which would hold up all other commands on the shared one. It has the
     /// generation of the shared one at the time, because a later one may lead to another server.
-    blocking: Option<(MultiplexedConnection, u64)>,
+    blocking: Option<(Connection, u64)>,
     /// When a blocking read may be tried again after one has failed.
     next_wait: Instant,
     clock: Arc<dyn Clock>,

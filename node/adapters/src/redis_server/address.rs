@@ -1,4 +1,4 @@
-//! The address of Redis: one server, or the primary that the Sentinels name, with credentials and TLS.
+//! The address of Redis: one server, a cluster, or the primary that the Sentinels name, with credentials and TLS.
 //!
 //! This doesn't use `redis::sentinel`. Its time limits are fixed, and so long that one silent Sentinel uses up a whole
 //! attempt to connect. It also needs more permissions on the Sentinels than the one command that is sent here.
@@ -7,7 +7,9 @@ use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
+use redis::cluster::ClusterClientBuilder;
 use redis::io::tcp::TcpSettings;
 use redis::{
     AsyncConnectionConfig, Client, ConnectionAddr, ErrorKind, IntoConnectionInfo, RedisConnectionInfo, RedisError,
@@ -22,8 +24,10 @@ const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);
 /// Where to connect.
 #[derive(Debug)]
 pub(super) struct Address {
-    /// The server, or the Sentinels.
+    /// The servers or Sentinels in the URL.
     nodes: Vec<(String, u16)>,
+    /// The servers through which a cluster can be reached. The first one is tried next.
+    seeds: Mutex<Vec<(String, u16)>>,
     sentinel: Option<Sentinel>,
     login: RedisConnectionInfo,
     has_tls: bool,
@@ -60,7 +64,40 @@ impl Address {
             Sentinel { service, login, first: AtomicUsize::new(0) }
         });
         let login = url.settings.clone().into_connection_info()?.redis_settings().clone();
-        Ok(Self { nodes: url.nodes.clone(), sentinel, login, has_tls: url.has_tls, roots })
+        let seeds = Mutex::new(url.nodes.clone());
+        Ok(Self { nodes: url.nodes.clone(), seeds, sentinel, login, has_tls: url.has_tls, roots })
+    }
+
+    pub(super) const fn names_several_servers(&self) -> bool {
+        self.sentinel.is_none() && self.nodes.len() > 1
+    }
+
+    /// Notes the primaries of a cluster, so that it can be reached while the servers in the URL are down.
+    pub(super) fn remember(&self, primaries: Vec<(String, u16)>) {
+        let mut seeds = self.seeds.lock();
+        seeds.truncate(1);
+        for server in self.nodes.iter().cloned().chain(primaries) {
+            if !seeds.contains(&server) {
+                seeds.push(server);
+            }
+        }
+    }
+
+    /// Makes the next attempt begin with another server of the cluster.
+    pub(super) fn try_another(&self) {
+        self.seeds.lock().rotate_left(1);
+    }
+
+    /// Begins a client of the cluster to which the server of `seed` belongs.
+    pub(super) fn cluster_client(&self, seed: &Client) -> ClusterClientBuilder {
+        let builder = ClusterClientBuilder::new([seed.get_connection_info().clone()]);
+        let builder = builder.tcp_settings(TcpSettings::default().set_nodelay(true));
+        self.certificates().into_iter().fold(builder, ClusterClientBuilder::certs)
+    }
+
+    fn certificates(&self) -> Option<TlsCertificates> {
+        let roots = self.roots.clone().filter(|_| self.has_tls)?;
+        Some(TlsCertificates { client_tls: None, root_cert: Some(roots) })
     }
 
     /// A client of the server, or of the primary that a Sentinel names.
@@ -68,7 +105,7 @@ impl Address {
     /// # Errors
     /// [`RedisError`], if no Sentinel names one.
     pub(super) async fn client(&self) -> Result<Client, RedisError> {
-        let Some(sentinel) = &self.sentinel else { return self.client_of(&self.nodes[0], &self.login) };
+        let Some(sentinel) = &self.sentinel else { return self.client_of(&self.seeds.lock()[0], &self.login) };
         let first = sentinel.first.load(Ordering::Relaxed);
         let mut failed = RedisError::from((ErrorKind::EmptySentinelList, "no Sentinel was asked"));
         for turn in 0..self.nodes.len() {
@@ -126,11 +163,9 @@ impl Address {
             // CLIENT SETINFO would need a permission that Redis before 7.2 can't grant.
             .set_redis_settings(login.clone().set_skip_set_lib_name())
             .set_tcp_settings(TcpSettings::default().set_nodelay(true));
-        match &self.roots {
-            Some(roots) if self.has_tls => {
-                Client::build_with_tls(info, TlsCertificates { client_tls: None, root_cert: Some(roots.clone()) })
-            }
-            _ => Client::open(info),
+        match self.certificates() {
+            Some(certificates) => Client::build_with_tls(info, certificates),
+            None => Client::open(info),
         }
     }
 }

@@ -10,6 +10,8 @@ use stint_model::domain::deployment::DeploymentId;
 use super::{RedisServer, Refusal};
 
 const OWNER: &str = "st:owner";
+/// The same in a cluster. It is in the slot of the stream, so that a shard can't lose one without the other.
+const OWNER_IN_CLUSTER: &str = "st:owner{stint:clicks}";
 
 /// The keys of one deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,10 @@ impl RedisServer {
         self.shared.deployment.get_or_init(|| id);
     }
 
+    pub(crate) fn deployment(&self) -> Result<DeploymentId, RedisError> {
+        Ok(*self.shared.deployment.get().ok_or((ErrorKind::Client, "the database was not checked yet"))?)
+    }
+
     /// This deployment's keys, as they were last found on the current connection.
     pub(crate) async fn key_space(&self) -> Result<KeySpace, RedisError> {
         let known = *self.shared.key_space.read();
@@ -50,15 +56,16 @@ impl RedisServer {
 
     /// Asks Redis which keys this deployment has. It becomes the owner if there is none.
     pub(crate) async fn claim_key_space(&self) -> Result<KeySpace, RedisError> {
-        let id = *self.shared.deployment.get().ok_or((ErrorKind::Client, "the database was not checked yet"))?;
+        let id = self.deployment()?;
         let (mut connection, generation) = self.connection_with_generation().await?;
+        let key = if connection.has_slots() { OWNER_IN_CLUSTER } else { OWNER };
         let ask = async {
-            let owner: Option<Vec<u8>> = redis::cmd("GET").arg(OWNER).query_async(&mut connection).await?;
+            let owner: Option<Vec<u8>> = redis::cmd("GET").arg(key).query_async(&mut connection).await?;
             if owner.is_some() {
                 return Ok(owner);
             }
-            redis::cmd("SET").arg(OWNER).arg(id.to_string()).arg("NX").exec_async(&mut connection).await?;
-            redis::cmd("GET").arg(OWNER).query_async(&mut connection).await
+            redis::cmd("SET").arg(key).arg(id.to_string()).arg("NX").exec_async(&mut connection).await?;
+            redis::cmd("GET").arg(key).query_async(&mut connection).await
         };
         let space = match ask.await.inspect_err(|error| self.report_failure_of(generation, error)) {
             Ok(Some(owner)) if owner == id.to_string().as_bytes() => KeySpace::First,

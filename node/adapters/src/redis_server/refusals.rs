@@ -1,5 +1,5 @@
 //! Commands that Redis answers with an error that neither a retry nor a new connection cures: a missing permission, a
-//! full memory, cluster mode. The node continues without the refused feature, and logs the cause with its cure once,
+//! full memory, a hidden shard. The node continues without the refused feature, and logs the cause with its cure once,
 //! however many of its parts are affected.
 
 use std::collections::HashMap;
@@ -22,7 +22,7 @@ pub(crate) enum Refusal {
     Permission,
     /// It has reached `maxmemory`, and can't evict anything.
     Full,
-    /// It runs in cluster mode.
+    /// The keys belong to another server of a cluster.
     Cluster,
     /// It has no database with the number in the URL.
     Database,
@@ -55,7 +55,7 @@ impl Refusal {
             "ERR" if in_script.iter().any(|words| detail.contains(words)) => Some(Self::Permission),
             "OOM" => Some(Self::Full),
             "ERR" if detail.contains("OOM command not allowed") => Some(Self::Full),
-            "CROSSSLOT" | "MOVED" | "ASK" | "CLUSTERDOWN" => Some(Self::Cluster),
+            "CROSSSLOT" | "MOVED" => Some(Self::Cluster),
             "ERR" => Some(Self::Other),
             _ => None,
         }
@@ -72,8 +72,8 @@ impl Refusal {
                  volatile-lru"
             }
             Self::Cluster => {
-                "Redis runs in cluster mode, which Stint doesn't support, so the shared cache is off: use a Redis \
-                 without cluster mode, or remove cache.redis_url"
+                "Redis sends the node to a server of its cluster that the node can't find, so it works without what \
+                 needs that server: allow CLUSTER SLOTS, as the ACL in docs/caching.md does"
             }
             Self::Database => {
                 "Redis refuses the database number in cache.redis_url, so the node works without Redis: remove the \

@@ -1,7 +1,7 @@
 //! Checks Redis when a node starts: whether it is reachable and accepts the node, and whether it may evict data that
 //! Stint needs.
 
-use redis::{ErrorKind, RedisError};
+use redis::{ErrorKind, RedisError, Value};
 use stint_model::ports::error_chain::Chain;
 
 use super::RedisServer;
@@ -35,12 +35,15 @@ impl RedisServer {
         let looked = async {
             let mut connection = self.connection().await?;
             // INFO also shows the policy, and managed servers forbid CONFIG.
-            let memory: Result<String, RedisError> =
-                redis::cmd("INFO").arg("memory").query_async(&mut connection).await;
-            Ok(memory.unwrap_or_default())
+            let answers = match redis::cmd("INFO").arg("memory").query_async(&mut connection).await {
+                // A cluster answers for each primary.
+                Ok(Value::Map(primaries)) => primaries.into_iter().map(|(_, memory)| memory).collect(),
+                memory => Vec::from_iter(memory),
+            };
+            Ok(answers.into_iter().find_map(|memory| evicting_policy(&redis::from_redis_value::<String>(memory).ok()?)))
         };
         match looked.await {
-            Ok(memory) => Ok(StartupCheck::Answers { evicts_everything: evicting_policy(&memory) }),
+            Ok(evicts_everything) => Ok(StartupCheck::Answers { evicts_everything }),
             Err(error) => match refusal(&error) {
                 Some(why) => Err(RedisRefused { server: self.shared.address.to_string(), why }),
                 None => Ok(StartupCheck::Unreachable(error)),

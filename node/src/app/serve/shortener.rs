@@ -276,7 +276,7 @@ fn start_caches(config: &Config, sources: IdSources, hints: Arc<Notify>, runtime
     let shared: Arc<dyn SharedCache> = match redis {
         None => Arc::new(NoSharedCache),
         Some(server) => {
-            let (clock, entropy) = (Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
+            let (clock, entropy) = (Arc::clone(&runtime.clock), &*runtime.entropy);
             let (stop, prefix) = (background.stopping(), prefix_of(&deployment));
             let (cache, worker) =
                 RedisLinkCache::new(server, &prefix, Arc::clone(&local), metrics.clone(), clock, entropy, stop);

@@ -1,5 +1,7 @@
 //! Redis as teams have it: with its own user, full, in cluster mode, without some commands, or billed by the command.
 
+mod cluster;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -118,11 +120,8 @@ async fn the_documented_acl_allows_everything_that_nodes_do() {
     let (code, changed) = (create(&client, TARGET).await, create(&client, "https://example.com/old").await);
     assert_eq!(client.patch(&format!("/api/v1/links/{changed}"), &json!({ "url": TARGET })).await.status, 200);
     assert_works(&nodes[1], &code).await;
-    // An invalid epoch is deleted. The next lookup shows it.
-    ask(&["SET", &format!("st:{fingerprint}:e"), "invalid"]);
-    create(&client, "https://example.com/later").await;
 
-    let used = "del evalsha get incrby info mget ping publish role script|load select set subscribe time type xack \
+    let used = "evalsha get incrby info mget ping publish role script|load select set subscribe time type xack \
                 xadd xautoclaim xdel xgroup|create xinfo|consumers xlen xread xreadgroup";
     for command in used.split(' ') {
         eventually(command, || async {
@@ -161,14 +160,17 @@ async fn nodes_work_and_name_the_cause_once_if_redis_refuses_them_or_is_down() {
 }
 
 #[tokio::test]
-async fn cluster_mode_is_named_at_the_start_and_the_node_works_without_the_shared_cache() {
+async fn a_cluster_of_one_shard_works_even_with_an_acl_that_hides_its_slots() {
     let fleet = servers(Redis::cluster()).await;
-    let node = serve(&fleet, 1, &fleet.redis.url()).await;
-    ready(&node).await;
-    assert_logged_once(&fleet, 1, &["Redis runs in cluster mode"]).await;
-    assert_eq!(metric(&node, "stint_cache_trusted").await, 0);
-    assert_works(&node, &create(&node.client(), TARGET).await).await;
-    assert_logged_once(&fleet, 1, &["Redis runs in cluster mode"]).await;
+    apply_documented_acl(&fleet.redis).await;
+    assert_eq!(fleet.redis.ask(&["ACL", "SETUSER", "stint", "-cluster"]), "OK");
+    for (number, url) in (1..).zip([fleet.redis.url(), as_stint(&fleet.redis)]) {
+        let node = serve(&fleet, number, &url).await;
+        ready(&node).await;
+        trusts_redis(&node).await;
+        assert_works(&node, &create(&node.client(), TARGET).await).await;
+        assert!(chunks(&node, "streamed").await > 0);
+    }
 }
 
 #[tokio::test]

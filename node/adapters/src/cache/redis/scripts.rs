@@ -15,11 +15,11 @@ local function compare(a, b, last)
 end
 ";
 
-/// Stores values, except where a newer one exists. `KEYS`: the epoch's name, then the names of the values. `ARGV`: the
-/// epoch that the writer trusts, then a value and its TTL in seconds for each name. Returns how many were stored, or -1
-/// if Redis has another epoch. Most names are new, so trying `SET NX` first saves Redis about a tenth of its time.
+/// Stores values, except where a newer one exists. `KEYS`: the writer's bookmark, then the keys of the values. `ARGV`:
+/// the bookmark's expected number, then a value and its TTL in seconds for each key. Returns how many were stored, or -1
+/// if the bookmark is behind. Most keys are new, so trying `SET NX` first saves Redis about a tenth of its time.
 const PUT: &str = r"
-if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+if (tonumber(redis.call('GET', KEYS[1]) or 0) or 0) < tonumber(ARGV[1]) then return -1 end
 local stored = 0
 for i = 2, #KEYS do
   local value, ttl = ARGV[2 * i - 2], ARGV[2 * i - 1]
@@ -40,20 +40,23 @@ end
 return stored
 ";
 
-/// Replaces older values by floors. `KEYS`: the epoch's name, then the names of the values. `ARGV`: how many seconds to
-/// keep a floor, then a floor for each name. Returns Redis's epoch, or nil if there is none.
+/// Replaces older values by floors. `KEYS`: the writer's bookmark, then the keys of the values. `ARGV`: the bookmark's
+/// expected and next number, how many seconds to keep it and a floor, then a floor for each key. Returns 0 if the
+/// bookmark is behind, and leaves it so.
 const NOTE: &str = r"
 for i = 2, #KEYS do
-  local floor = ARGV[i]
+  local floor = ARGV[i + 3]
   local there = redis.call('GET', KEYS[i])
   local older = true
   if there and #there >= 22 and string.byte(there, 1) == string.byte(floor, 1) then
     local order = compare(floor, there, 14)
     older = order > 0 or (order == 0 and string.byte(there, 2) == 0)
   end
-  if older then redis.call('SET', KEYS[i], floor, 'EX', ARGV[1]) end
+  if older then redis.call('SET', KEYS[i], floor, 'EX', ARGV[4]) end
 end
-return redis.call('GET', KEYS[1])
+if (tonumber(redis.call('GET', KEYS[1]) or 0) or 0) < tonumber(ARGV[1]) then return 0 end
+redis.call('SET', KEYS[1], ARGV[2], 'EX', ARGV[3])
+return 1
 ";
 
 /// The scripts, with their digests.

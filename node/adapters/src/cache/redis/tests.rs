@@ -4,6 +4,7 @@ mod loss;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use std::time::Duration;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::LinkContent;
 use stint_model::domain::short_domain::Place;
@@ -16,6 +17,7 @@ use stint_process::lifecycle::Tasks;
 use stint_process::link_cache::MemoryLinkCache;
 use stint_process::metrics::Registry;
 use stint_testbed::redis::Redis;
+use stint_testbed::redis_cluster::RedisCluster;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -54,7 +56,7 @@ impl Node {
             Arc::clone(&local),
             CacheMetrics::new(&registry),
             Arc::clone(&clock) as _,
-            Arc::new(OsEntropy),
+            &OsEntropy,
             tasks.stopping(),
         );
         tasks.start("redis writer", writer);
@@ -163,7 +165,7 @@ async fn a_recorded_change_removes_older_values_and_keeps_them_out() {
     one.settle().await;
     assert!(other.cache.note_changes(1, &[(key, 2), (key, 1)]).await);
     assert_eq!(other.version(7).await, Some(2), "a change that the value already contains doesn't remove it");
-    let floor = Names { prefix: PREFIX.into() }.link(link(9, 1).key);
+    let floor = Names { prefix: PREFIX.into(), process: [0; 16] }.link(link(9, 1).key);
     assert!(other.cache.note_changes(1, &[(link(9, 1).key, 2)]).await);
     let mut connection = one.server.connection().await.unwrap();
     let kept: u64 = redis::cmd("TTL").arg(floor).query_async(&mut connection).await.unwrap();
@@ -286,4 +288,20 @@ async fn a_link_of_average_length_takes_less_than_350_bytes() {
     let each = (used() - before) / 8000.0;
     println!("{each:.0} bytes a link");
     assert!(each < 350.0, "{each}");
+}
+
+#[tokio::test]
+async fn a_shard_that_goes_back_without_breaking_the_connection_is_not_trusted() {
+    let cluster = RedisCluster::start().await;
+    let node = Node::trusting(&cluster.primaries[1], at(0)).await;
+    (1..=60).for_each(|key| node.cache.put_link(&link(key, 1), at(1)));
+    let cached = async || futures_util::future::join_all((1..=60).map(|key| node.version(key))).await;
+    eventually("all links are cached", async || cached().await == [Some(1); 60]).await;
+    cluster.hold_replica_back().await;
+    let changes: Vec<_> = (1..=60).map(|key| (Key::new(key).unwrap(), 2)).collect();
+    assert!(node.cache.note_changes(1, &changes).await);
+    cluster.promote_replica().await;
+    assert_eq!((cached().await, node.cache.needs_replay()), (vec![None; 60], true));
+    node.replay(at(0), &changes).await;
+    assert_eq!(cached().await, [None; 60]);
 }

@@ -1,16 +1,16 @@
 //! The rules for when a node trusts a value in Redis.
 //!
 //! Redis may lose its data, or return to an old state: after a restart, from an old dump, by FLUSHALL, or because
-//! Sentinel promoted a replica that lagged behind. A node therefore trusts only one *session*: one connection
-//! (identified by its generation) to one state of Redis's memory (identified by its epoch, a random value that is
-//! missing once Redis was emptied).
+//! a replica that lagged behind was promoted. In a cluster or behind a proxy, the node's connection may not even break.
+//! So each node keeps a *bookmark* in each section of the cache: a number that it raises together with the changes that
+//! it records, and reads together with values. A *session* lasts while the connection holds and no bookmark is behind.
 //!
 //! 1. In a new session, the node trusts nothing until it has recorded in Redis every change in the database's change
 //!    record.
 //! 2. After that, it trusts a link if the link was read on the current timeline, at or after the position at which the
 //!    change record begins. An older value may lack a change that was already deleted from the record.
 //! 3. The node continues to record changes in the same session, in order. Its trust ends if a change can't be
-//!    recorded, or if the connection, the epoch or the timeline changes.
+//!    recorded, if the session ends, or if the timeline changes.
 //!
 //! Why this is enough: a link that was read at position p contains every change up to p. Each later change was
 //! recorded, either in the replay or after it. Recording a change removes older values and leaves a floor, and no value
@@ -26,21 +26,18 @@
 use parking_lot::RwLock;
 use stint_model::ports::change_feed::FeedPosition;
 
+use super::keys::Layout;
 use super::value::Stamp;
-use crate::redis_server::KeySpace;
-
-/// A random value that identifies one state of Redis's memory.
-pub(super) type Epoch = [u8; 16];
 
 /// One state of Redis's memory, over one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Session {
     /// The connection's number.
     pub(super) generation: u64,
-    /// The epoch of the memory.
-    pub(super) epoch: Epoch,
-    /// This deployment's keys. They can change only if Redis loses its data, and the epoch with it.
-    pub(super) space: KeySpace,
+    /// The number with which its bookmarks began.
+    pub(super) number: u64,
+    /// This deployment's keys. They can change only if Redis loses its data, and the bookmarks with it.
+    pub(super) layout: Layout,
 }
 
 /// Which values are trusted, and in which session.
@@ -127,8 +124,10 @@ impl Trust {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::redis_server::KeySpace;
 
-    const HERE: Session = Session { generation: 1, epoch: [1; 16], space: KeySpace::First };
+    const HERE: Session =
+        Session { generation: 1, number: 1, layout: Layout { space: KeySpace::First, has_slots: false } };
     const RECONNECTED: Session = Session { generation: 2, ..HERE };
     const COVERED: FeedPosition = FeedPosition { timeline: 2, seq: 100 };
 

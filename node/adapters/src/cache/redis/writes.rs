@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use redis::RedisError;
 use stint_idgen::Key;
 use stint_model::domain::link::Link;
@@ -12,6 +13,8 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::Shared;
+use super::keys::hash;
+use super::session::is_moving;
 use super::trust::TrustScope;
 use super::value::{self, Stamp};
 use crate::redis_server::CHANNEL;
@@ -75,7 +78,7 @@ impl Shared {
         match self.store(&scope, values, is_announced).await {
             Ok(()) => {}
             // A missing value or announcement makes no other value outdated, so those in a full Redis stay in use.
-            Err(error) if self.server.report_refusal(&error) => self.metrics.errors.increment(1),
+            Err(error) if is_moving(&error) || self.server.report_refusal(&error) => self.metrics.errors.increment(1),
             Err(error) => self.failed(scope.session, &error),
         }
     }
@@ -104,22 +107,18 @@ impl Shared {
         values: Vec<(Vec<u8>, Vec<u8>)>,
         is_announced: bool,
     ) -> Result<(), RedisError> {
-        let (mut connection, generation) = self.server.connection_with_generation().await?;
-        if generation != scope.session.generation {
-            self.lose(scope.session);
-            return Ok(());
-        }
-        if !values.is_empty() {
-            let mut call = self.scripts.put.prepare_invoke();
-            let space = scope.session.space;
-            call.key(space.key(self.names.epoch())).arg(&scope.session.epoch[..]);
+        let Some(mut connection) = self.connection(scope.session).await else { return Ok(()) };
+        let layout = scope.session.layout;
+        let put = async |(section, values): (usize, Vec<(Vec<u8>, _)>)| {
+            let mut call = self.scripts.put.key(self.names.bookmark(layout, section));
+            call.arg(self.bookmarks.expected(section));
             for (name, bytes) in values {
-                call.arg(bytes).arg(ttl_secs(&name)).key(space.key(name));
+                call.arg(bytes).arg(ttl_secs(&name)).key(self.names.key(layout, section, name));
             }
-            let stored: i64 = call.invoke_async(&mut connection).await?;
-            if stored < 0 {
-                self.lose(scope.session);
-            }
+            call.invoke_async::<i64>(&mut connection.clone()).await
+        };
+        if try_join_all(layout.divide(values).into_iter().map(put)).await?.contains(&-1) {
+            self.lose(scope.session);
         }
         if is_announced {
             redis::cmd("PUBLISH").arg(CHANNEL).arg("1").exec_async(&mut connection).await?;
@@ -135,11 +134,7 @@ enum Stored {
 
 /// Between 90% and 110% of a day, and always the same for the same name.
 fn ttl_secs(name: &[u8]) -> u64 {
-    // FNV-1a. Any hash that spreads names evenly would do.
-    let hash = name
-        .iter()
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
-    TTL_SECS * 9 / 10 + (hash >> 20) % (TTL_SECS / 5)
+    TTL_SECS * 9 / 10 + (hash(name) >> 20) % (TTL_SECS / 5)
 }
 
 #[cfg(test)]
