@@ -15,7 +15,7 @@ use crate::scenarios;
 /// All users start within this time.
 const RAMP_UP: Duration = Duration::from_millis(50);
 
-/// Discards goose's log. goose would write warnings to stdout, and this program already reports each failed request.
+/// Discards goose's log. goose would write warnings to stdout, and this program already reports failed requests.
 struct Silence;
 
 impl log::Log for Silence {
@@ -65,7 +65,7 @@ fn arguments(run: &Run, report_dir: Option<&Path>) -> anyhow::Result<Vec<String>
         arguments.extend(["--throttle-requests".to_owned(), rate.to_string()]);
     }
     if let Some(dir) = report_dir {
-        for extension in ["html", "goose.json"] {
+        for extension in ["goose.html", "goose.json"] {
             let path = dir.join(format!("{}.{extension}", run.scenario.as_str()));
             let path =
                 path.to_str().context("--report-dir must be valid UTF-8, because goose accepts no other path")?;

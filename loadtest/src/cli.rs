@@ -9,7 +9,7 @@ use clap::{Parser, ValueEnum};
 
 /// Puts load on Stint and checks every answer.
 ///
-/// The last line on stdout is a JSON object, and each failed request is a line on stderr. Exit code 0: all checks
+/// The last line on stdout is a JSON object, and stderr has the first failures of each cause. Exit code 0: all checks
 /// passed. 1: a check failed or a threshold was exceeded. 64: the arguments are wrong, or the servers can't be used.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "stint-loadtest", version)]
@@ -63,7 +63,7 @@ pub struct Options {
     #[arg(long, value_name = "FILE")]
     pub urls: Option<PathBuf>,
 
-    /// How many links are created for `follow`, `mixed` and `soak` before the load begins
+    /// How many links are created for `follow`, `mixed`, `soak` and `visitors` before the load begins
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub links: u32,
 
@@ -99,7 +99,11 @@ pub struct Options {
     #[arg(long, value_name = "N")]
     pub min_rate: Option<f64>,
 
-    /// Write goose's reports (HTML, JSON) and the summary of each scenario to this directory
+    /// Fail if the statistics lack clicks of `visitors` this long after the load
+    #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "1m")]
+    pub clicks_within: Duration,
+
+    /// Write the report of each scenario (HTML, JSON), and goose's own, to this directory
     #[arg(long, value_name = "DIR")]
     pub report_dir: Option<PathBuf>,
 
@@ -127,12 +131,23 @@ pub enum ScenarioName {
     Soak,
     /// Create every URL of a file once and follow it through another target
     Urls,
+    /// Follow links with many browsers, referrers and addresses, and check that the statistics count every click
+    Visitors,
 }
 
 impl ScenarioName {
     /// All scenarios, in the order of the smoke test.
-    pub const ALL: [Self; 8] =
-        [Self::Create, Self::Follow, Self::Mixed, Self::Bulk, Self::Aliases, Self::Ids, Self::Soak, Self::Urls];
+    pub const ALL: [Self; 9] = [
+        Self::Create,
+        Self::Follow,
+        Self::Mixed,
+        Self::Bulk,
+        Self::Aliases,
+        Self::Ids,
+        Self::Soak,
+        Self::Urls,
+        Self::Visitors,
+    ];
 
     /// Its name on the command line and in reports.
     pub const fn as_str(self) -> &'static str {
@@ -145,12 +160,13 @@ impl ScenarioName {
             Self::Ids => "ids",
             Self::Soak => "soak",
             Self::Urls => "urls",
+            Self::Visitors => "visitors",
         }
     }
 
     /// Whether links must exist before it begins.
     pub const fn follows_old_links(self) -> bool {
-        matches!(self, Self::Follow | Self::Mixed | Self::Soak)
+        matches!(self, Self::Follow | Self::Mixed | Self::Soak | Self::Visitors)
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! - [`cli`]: the command line
 //! - [`session`]: one run from the first check to the verdict, and the smoke test
-//! - [`report`]: the verdict as JSON
+//! - [`report`]: the verdict as JSON, in words and as a page
+//! - `terminal`: progress and the verdict on stderr
 //! - `targets`: the servers' addresses, and a check that they work
 //! - `wire`: requests and answers of the API, as bytes and JSON
 //! - `run`: what all users of a run share: links, counts, times
@@ -22,6 +23,7 @@ mod measurement;
 mod run;
 mod scenarios;
 mod targets;
+mod terminal;
 mod verify;
 mod wire;
 mod zipf;

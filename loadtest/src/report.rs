@@ -1,5 +1,8 @@
 //! The verdict as one JSON object: what was done, how long it took, and what was wrong.
 
+mod page;
+mod words;
+
 use std::fmt;
 use std::path::Path;
 use std::time::Duration;
@@ -7,8 +10,10 @@ use std::time::Duration;
 use anyhow::Context;
 use serde::Serialize;
 
+pub(crate) use self::words::number;
 use crate::measurement::Measurement;
-use crate::run::{Run, percentile};
+pub use crate::run::Failure;
+use crate::run::{Run, Second, percentile};
 use crate::verify::counts::Count;
 use crate::verify::thresholds::{Measured, Thresholds};
 
@@ -49,6 +54,14 @@ pub struct Summary {
     pub passed: bool,
     /// The checks that failed.
     pub broken: Vec<String>,
+    /// The failed requests, by their cause.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<Failure>,
+    /// For `visitors`: the clicks in the statistics of its links.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clicks_counted: Option<u64>,
+    #[serde(skip)]
+    pub(crate) by_second: Vec<Second>,
     /// The changes between the first and the last tenth of `soak`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drift: Option<Drift>,
@@ -113,6 +126,9 @@ impl Summary {
             counts_compared,
             passed: broken.is_empty(),
             broken,
+            failures: run.failures(),
+            clicks_counted: None,
+            by_second: times.seconds,
             drift,
             runs: Vec::new(),
         }
@@ -143,16 +159,22 @@ impl Summary {
             counts_compared: runs.iter().all(|run| run.counts_compared),
             passed: runs.iter().all(|run| run.passed),
             broken: runs.iter().flat_map(broken).collect(),
+            failures: Vec::new(),
+            clicks_counted: None,
+            by_second: Vec::new(),
             drift: None,
             runs,
         }
     }
 
-    /// Writes the verdict to `SCENARIO.summary.json`.
+    /// Writes the verdict to `SCENARIO.summary.json` and `SCENARIO.html`.
     pub(crate) fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        let path = dir.join(format!("{}.summary.json", self.scenario));
-        let text = serde_json::to_string_pretty(self).expect("numbers and texts are JSON") + "\n";
-        std::fs::write(&path, text).with_context(|| format!("{} can't be written", path.display()))
+        let json = serde_json::to_string_pretty(self).expect("numbers and texts are JSON") + "\n";
+        for (extension, text) in [("summary.json", json), ("html", page::page(self))] {
+            let path = dir.join(format!("{}.{extension}", self.scenario));
+            std::fs::write(&path, text).with_context(|| format!("{} can't be written", path.display()))?;
+        }
+        Ok(())
     }
 }
 

@@ -1,7 +1,9 @@
 //! What all users of a run share: the targets, the created links, the response times and the failures.
 
+mod failures;
 mod times;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -10,10 +12,14 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use tokio::sync::{Barrier, Semaphore};
 
-pub(crate) use self::times::{Times, percentile};
+pub use self::failures::Failure;
+use self::failures::Failures;
+pub(crate) use self::times::{Second, Times, percentile};
 use crate::cli::{Options, ScenarioName};
+use crate::terminal;
 use crate::verify::aliases::AliasRequests;
 use crate::verify::answer::{self, Link, Row};
+use crate::verify::clicks::LinkClicks;
 use crate::verify::counts::{Count, Counts};
 use crate::verify::fault::{Fault, Kind};
 use crate::verify::id_set::IdSet;
@@ -51,6 +57,9 @@ pub(crate) struct Run {
     pub(crate) start: Barrier,
     /// Limits the concurrent bulk requests to each target.
     pub(crate) bulk_slots: Vec<Semaphore>,
+    /// The requests of `visitors`, by the link's code.
+    pub(crate) clicks: Mutex<BTreeMap<String, LinkClicks>>,
+    failures: Mutex<Failures>,
     finished_users: AtomicUsize,
     zipf: Option<Zipf>,
     /// A part of every URL and alias of this run, so that different runs don't conflict.
@@ -89,6 +98,8 @@ impl Run {
             lines,
             next_line: AtomicUsize::new(0),
             finished_users: AtomicUsize::new(0),
+            clicks: Mutex::default(),
+            failures: Mutex::default(),
             zipf: None,
             token: token(8),
             next_user: AtomicUsize::new(0),
@@ -214,8 +225,8 @@ impl Run {
         self.times.lock().record(took);
     }
 
-    /// Records a failed request and prints a line on stderr. `possible_counts` is what the servers may have counted
-    /// nevertheless.
+    /// Records a failed request, and prints the first of each cause on stderr. `possible_counts` is what the servers may
+    /// have counted nevertheless.
     pub(crate) fn note_failure(&self, what: &str, fault: &Fault, possible_counts: &[(Count, u64)]) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         if fault.kind == Kind::Duplicate {
@@ -227,7 +238,15 @@ impl Run {
                 counts.add_unknown(count, n);
             }
         }
-        eprintln!("{what}: {fault}");
+        self.times.lock().record_failure();
+        if self.failures.lock().note(what, fault) {
+            terminal::warn(&format!("{what}: {fault}"));
+        }
+    }
+
+    /// The failed requests so far, by their cause.
+    pub(crate) fn failures(&self) -> Vec<Failure> {
+        self.failures.lock().by_cause()
     }
 
     /// Marks the beginning of the load.

@@ -9,6 +9,7 @@ mod ids;
 mod mixed;
 mod urls;
 mod user;
+pub(crate) mod visitors;
 
 use std::sync::Arc;
 
@@ -46,6 +47,9 @@ pub(crate) fn scenario(run: &Arc<Run>) -> Result<Scenario, GooseError> {
             .register_transaction(transaction(run, "alias", |run, user| Box::pin(aliases::request_alias(run, user)))),
         ScenarioName::Ids => {
             scenario.register_transaction(transaction(run, "draw", |run, user| Box::pin(ids::draw(run, user))))
+        }
+        ScenarioName::Visitors => {
+            scenario.register_transaction(transaction(run, "visit", |run, user| Box::pin(visitors::visit(run, user))))
         }
         ScenarioName::Urls => {
             scenario.register_transaction(transaction(run, "urls", |run, user| Box::pin(urls::all(run, user))))

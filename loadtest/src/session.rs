@@ -13,14 +13,15 @@ use reqwest::Url;
 
 use crate::cli::{Options, ScenarioName};
 use crate::measurement::Measurement;
-use crate::report::{Drift, Summary};
+use crate::report::{Drift, Summary, number};
 use crate::run::{Run, percentile};
+use crate::scenarios::visitors;
 use crate::verify::answer::Link;
 use crate::verify::counts::Count;
 use crate::verify::ledger::LinkKind;
 use crate::verify::metrics::Snapshot;
 use crate::wire::{Api, CreateRequest, Reply};
-use crate::{attack, scenarios, targets};
+use crate::{attack, scenarios, targets, terminal};
 
 /// How long each scenario of the smoke test lasts. `urls` takes as long as it needs.
 const SMOKE_DURATION: Duration = Duration::from_secs(2);
@@ -92,7 +93,11 @@ impl Session {
         let lines = if scenario == ScenarioName::Urls { self.lines.clone() } else { Vec::new() };
         let mut run = Run::new(scenario, options, self.api.clone(), self.bases.clone(), lines);
         if scenario.follows_old_links() {
-            let warm = warm_up(&run).await;
+            let warm = terminal::showing(
+                || format!("{} links created", number(run.counts().get(Count::Created))),
+                warm_up(&run),
+            )
+            .await;
             run.set_links(warm);
         }
         let run = Arc::new(run);
@@ -100,7 +105,7 @@ impl Session {
         if scenario.follows_old_links() && run.links.is_empty() {
             broken.push("no link could be created, so none could be followed".to_owned());
         } else {
-            drift = self.load(&run).await?;
+            drift = terminal::showing(|| terminal::progress(&run), Box::pin(self.load(&run))).await?;
             if is_killswitch_triggered() && !run.is_finished() {
                 broken.push(INTERRUPTED.to_owned());
             }
@@ -115,10 +120,14 @@ impl Session {
                 (Err(error), _) | (_, Err(error)) => broken.push(format!("{error:#}")),
             }
         }
-        let summary = Summary::new(&run, broken, compared, drift);
-        for line in &summary.broken {
-            eprintln!("{}: {line}", summary.scenario);
+        let mut clicks_counted = None;
+        if scenario == ScenarioName::Visitors && !is_killswitch_triggered() {
+            let check = terminal::showing(|| "checking the statistics".to_owned(), visitors::check_clicks(&run)).await;
+            broken.extend(check.broken());
+            clicks_counted = Some(check.counted);
         }
+        let summary = Summary { clicks_counted, ..Summary::new(&run, broken, compared, drift) };
+        terminal::verdict(&summary);
         self.write(&summary)?;
         Ok(summary)
     }
@@ -175,8 +184,9 @@ async fn warm_up(run: &Run) -> Vec<Link> {
     let create = async |number: usize| {
         let url = run.new_url();
         let base = &run.targets[number % run.targets.len()];
-        let request = run.api.create(base, &CreateRequest { url: &url, alias: None, reuse: None });
-        let reply = Reply::to(request).await;
+        let tag = (run.scenario == ScenarioName::Visitors).then(|| format!("loadtest-{}", number % visitors::TAGS));
+        let request = CreateRequest { url: &url, alias: None, reuse: None, tags: tag.as_slice() };
+        let reply = Reply::within_limits(|| run.api.create(base, &request)).await;
         match reply.and_then(|reply| run.note_created(&url, None, LinkKind::Plain, &reply)) {
             Ok((link, _)) => Some(link),
             Err(fault) => {

@@ -122,6 +122,14 @@ pub(crate) async fn check(
     if scenarios.contains(&ScenarioName::Ids) {
         create_namespace(api, &bases[0], namespace).await?;
     }
+    if scenarios.contains(&ScenarioName::Visitors) {
+        let reply = Reply::to(api.get(&bases[0], "stats")).await;
+        ensure!(
+            !matches!(reply, Ok(Reply { status: 401 | 403, .. })),
+            "the scenario `visitors` checks the statistics, which needs an API key with the scope links:read: set \
+             --key-file or STINT_KEY"
+        );
+    }
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod aliases;
 pub(crate) mod answer;
+pub(crate) mod clicks;
 pub(crate) mod counts;
 pub(crate) mod fault;
 pub(crate) mod id_set;

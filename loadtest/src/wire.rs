@@ -1,5 +1,7 @@
 //! Requests to the API, and its answers as they arrive.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use reqwest::header::{CONTENT_TYPE, LOCATION};
 use reqwest::{Client, RequestBuilder, Response, redirect};
@@ -18,6 +20,8 @@ pub(crate) struct CreateRequest<'a> {
     /// `false` requests a separate link.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reuse: Option<bool>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    pub(crate) tags: &'a [String],
 }
 
 /// The two formats of a bulk request.
@@ -113,8 +117,16 @@ impl Api {
         self.post(base, "ids").json(&body)
     }
 
+    /// `GET /api/v1/{path}`
+    pub(crate) fn get(&self, base: &str, path: &str) -> RequestBuilder {
+        self.with_key(self.client.get(format!("{base}/api/v1/{path}")))
+    }
+
     fn post(&self, base: &str, path: &str) -> RequestBuilder {
-        let request = self.client.post(format!("{base}/api/v1/{path}"));
+        self.with_key(self.client.post(format!("{base}/api/v1/{path}")))
+    }
+
+    fn with_key(&self, request: RequestBuilder) -> RequestBuilder {
         match &self.key {
             Some(key) => request.bearer_auth(key),
             None => request,
@@ -145,6 +157,17 @@ impl Reply {
     /// Sends a request and reads the answer.
     pub(crate) async fn to(request: RequestBuilder) -> Result<Self, Fault> {
         Self::read(request.send().await).await
+    }
+
+    /// The same for a request before or after the load. It is repeated for two seconds while a rate limit refuses it.
+    pub(crate) async fn within_limits(request: impl Fn() -> RequestBuilder) -> Result<Self, Fault> {
+        for _ in 0..10 {
+            match Self::to(request()).await? {
+                Self { status: 429, .. } => tokio::time::sleep(Duration::from_millis(200)).await,
+                reply => return Ok(reply),
+            }
+        }
+        Self::to(request()).await
     }
 
     /// Reads an answer completely.

@@ -17,15 +17,39 @@ pub(crate) struct Times {
     pub(crate) first_tenth: Histogram<u64>,
     /// Requests in the last tenth.
     pub(crate) last_tenth: Histogram<u64>,
+    /// The seconds that are over.
+    pub(crate) seconds: Vec<Second>,
+    /// The current second, and its response times.
+    second: Second,
+    of_second: Histogram<u64>,
     planned: Duration,
     began: Option<Instant>,
     last: Option<Instant>,
 }
 
+/// The requests that ended in one second.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Second {
+    pub(crate) requests: u32,
+    pub(crate) failed: u32,
+    pub(crate) p50: Duration,
+    pub(crate) p99: Duration,
+}
+
 impl Times {
     /// For a run of this length.
     pub(crate) fn new(planned: Duration) -> Self {
-        Self { all: histogram(), first_tenth: histogram(), last_tenth: histogram(), planned, began: None, last: None }
+        Self {
+            all: histogram(),
+            first_tenth: histogram(),
+            last_tenth: histogram(),
+            seconds: Vec::new(),
+            second: Second::default(),
+            of_second: histogram(),
+            planned,
+            began: None,
+            last: None,
+        }
     }
 
     /// Called when a user begins. Only the first call has an effect.
@@ -37,15 +61,27 @@ impl Times {
     pub(crate) fn record(&mut self, took: Option<Duration>) {
         let now = Instant::now();
         self.last = Some(now);
+        let elapsed = self.elapsed();
+        while (self.seconds.len() as u64) < elapsed.as_secs() {
+            let [p50, p99] = [0.5, 0.99].map(|share| percentile(&self.of_second, share));
+            self.seconds.push(Second { p50, p99, ..std::mem::take(&mut self.second) });
+            self.of_second.reset();
+        }
+        self.second.requests += 1;
         let Some(took) = took else { return };
         let microseconds = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         self.all.saturating_record(microseconds);
-        let elapsed = self.began.map(|began| now - began).unwrap_or_default();
+        self.of_second.saturating_record(microseconds);
         if elapsed < self.planned / 10 {
             self.first_tenth.saturating_record(microseconds);
         } else if elapsed >= self.planned * 9 / 10 {
             self.last_tenth.saturating_record(microseconds);
         }
+    }
+
+    /// Records that a request has failed, if the load has begun.
+    pub(crate) fn record_failure(&mut self) {
+        self.second.failed += u32::from(self.began.is_some());
     }
 
     /// The time from the start of the first request to the end of the last.

@@ -23,7 +23,7 @@ pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> Transa
     let (number, _) = run.aliases.lock().next_request();
     let alias = run.alias(number);
     let url = run.new_url();
-    let request = CreateRequest { url: &url, alias: Some(&alias), reuse: None };
+    let request = CreateRequest { url: &url, alias: Some(&alias), reuse: None, tags: &[] };
     let request = run.api.create(&run.targets[target], &request);
     let mut recorded = false;
     let check = |reply: &Reply| {

@@ -24,7 +24,7 @@ pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
     let mut urls: Vec<String> = (1..run.options.bulk_rows).map(|_| run.new_url()).collect();
     urls.push(urls[0].clone());
 
-    let rows: Vec<_> = urls.iter().map(|url| CreateRequest { url, alias: None, reuse: None }).collect();
+    let rows: Vec<_> = urls.iter().map(|url| CreateRequest { url, alias: None, reuse: None, tags: &[] }).collect();
     let request = run.api.bulk(&run.targets[target], &rows, form);
     let count = u64::from(run.options.bulk_rows);
     let possible_counts = [(Count::Created, count), (Count::Reused, count)];

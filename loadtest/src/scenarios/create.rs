@@ -48,7 +48,7 @@ pub(super) async fn send(
 ) -> Result<(Link, Outcome), Box<TransactionError>> {
     let base = &run.targets[session(user).target];
     let reuse = (kind == LinkKind::Separate).then_some(false);
-    let request = run.api.create(base, &CreateRequest { url, alias: None, reuse });
+    let request = run.api.create(base, &CreateRequest { url, alias: None, reuse, tags: &[] });
     let check = |reply: &crate::wire::Reply| {
         let (link, outcome) = run.note_created(url, None, kind, reply)?;
         match expected {

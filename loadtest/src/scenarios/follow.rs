@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use goose::goose::{GooseMethod, GooseUser, TransactionResult};
+use reqwest::RequestBuilder;
 
 use super::exchange::{Call, exchange};
 use super::user::session;
@@ -25,8 +26,11 @@ pub(super) async fn follow(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
 
 /// Follows a link through the target at `base`.
 pub(super) async fn send(run: &Run, user: &mut GooseUser, base: &str, link: &Link) -> TransactionResult {
-    let request = run.api.follow(base, &link.code);
+    exchange(run, user, call(run, run.api.follow(base, &link.code)), |reply| run.note_redirect(link, reply)).await
+}
+
+/// A request that follows a link.
+pub(super) const fn call(run: &Run, request: RequestBuilder) -> Call<'static> {
     let status = Some(run.options.redirect_status);
-    let call = Call { name: "/{code}", method: GooseMethod::Get, request, status, possible_counts: POSSIBLE_COUNTS };
-    exchange(run, user, call, |reply| run.note_redirect(link, reply)).await
+    Call { name: "/{code}", method: GooseMethod::Get, request, status, possible_counts: POSSIBLE_COUNTS }
 }

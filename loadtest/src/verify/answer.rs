@@ -101,6 +101,18 @@ pub(crate) fn redirected(link: &Link, status: u16, reply: &Reply) -> Result<(), 
     Ok(())
 }
 
+/// The total in the statistics of a link.
+pub(crate) fn clicks(reply: &Reply) -> Result<u64, Fault> {
+    #[derive(Deserialize)]
+    struct Statistics {
+        clicks: u64,
+    }
+    if reply.status != 200 {
+        return Err(reply.wrong_status("200"));
+    }
+    Ok(parse::<Statistics>(&reply.body)?.clicks)
+}
+
 /// Checks the answer to a bulk request with `count` valid rows.
 pub(crate) fn bulk(count: usize, form: BulkForm, reply: &Reply) -> Result<Vec<Row>, Fault> {
     if reply.status != 200 {

@@ -20,7 +20,7 @@ async fn detect(defect: Defect, scenario: &str, more: &[&str]) -> ProgramOutput 
     output
 }
 
-/// The same for a defect that makes single requests fail. Each of them prints a line, which contains `expected`.
+/// The same for a defect that makes single requests fail. The first prints a line, which contains `expected`.
 async fn detect_in_requests(defect: Defect, scenario: &str, expected: &str) -> ProgramOutput {
     let output = detect(defect, scenario, &[]).await;
     assert!(output.stderr.contains(expected), "`{expected}` is not in {output:?}");
@@ -119,4 +119,25 @@ async fn exceeded_time_limits_are_detected() {
     let arguments =
         ["--scenario", "create", "--target", &patient.url, "--duration", "1s", "--p95", "5s", "--min-rate", "1"];
     assert_eq!(loadtest(&arguments).await.code, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_click_too_few_or_too_many_in_the_statistics_is_detected() {
+    for error in [-1, 1] {
+        let output = detect(Defect::CountOfClicks(error), "visitors", &["--clicks-within", "1s"]).await;
+        assert!(output.broken().contains("links are wrong or late"), "{output:?}");
+        assert_eq!(output.number("clicks_counted").cmp(&output.number("followed")), error.cmp(&0));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_failures_of_one_cause_take_a_few_lines_and_the_report_needs_no_network() {
+    let (server, dir) = (FakeServer::start(Defect::KnowsOnlyOthers).await, tempfile::tempdir().unwrap());
+    let load = ["--scenario", "follow", "--duration", "4s", "--links", "5", "--target", &server.url];
+    let output = loadtest(&[&load[..], &["--report-dir", dir.path().to_str().unwrap()]].concat()).await;
+    assert!(output.number("failed") > 10 && output.stderr.lines().count() == 5, "{output:?}");
+    assert_eq!(output.summary()["failures"][0]["count"], output.number("failed"));
+    let page = std::fs::read_to_string(dir.path().join("follow.html")).unwrap();
+    assert!(page.contains("follow: FAILED") && page.contains("× GET: status 404"), "{page}");
+    assert!(page.matches("<polyline").count() == 4 && !page.contains("<script"), "{page}");
 }

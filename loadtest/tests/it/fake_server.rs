@@ -44,6 +44,8 @@ pub(crate) enum Defect {
     CountOfRedirects,
     /// The metrics count one ID too many.
     CountOfIds,
+    /// The statistics of each link are wrong by this many clicks.
+    CountOfClicks(i64),
     /// The response to a bulk request lacks the last row.
     BulkRowMissing,
     /// Requests need an API key, but every key is rejected.
@@ -61,6 +63,8 @@ pub(crate) struct Memory {
     pub(crate) codes: HashMap<String, String>,
     /// The number of the server that created each code.
     pub(crate) makers: HashMap<String, usize>,
+    /// How often browsers have followed each code.
+    pub(crate) clicks: HashMap<String, i64>,
     pub(crate) next_code: u64,
     pub(crate) next_id: u64,
     pub(crate) created: u64,
@@ -140,6 +144,7 @@ fn router(state: HandlerState) -> Router {
         .route("/metrics", get(answers::metrics))
         .route("/api/v1/links", post(answers::create))
         .route("/api/v1/links/bulk", post(answers::bulk))
+        .route("/api/v1/links/{code}/stats", get(answers::stats))
         .route("/api/v1/namespaces", post(answers::namespace))
         .route("/api/v1/ids", post(answers::draw))
         .route("/{code}", get(answers::follow))

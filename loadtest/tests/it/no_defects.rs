@@ -15,7 +15,7 @@ async fn every_scenario_passes_and_counts_the_same_as_the_server() {
         loadtest(&[&arguments[..], &["--urls", urls, "--report-dir", reports.to_str().unwrap()]].concat()).await;
 
     assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{output:?}");
-    assert_eq!(output.stdout.lines().count(), 9, "a line for each scenario, and one for the whole run: {output:?}");
+    assert_eq!(output.stdout.lines().count(), 10, "a line for each scenario, and one for the whole run: {output:?}");
     let summary = output.summary();
     assert_eq!((&summary["scenario"], &summary["passed"]), (&"smoke".into(), &true.into()));
     assert_eq!(summary["counts_compared"], true);

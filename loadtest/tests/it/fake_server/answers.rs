@@ -121,7 +121,16 @@ pub(super) async fn bulk(State(state): State<HandlerState>, headers: HeaderMap, 
     if is_lines { rows.iter().map(|row| row.to_string() + "\n").collect() } else { json!(rows).to_string() }
 }
 
-pub(super) async fn follow(State(state): State<HandlerState>, Path(code): Path<String>) -> Response {
+pub(super) async fn stats(State(state): State<HandlerState>, Path(code): Path<String>) -> String {
+    let error = if let Defect::CountOfClicks(error) = state.defect { error } else { 0 };
+    json!({ "clicks": state.memory().clicks.get(&code).map_or(0, |clicks| clicks + error) }).to_string()
+}
+
+pub(super) async fn follow(
+    State(state): State<HandlerState>,
+    Path(code): Path<String>,
+    headers: HeaderMap,
+) -> Response {
     let mut memory = state.memory();
     let Some(url) = memory.links.get(&code).cloned() else { return problem(StatusCode::NOT_FOUND, "link-not-found") };
     if state.defect == Defect::NotFoundAtFirst && memory.codes.remove(&url).is_some() {
@@ -131,6 +140,7 @@ pub(super) async fn follow(State(state): State<HandlerState>, Path(code): Path<S
         return problem(StatusCode::NOT_FOUND, "link-not-found");
     }
     memory.followed += 1;
+    *memory.clicks.entry(code).or_default() += i64::from(headers["user-agent"].as_bytes().starts_with(b"Mozilla/"));
     let is_wrong = state.defect == Defect::Location && memory.followed.is_multiple_of(10);
     let location = if is_wrong { "https://elsewhere.example/".to_owned() } else { url };
     (StatusCode::FOUND, [(LOCATION, location)]).into_response()
