@@ -119,7 +119,7 @@ chart:
 	install -D -m 644 -t compose/kubernetes/chart/files dashboards/*.json
 	install -D -m 644 -t compose/kubernetes/chart/files/rules dashboards/rules/*.yml
 
-## Measures Stint next to nginx, PostgreSQL and Redis. Takes 20 minutes. More links: make bench SIZE=1000000
+## Measures Stint next to nginx, PostgreSQL and Redis. Takes 35 minutes. More links: make bench SIZE=1000000
 bench:
 	.ci/bench
 

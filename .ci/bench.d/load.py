@@ -37,6 +37,8 @@ class Contender(NamedTuple):
         before = [server.cpu_seconds() for server in self.servers]
         count, took = self.work(seconds)
         time.sleep(SETTLED_AFTER)
+        for server in self.servers:
+            server.settle()
         used = [server.cpu_seconds() - start for server, start in zip(self.servers, before)]
         return Round(count / took, {server.name: cpu / count * 1e6 for server, cpu in zip(self.servers, used)})
 

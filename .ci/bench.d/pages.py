@@ -2,7 +2,6 @@
 
 import http.client
 import json
-import time
 from collections import defaultdict
 
 from fleet import Fleet
@@ -80,22 +79,6 @@ def prepare(fleet: Fleet, node: Node) -> None:
         f" AS keys, (VALUES {values}) AS days (day, links) ON CONFLICT DO NOTHING"
     )
     fleet.postgres.sql("stint", f"\\i {insert}", "VACUUM ANALYZE", "CHECKPOINT")
-
-
-def wait_for_sums(fleet: Fleet) -> float:
-    """Waits until a node that has just started has added up the busy tags by itself. Returns the seconds."""
-    # A state begins with the first day that is added up, which is 0 in the end.
-    find = "SELECT count(*), count(*) >= 2 AND max(get_byte(state, 0)) = 0 FROM summed_links"
-    began = changed = time.monotonic()
-    state = ""
-    while not (state.endswith("|t") and time.monotonic() > changed + 5):
-        if time.monotonic() > began + 600:
-            raise Failed("the clicks of the busy tags were not added up within ten minutes")
-        time.sleep(0.25)
-        before, state = state, fleet.postgres.sql("stint", find).strip()
-        if state != before:
-            changed = time.monotonic()
-    return changed - began
 
 
 def varints(numbers: list[int]) -> bytes:

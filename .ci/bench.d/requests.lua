@@ -37,6 +37,17 @@ local function visitor()
     math.random(500), math.random(255), math.random(255))
 end
 
+-- A number from 1 to n. Low ones are more frequent, about as in Zipf's law.
+local function popular(n) return math.floor((n + 1) ^ math.random()) end
+
+local browsers = {
+  "(Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Safari/537.36",
+  "(Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Mobile Safari/537.36",
+  "(iPhone; CPU iPhone OS 18_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/26.0 Mobile/15E148 Safari/604.1",
+  "(X11; Linux x86_64; rv:145.0) Gecko/20100101 Firefox/145.0",
+}
+local languages = { "en-US,en;q=0.9", "de-DE,de;q=0.9", "es", "fr", "pt-BR", "ja" }
+
 -- Each kind defines `request`. Without it, wrk repeats one request, which costs it less.
 if kind == "create" then
   load_lines("urls")
@@ -61,6 +72,15 @@ elseif kind == "popular" then
   -- A few links get most of the clicks.
   load_lines("codes")
   function request() return follow(math.floor(#lines * math.random() ^ 3) + 1, visitor()) end
+elseif kind == "visitors" then
+  -- The traffic of the load tester's scenario `visitors`.
+  load_lines("codes")
+  math.randomseed(tonumber(round))
+  function request()
+    return follow(popular(#lines), string.format("User-Agent: Mozilla/5.0 %s\r\nAccept-Language: %s\r\n"
+      .. "Referer: https://site-%d.example/\r\nX-Forwarded-For: 198.18.%d.%d\r\n",
+      browsers[math.random(4)], languages[popular(6)], popular(200), math.random(255), math.random(255)))
+  end
 elseif kind == "in-order" then
   load_lines("codes")
   function request()

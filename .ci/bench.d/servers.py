@@ -75,6 +75,9 @@ class Server:
     def is_ready(self):
         return True
 
+    def settle(self) -> None:
+        """Waits for the work that is left after the last response."""
+
     def wait_until_ready(self):
         deadline = time.monotonic() + STARTED_WITHIN
         while not self.is_ready():
@@ -135,7 +138,7 @@ class Redis(Server):
 class Nginx(Server):
     """Answers each request with a redirect from its configuration."""
 
-    def __init__(self, work):
+    def __init__(self, work, settings="access_log off;", target="https://example.com/bench"):
         self.port = free_port()
         names = ["client_body", "proxy", "fastcgi", "scgi", "uwsgi"]
         temporary = "".join(f"{name}_temp_path {work}/nginx-{name};" for name in names)
@@ -143,11 +146,11 @@ class Nginx(Server):
             f"""worker_processes auto; daemon off; pid {work}/nginx.pid; error_log {work}/nginx.log;
             events {{ worker_connections 1024; }}
             http {{
-              access_log off; keepalive_requests 100000000; {temporary}
+              {settings} keepalive_requests 100000000; {temporary}
               server {{
                 listen 127.0.0.1:{self.port} reuseport;
                 add_header Cache-Control "private, no-cache";
-                return 302 https://example.com/bench;
+                return 302 {target};
               }}
             }}"""
         )
@@ -247,6 +250,11 @@ class Node(Server):
             return ask(self.admin_port, "GET", "/readyz") == (200, b"ok\n")
         except OSError:
             return False
+
+    def settle(self) -> None:
+        deadline = time.monotonic() + STOPPED_WITHIN
+        while self.metric("stint_click_delay_seconds") > 0 and time.monotonic() < deadline:
+            time.sleep(0.25)
 
     def metric(self, name, **labels):
         """The sum of a metric over all series with these labels."""
