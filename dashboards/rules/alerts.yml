@@ -646,6 +646,18 @@ groups:
             lost. From 10,000 chunks on, nodes write new clicks directly to the database.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclicksbacklog'
 
+      # Under load, up to 30 s are normal.
+      - alert: StintStatisticsLate
+        expr: max by (stage) (last_over_time(stint_click_delay_seconds[45s])) > 60
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clicks have been waiting in the {{ $labels.stage }} for {{ $value | humanizeDuration }}"
+          description: >-
+            Redirects work, but the statistics lack these clicks until they are counted. Either the primary is down or
+            too slow, or it refuses some of them.
+          runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintstatisticslate'
+
       - alert: StintClicksMovedAside
         expr: sum by (outcome) (increase(stint_click_chunks_total{outcome=~"damaged|stale"}[1h])) > 0
         labels: {severity: ticket}

@@ -64,3 +64,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="StintClicksMovedAside",severity="ticket"}', value: 1}
       - {expr: *firing, eval_time: 80m, exp_samples: []}
+
+  # The usual delay under load, then ten minutes in which nothing is counted.
+  - name: StintStatisticsLate
+    interval: 15s
+    input_series:
+      - {series: 'up{job="stint-shortener",instance="s1:9464"}', values: '1x400'}
+      - {series: 'stint_click_delay_seconds{job="stint-shortener",instance="s1:9464",stage="queue"}', values: '29x40 30+15x40 0x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="StintStatisticsLate",severity="ticket"}', value: 1}
+      - {expr: *firing, eval_time: 23m, exp_samples: []}

@@ -34,6 +34,8 @@ const BETWEEN_CHUNKS: Duration = Duration::from_millis(50);
 const IDEMPOTENCY_KEPT_MS: u64 = 24 * 60 * 60 * 1000;
 /// How often new links are added to the search index. Until then, each search reads them one by one.
 const INDEX_LINKS_EVERY: Duration = Duration::from_secs(1);
+/// The same after a minute in which there were none.
+const INDEX_IDLE_EVERY: Duration = Duration::from_secs(10);
 /// The cost of a batch for the index, in bytes: about 150 ordinary links, or four with long targets.
 const SMALL_INDEX_BATCH: usize = 64 << 10;
 const LARGEST_INDEX_BATCH: usize = 4 << 20;
@@ -105,15 +107,17 @@ pub async fn index_links(lists: Arc<ListLinks>, stop: CancellationToken) {
     let mut portion = Portion::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
     portion = portion.at_least(SMALL_INDEX_BATCH);
     let (mut waiting, mut skipped, mut is_failing) = (0, 0, false);
+    let mut last_work = Instant::now();
     loop {
         let started = Instant::now();
         let rest = match lists.index(IndexBatch { cost: portion.size(), skipped }).await {
             Ok(Indexed { cost: 0, .. }) => {
                 is_failing &= skipped > 0;
                 (waiting, skipped) = (0, 0);
-                INDEX_LINKS_EVERY
+                if last_work.elapsed() < Duration::from_mins(1) { INDEX_LINKS_EVERY } else { INDEX_IDLE_EVERY }
             }
             Ok(Indexed { cost, waiting: left }) => {
+                last_work = started;
                 portion.succeeded(cost, started.elapsed());
                 match std::mem::replace(&mut waiting, left) {
                     _ if left == 0 => INDEX_LINKS_EVERY,

@@ -360,6 +360,7 @@ async fn alerts_fire_for_faults_that_do_not_affect_each_other() {
         "StintAllocatorSlow",
         "StintClicksMovedAside",
         "StintClicksBacklog",
+        "StintStatisticsLate",
         "StintClicksShed",
         "StintDatabaseConnectionsLow",
     ] {

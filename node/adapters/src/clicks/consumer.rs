@@ -208,13 +208,11 @@ impl Consumer {
     }
 
     async fn next_entries(&mut self, count: usize) -> Result<Vec<Entry>, RedisError> {
-        let old = self.old_entries(count).await?;
-        if old.is_empty() {
-            return self.stream.read(count, None).await;
+        let mut entries = self.old_entries(count).await?;
+        if entries.len() < count {
+            entries.extend(self.stream.read(count - entries.len(), None).await?);
         }
-        // The new entries for which this node was woken are still unread.
-        self.stream.wake_consumer();
-        Ok(old)
+        Ok(entries)
     }
 
     /// Entries that were read before: by this node, if the answer was lost, or by one that hasn't settled them in time.

@@ -157,8 +157,8 @@ async fn a_reset_covers_the_clicks_that_still_wait_in_the_queue_and_in_redis() {
     eventually("the click is in Redis", || async { fleet.redis.ask(&["XLEN", "stint:clicks"]) == "1" }).await;
     assert_eq!(client.delete(&format!("/api/v1/links/{code}/stats")).await.status, 204);
     client.location(&code).await;
-    wait_for_batches(&fleet, "3").await;
     replace_check(&fleet, "");
+    wait_for_clicks(&client, &code, 1).await;
     wait_for_batches(&fleet, "0").await;
     assert_eq!(stats(&client, &code).await["clicks"], 1);
     assert_eq!(client.get("/api/v1/stats").await.json()["people"], 1);

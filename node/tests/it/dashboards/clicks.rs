@@ -25,6 +25,8 @@ pub(super) async fn start() -> Fleet {
 pub(super) async fn fail(fleet: &Fleet) {
     let (client, redis) = (fleet.client(0), &fleet.redis);
     // The first byte is the version of the format. Entries of other versions are left to other nodes.
+    let long_ago = format!("{}-0", jiff::Timestamp::now().as_millisecond() - 120_000);
+    redis.ask(&["XADD", "stint:clicks", &long_ago, "chunk", "\u{9}newer"]);
     redis.ask(&["XADD", "stint:clicks", "*", "chunk", "\u{1}damaged"]);
     eventually("the entry is moved aside", || async { redis.ask(&["XLEN", "stint:clicks:aside"]) == "1" }).await;
 

@@ -19,7 +19,7 @@ async fn change_targets([writer, reader]: &[Program; 2], codes: &[String], url: 
 
 /// Checks that the cache, the stream of clicks and the counter of IDs are in use.
 async fn assert_uses_redis([writer, reader]: &[Program; 2], codes: &[String]) {
-    let from_redis = || metric(reader, "stint_redirects_total{outcome=\"found\",tier=\"l2\"}");
+    let from_redis = || metric(reader, "stint_redirects_total{tier=\"l2\",outcome=\"found\"}");
     let (client, streamed) = (reader.client(), chunks(reader, "streamed").await);
     eventually("nearly all links come from Redis", || async {
         let before = from_redis().await;
