@@ -22,6 +22,8 @@ WARM_UP = 20
 # The rates for each number of nodes. None is the highest that the machine reaches.
 RATES: dict[int, list[int | None]] = {8: [2_000, None], 4: [2_000], 2: [2_000], 1: [2_000, 200, None]}
 SHARE_OF_CORE = 0.1
+# The clicks of one round at 100,000 redirects a second.
+BACKLOG = 2_000_000
 # A node keeps links for longer than 30 s only after its first minute.
 FIRST_MINUTE = 65
 PLAIN_TABLE = (
@@ -55,6 +57,8 @@ class Cost:
 @dataclass
 class Results:
     baseline: Cost
+    # Its rate is that of counting alone.
+    backlog: Cost | None = None
     costs: list[Cost] = field(default_factory=list)
     nginx_us: float = 0
     # Operations a second, by their name and the number of limited nodes.
@@ -79,6 +83,9 @@ def measure(work: Path, stint: Path) -> Results:
             results.limited["IDs"][len(nodes)] = limited_rate(fleet, nodes, "id", "/api/v1/ids", 5)
             results.limited["redirects"][len(nodes)] = limited_rate(fleet, nodes, "visitors", "/", 30)
             wait_until_counted(fleet, nodes)
+            if len(nodes) == 1:
+                results.backlog = count_backlog(fleet, nodes)
+                print(f"  counting a backlog: {results.backlog}", flush=True)
         results.nginx_us = nginx_cost(work)
         # New links come last, because indexing them keeps the primary busy afterwards.
         for nodes in fewer_and_fewer(fleet):
@@ -110,6 +117,9 @@ def prepare(fleet: Fleet, node: Node) -> None:
     targets = {code.lower(): json.dumps(url.replace("$", "%24")) for code, url in zip(fleet.codes, urls)}
     (fleet.work / "map").write_text("".join(f"/{code} {url};\n" for code, url in targets.items()))
     fleet.wait_for_index()
+    while (followed := redirects([node])) < LINKS:
+        wrk(node.port, "in-order", 3, fleet.work, FIRST=followed)
+    wait_until_counted(fleet, [node])
     fleet.postgres.sql("stint", "VACUUM ANALYZE")
     time.sleep(max(0, began + FIRST_MINUTE - time.monotonic()))
 
@@ -158,6 +168,21 @@ def visit(fleet: Fleet, nodes: list[Node], rate: int | None, seconds: int) -> Co
     cost.from_memory = (redirects(nodes, tier="l1") - from_memory) / clicks
     cost.late_seconds, cost.lock_queue, cost.is_highest = late, max(queues), rate is None
     return cost
+
+
+def count_backlog(fleet: Fleet, nodes: list[Node]) -> Cost:
+    """Keeps the turn to count while clicks arrive, and then times how fast a node counts them."""
+    keep_turn = "UPDATE click_turn SET process = 'benchmark', until = now() + interval '{} seconds'"
+    before, cost_since = redirects(nodes), meter(fleet, nodes)
+    while (clicks := redirects(nodes) - before) < BACKLOG:
+        fleet.postgres.sql("stint", keep_turn.format(50))
+        send(fleet, nodes, "visitors", 3)
+    fleet.postgres.sql("stint", keep_turn.format(0))
+    while "benchmark" in fleet.postgres.sql("stint", "SELECT process FROM click_turn"):
+        time.sleep(0.1)
+    began = time.monotonic()
+    wait_until_counted(fleet, nodes)
+    return cost_since(clicks / (time.monotonic() - began), clicks)
 
 
 def redirects(nodes: list[Node], **labels: str) -> float:

@@ -4,7 +4,7 @@ import re
 import textwrap
 
 from report import PAGE, number, table
-from scaling import SHARE_OF_CORE, Cost, Results
+from scaling import BACKLOG, SHARE_OF_CORE, Cost, Results
 
 CHART = PAGE.parent / "images/scaling.svg"
 COLORS = ["#2457c5", "#c2410c", "#17703a"]
@@ -24,6 +24,12 @@ def write(results: Results, setting: str) -> None:
     ]
     setting = re.sub(r", (in 1 rounds of \d+ s|load average .* the start|etcd [\d.]+\d)", "", setting)
     parts = [textwrap.fill(setting, 120), table(heading, rows)]
+    if backlog := results.backlog:
+        sentence = (
+            f"A backlog of {BACKLOG:,} clicks was counted at {round(backlog.rate, -3):,.0f} a second. From its "
+            f"redirect on, each cost the primary {number(backlog.primary_us)} µs and {backlog.log_bytes:.0f} bytes."
+        )
+        parts.append(textwrap.fill(sentence, 120))
     parts.append(table([f"nodes with {SHARE_OF_CORE} of a core each", *map(str, counts)], rates))
     before, _, after = re.split(r"<!-- /?fleet -->", PAGE.read_text())
     PAGE.write_text(before + "\n\n".join(["<!-- fleet -->", *parts, "<!-- /fleet -->"]) + after)

@@ -34,6 +34,8 @@ const IDLE_LOOK_EVERY: Duration = Duration::from_secs(15);
 const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// After this time, a round gives way to the next one, in which all owners get their turn again.
 const LONGEST_ROUND: Duration = Duration::from_secs(10);
+/// A click waits for the pause and then for the next round. So the pause is shorter if both together would exceed this.
+const LONGEST_DELAY: Duration = Duration::from_secs(25);
 /// How long a node that stops goes on counting. The rest stays in the queue.
 const LAST_ROUND: Duration = Duration::from_secs(2);
 const BATCHES_PER_OWNER: u32 = 100_000;
@@ -183,6 +185,7 @@ impl Counter {
         }
         self.retry().await?;
         self.changed_at = Instant::now();
+        let pause = pause.min(LONGEST_DELAY.saturating_sub(began.elapsed()));
         self.next_round = if plan.is_done() { began + pause } else { began };
         Ok(())
     }

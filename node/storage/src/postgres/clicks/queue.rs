@@ -92,7 +92,7 @@ impl ClickQueue for PgClickStore {
 
     /// Only a reset, and deleting or handing over one of the clicked links, wait for the transaction.
     fn transaction_time(&self) -> Duration {
-        Duration::from_millis(500)
+        Duration::from_secs(1)
     }
 
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
