@@ -17,6 +17,7 @@ use crate::report::{Drift, Summary, number};
 use crate::run::{Run, percentile};
 use crate::scenarios::visitors;
 use crate::verify::answer::Link;
+use crate::verify::clicks::ClickCheck;
 use crate::verify::counts::Count;
 use crate::verify::ledger::LinkKind;
 use crate::verify::metrics::Snapshot;
@@ -123,8 +124,8 @@ impl Session {
         let mut clicks_counted = None;
         if scenario == ScenarioName::Visitors && !is_killswitch_triggered() {
             let check = terminal::showing(|| "checking the statistics".to_owned(), visitors::check_clicks(&run)).await;
-            broken.extend(check.broken());
-            clicks_counted = Some(check.counted);
+            broken.extend(check.as_ref().map_or_else(|| Some(INTERRUPTED.to_owned()), ClickCheck::broken));
+            clicks_counted = check.filter(|check| check.unreadable.is_none()).map(|check| check.counted);
         }
         let summary = Summary { clicks_counted, ..Summary::new(&run, broken, compared, drift) };
         terminal::verdict(&summary);

@@ -1,5 +1,7 @@
 //! The HTML report: the verdict and two graphs, in one file that needs no script and no network.
 
+use std::time::Duration;
+
 use super::Summary;
 use crate::run::Second;
 
@@ -13,7 +15,7 @@ const COLORS: [&str; 2] = ["#2457c5", "#c2410c"];
 const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 200.0;
 
-/// The name of a line, and its value in a second.
+/// The name of a line, and its value in a second. NaN leaves a gap.
 type Line = (&'static str, fn(&Second) -> f64);
 
 pub(super) fn page(summary: &Summary) -> String {
@@ -24,7 +26,7 @@ pub(super) fn page(summary: &Summary) -> String {
         joined(summary.problems(), |it| format!("<li>{}</li>", it.replace('&', "&amp;").replace('<', "&lt;")));
     let details = if summary.runs.is_empty() {
         let rates: [Line; 2] = [("all", |it| it.requests.into()), ("failed", |it| it.failed.into())];
-        let times: [Line; 2] = [("median", |it| it.p50.as_secs_f64() * 1e3), ("p99", |it| it.p99.as_secs_f64() * 1e3)];
+        let times: [Line; 2] = [("median", |it| milliseconds(it.p50)), ("p99", |it| milliseconds(it.p99))];
         let graphs = [("Requests a second", rates), ("Response time in ms", times)];
         joined(graphs, |(title, lines)| graph(title, &summary.by_second, lines))
             + &format!("<p><a href='{}.goose.html'>goose's report</a> has each kind of request.</p>", summary.scenario)
@@ -57,12 +59,19 @@ fn graph(title: &str, seconds: &[Second], lines: [Line; 2]) -> String {
     let colored = lines.into_iter().zip(COLORS);
     let legend = joined(colored.clone(), |((name, _), color)| format!("<span style='color: {color}'>— {name}</span>"));
     let curves = joined(colored, |((_, value), color)| {
-        let points = joined((1..).zip(seconds), |(at, second)| format!("{:.1},{:.1} ", x(at), y(value(second))));
-        format!("<polyline stroke='{color}' points='{points}'/>")
+        let points: Vec<_> = (1..).zip(seconds).map(|(at, second)| (x(at), y(value(second)))).collect();
+        joined(points.split(|(_, y)| y.is_nan()).filter(|part| !part.is_empty()), |part| {
+            format!("<polyline stroke='{color}' points='{}'/>", joined(part, |(x, y)| format!("{x:.1},{y:.1} ")))
+        })
     });
     format!(
         "<h2>{title}{legend}</h2>\n<svg viewBox='-65 -10 820 240' role='img' aria-label='{title}'>{grid}{axis}{curves}</svg>\n"
     )
+}
+
+/// A second without any answer has no response time.
+fn milliseconds(time: Duration) -> f64 {
+    if time.is_zero() { f64::NAN } else { time.as_secs_f64() * 1e3 }
 }
 
 fn joined<T>(items: impl IntoIterator<Item = T>, text: impl Fn(T) -> String) -> String {

@@ -68,27 +68,29 @@ fn popular(n: u32, rng: &mut impl Rng) -> usize {
     f64::from(n + 1).powf(rng.random()).min(n.into()) as usize - 1
 }
 
-/// Reads the statistics of each link that was followed, until they have its clicks or the time is over.
-pub(crate) async fn check_clicks(run: &Run) -> ClickCheck {
+/// Reads the statistics of each link that was followed, until they have its clicks or the time is over. `None` if
+/// the run is interrupted.
+pub(crate) async fn check_clicks(run: &Run) -> Option<ClickCheck> {
     let ended = Instant::now();
     let mut check = ClickCheck::default();
     let mut waiting: Vec<(String, LinkClicks)> = std::mem::take(&mut *run.clicks.lock()).into_iter().collect();
     while !waiting.is_empty() {
         sleep(Duration::from_millis(500)).await;
-        let is_last = ended.elapsed() >= run.options.clicks_within || goose::is_killswitch_triggered();
+        let is_last = ended.elapsed() >= run.options.clicks_within;
         let reads = std::mem::take(&mut waiting).into_iter().map(async |link| (counted(run, &link.0).await, link));
         let mut answers = stream::iter(reads).buffer_unordered(READS_AT_A_TIME);
         while let Some((counted, (code, sent))) = answers.next().await {
             match counted {
+                _ if goose::is_killswitch_triggered() => return None,
                 Ok(counted) if is_last || counted >= sent.redirects => check.compare(&code, sent, counted),
-                Err(fault) if ended.elapsed() >= run.options.clicks_within || is_last => {
-                    return ClickCheck { unreadable: Some(fault), ..check };
+                Err(fault) if ended.elapsed() >= run.options.clicks_within => {
+                    return Some(ClickCheck { unreadable: Some(fault), ..check });
                 }
                 _ => waiting.push((code, sent)),
             }
         }
     }
-    check
+    Some(check)
 }
 
 async fn counted(run: &Run, code: &str) -> Result<u64, Fault> {

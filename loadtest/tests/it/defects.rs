@@ -139,5 +139,5 @@ async fn many_failures_of_one_cause_take_a_few_lines_and_the_report_needs_no_net
     assert_eq!(output.summary()["failures"][0]["count"], output.number("failed"));
     let page = std::fs::read_to_string(dir.path().join("follow.html")).unwrap();
     assert!(page.contains("follow: FAILED") && page.contains("× GET: status 404"), "{page}");
-    assert!(page.matches("<polyline").count() == 4 && !page.contains("<script"), "{page}");
+    assert!(page.matches("<polyline").count() >= 4 && !page.contains("<script"), "{page}");
 }

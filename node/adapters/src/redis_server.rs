@@ -193,7 +193,9 @@ impl RedisServer {
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
     pub(crate) async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
-        self.dial(async { self.shared.address.client().await?.get_async_pubsub().await }).await
+        let Shared { address, timeouts, .. } = &*self.shared;
+        let opening = async { address.client().await?.get_async_pubsub().await };
+        within(timeouts.connect, opening).await.inspect_err(|_| address.try_another())
     }
 
     /// A new connection for commands that block for up to `longest`, which only the caller uses.
@@ -298,13 +300,8 @@ impl RedisServer {
     }
 
     async fn open_connection(&self, response: Duration) -> Result<Connection, RedisError> {
-        self.dial(Box::pin(Connection::open(&self.shared.address, self.shared.timeouts.connect, response))).await
-    }
-
-    /// Runs one attempt to connect, within its time limit.
-    async fn dial<T>(&self, attempt: impl Future<Output = Result<T, RedisError>>) -> Result<T, RedisError> {
-        let outcome = timeout(self.shared.timeouts.connect, attempt).await.unwrap_or_else(|_| Err(too_late()));
-        outcome.inspect_err(|_| self.shared.address.try_another())
+        let Shared { address, timeouts, .. } = &*self.shared;
+        Box::pin(Connection::open(address, timeouts.connect, response)).await.inspect_err(|_| address.try_another())
     }
 }
 
@@ -332,6 +329,14 @@ fn ends_connection(error: &RedisError) -> bool {
         || error.is_timeout()
         || error.code().is_some_and(|code| changed.contains(&code))
         || error.kind() == ErrorKind::Parse
+}
+
+/// Fails with Redis's error for a timeout if `call` takes longer than `time`.
+pub(crate) async fn within<T>(
+    time: Duration,
+    call: impl Future<Output = Result<T, RedisError>>,
+) -> Result<T, RedisError> {
+    timeout(time, call).await.unwrap_or_else(|_| Err(too_late()))
 }
 
 fn too_late() -> RedisError {

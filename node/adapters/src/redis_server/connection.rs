@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::cluster_async::ClusterConnection;
-use redis::{AsyncConnectionConfig, Cmd, ErrorKind, Pipeline, RedisError, RedisFuture, Value};
+use redis::{AsyncConnectionConfig, Client, Cmd, ErrorKind, Pipeline, RedisError, RedisFuture, Value};
 
-use super::Refusal;
 use super::address::Address;
+use super::{Refusal, within};
 
 /// How often the cluster client follows a slot that has moved, or repeats a command.
 const RETRIES: u32 = 3;
@@ -26,18 +26,13 @@ pub enum Connection {
 }
 
 impl Connection {
+    /// Reaching a server may take the time `connect`. A cluster gets that time for each of its steps, so that a replica
+    /// that hangs doesn't use it up.
     pub(super) async fn open(address: &Address, connect: Duration, response: Duration) -> Result<Self, RedisError> {
-        let config =
-            AsyncConnectionConfig::new().set_connection_timeout(Some(connect)).set_response_timeout(Some(response));
-        let client = address.client().await?;
-        let mut server = client.get_multiplexed_async_connection_with_config(&config).await?;
-        // Connecting succeeds even if the server wants a password or is paused. PING doesn't.
-        redis::cmd("PING").exec_async(&mut server).await?;
-        address.check_role(&mut server).await?;
-        if !is_in_cluster(&mut server).await? {
-            let several = (ErrorKind::InvalidClientConfig, "the URL names several servers, but they are no cluster");
-            return if address.names_several_servers() { Err(several.into()) } else { Ok(Self::Single(server)) };
-        }
+        let (client, mut server) = match within(connect, Self::open_first(address, connect, response)).await? {
+            (client, Self::Shard(server)) => (client, server),
+            (_, single) => return Ok(single),
+        };
         match redis::cmd("CLUSTER").arg("SLOTS").query_async(&mut server).await {
             Ok(slots) => address.remember(primaries(slots)),
             Err(error) if Refusal::of(&error).is_some() => return Ok(Self::Shard(server)),
@@ -45,17 +40,37 @@ impl Connection {
         }
         let cluster = address
             .cluster_client(&client)
-            // A replica that hangs must not use up the time for the whole cluster.
-            .connection_timeout(connect / 3)
+            .connection_timeout(connect)
             .response_timeout(response)
             .retries(RETRIES)
             .min_retry_wait(1)
             .max_retry_wait(RETRY_WAIT_MS)
             .build()?;
-        let mut cluster = cluster.get_async_connection().await?;
+        let mut cluster = within(3 * connect, cluster.get_async_connection()).await?;
         // This one goes to all primaries.
         redis::cmd("PING").exec_async(&mut cluster).await?;
         Ok(Self::Cluster(cluster))
+    }
+
+    async fn open_first(
+        address: &Address,
+        connect: Duration,
+        response: Duration,
+    ) -> Result<(Client, Self), RedisError> {
+        let config =
+            AsyncConnectionConfig::new().set_connection_timeout(Some(connect)).set_response_timeout(Some(response));
+        let client = address.client().await?;
+        let mut server = client.get_multiplexed_async_connection_with_config(&config).await?;
+        // Connecting succeeds even if the server wants a password or is paused. PING doesn't.
+        redis::cmd("PING").exec_async(&mut server).await?;
+        address.check_role(&mut server).await?;
+        if is_in_cluster(&mut server).await? {
+            Ok((client, Self::Shard(server)))
+        } else if address.names_several_servers() {
+            Err((ErrorKind::InvalidClientConfig, "the URL names several servers, but they are no cluster").into())
+        } else {
+            Ok((client, Self::Single(server)))
+        }
     }
 
     /// Whether all keys of a command must be in one hash slot.

@@ -8,19 +8,18 @@ use futures_util::future::{join_all, try_join_all};
 use redis::{RedisError, RedisResult};
 use stint_idgen::Key;
 use tokio::sync::Mutex;
-use tokio::time::timeout;
 
 use super::keys::{Layout, MAX_SECTIONS};
 use super::trust::Session;
 use super::{Fetched, Shared, value};
-use crate::redis_server::{Connection, KeySpace};
+use crate::redis_server::{Connection, KeySpace, within};
 
 /// How long a floor is kept: much longer than a value may wait to be written, or a replica may lag.
 const FLOOR_KEPT: Duration = Duration::from_mins(10);
 /// How long a bookmark is kept without changes. If its node still runs then, it begins a new session.
 const BOOKMARK_KEPT: Duration = Duration::from_hours(24);
 /// How many changes one call of the script records. It blocks Redis for well under a millisecond.
-pub(super) const CHANGES_PER_CALL: usize = 200;
+const CHANGES_PER_CALL: usize = 200;
 
 /// The numbers that this node has written to its bookmarks.
 #[derive(Debug, Default)]
@@ -112,9 +111,9 @@ impl Shared {
         }
         command.arg(self.names.bookmark(session.layout, section));
         let expected = self.bookmarks.expected(section);
-        let answer = timeout(self.server.timeouts().redirect, command.query_async(&mut connection)).await;
-        match answer.unwrap_or_else(|late| Err(std::io::Error::from(late).into())) {
-            Ok::<Vec<Option<Vec<u8>>>, _>(mut values) => {
+        let asking = command.query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
+        match within(self.server.timeouts().redirect, asking).await {
+            Ok(mut values) => {
                 let bookmark = values.pop().flatten().and_then(|digits| str::from_utf8(&digits).ok()?.parse().ok());
                 if bookmark >= Some(expected) {
                     return Some(values);
