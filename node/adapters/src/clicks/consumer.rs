@@ -58,6 +58,8 @@ pub(super) struct Consumer {
     entries: Portion,
     /// Entries that were read, and are decoded when the writer has room.
     packed: VecDeque<Entry>,
+    /// Whether the last read got as many entries as it asked for.
+    was_read_full: bool,
     /// The entries whose chunks the writer has, by their ID.
     open: HashMap<String, OpenEntry>,
     group_created: bool,
@@ -124,6 +126,7 @@ impl Consumer {
             options,
             entries: ENTRIES,
             packed: VecDeque::new(),
+            was_read_full: false,
             open: HashMap::new(),
             group_created: false,
             claim_cursor: "0-0".to_owned(),
@@ -169,8 +172,10 @@ impl Consumer {
         let counted = self.count(&mut finished).await;
         self.settle(finished).await?;
         let has_counted = counted?;
-        let has_work = self.writer.has_untried() || (!self.packed.is_empty() && self.writer.room() > 0);
-        Ok(read? || has_work || (has_counted && self.writer.failed().len() > 0))
+        read?;
+        let has_entries = self.was_read_full || !self.packed.is_empty();
+        let has_work = self.writer.has_untried() || (has_entries && self.writer.room() > 0);
+        Ok(has_work || (has_counted && self.writer.failed().len() > 0))
     }
 
     /// Forgets the entries that still fail when other nodes may take them over. They stay in the stream.
@@ -186,10 +191,10 @@ impl Consumer {
         }
     }
 
-    /// Reads entries, unless enough are waiting. Returns whether the stream may have more.
-    async fn read(&mut self) -> Result<bool, RedisError> {
+    /// Reads entries, unless enough are waiting.
+    async fn read(&mut self) -> Result<(), RedisError> {
         if !self.packed.is_empty() || self.writer.room() == 0 {
-            return Ok(false);
+            return Ok(());
         }
         if !self.group_created {
             self.stream.create_group().await?;
@@ -204,7 +209,8 @@ impl Consumer {
         })?;
         self.entries.succeeded(entries.len(), started.elapsed());
         self.packed = entries.into();
-        Ok(self.packed.len() >= count)
+        self.was_read_full = self.packed.len() >= count;
+        Ok(())
     }
 
     async fn next_entries(&mut self, count: usize) -> Result<Vec<Entry>, RedisError> {

@@ -260,3 +260,16 @@ async fn if_the_stream_is_full_clicks_go_directly_to_the_database() {
     database.wait_for_clicks(10, 20).await;
     assert_eq!((node.chunks("streamed"), xlen(&redis)), (0, 10_000));
 }
+
+#[tokio::test]
+async fn a_node_does_not_rest_while_the_stream_has_more_than_one_read_takes() {
+    let (redis, database) = (Redis::start(), Database::at(&fresh_database().await));
+    // A read of these takes several transactions.
+    let counts: Vec<_> = (1..=220_i64).map(|link| (link, 1_i32, 1_u64, 0_u64, "", "")).collect();
+    for seq in 1..=40_u64 {
+        add_entry(&redis, "chunk", &postcard::to_extend(&(7_u128, seq, &counts), vec![2_u8]).unwrap());
+    }
+    let sleepy = ClickOptions { poll_every: Duration::from_hours(1), ..options(QUEUE_SIZE) };
+    let _node = Node::start(&database, Some(&redis), sleepy);
+    database.wait_for_clicks(1, 40).await;
+}
