@@ -64,7 +64,7 @@ def panel(left: int, title: str, lines: dict[str, dict[int, float]]) -> str:
         return left + (nodes - 1) * 44
 
     def y(ratio: float) -> int:
-        return round(280 - ratio * 27)
+        return round(280 - ratio * 21)
 
     shapes = [f'<text x="{left}" y="26" font-weight="bold">{title}</text>']
     for step in (1, 2, 4, 8):
@@ -75,5 +75,5 @@ def panel(left: int, title: str, lines: dict[str, dict[int, float]]) -> str:
     for place, ((name, values), color) in enumerate(zip(lines.items(), COLORS)):
         points = " ".join(f"{x(nodes)},{y(value / values[1])}" for nodes, value in sorted(values.items()))
         shapes.append(f'<polyline points="{points}" fill="none" stroke="{color}" stroke-width="2.5"/>')
-        shapes.append(f'<text x="{left + 6}" y="{88 + 20 * place}" fill="{color}">— {name}</text>')
+        shapes.append(f'<text x="{left + 6}" y="{56 + 20 * place}" fill="{color}">— {name}</text>')
     return "\n".join(shapes)
