@@ -90,7 +90,7 @@ impl PgStore {
             Ok((outcomes, insert::run(&mut connection, &inserts).await?))
         };
         let (outcomes, has_written) = self.servers.run_on(primary, creating).await.inspect_err(|error| {
-            self.servers.failed_writes.note_failed_links(error);
+            self.servers.failed_writes.note_failed_links(primary.timeline, error);
             *earlier = before.max(if is_broken(error) { Earlier::InDoubt } else { Earlier::Undone });
         })?;
         if has_written {

@@ -119,7 +119,7 @@ impl Servers {
             });
             match &answer {
                 Err(error) if is_server_failure(error) => self.report_failure(primary, error),
-                Err(error) => self.failed_writes.note_error(error),
+                Err(error) => self.failed_writes.note_error(primary.timeline, error),
                 Ok(_) => {}
             }
             answer

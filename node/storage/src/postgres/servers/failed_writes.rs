@@ -14,37 +14,47 @@ const FULL_FOR: Duration = Duration::from_mins(5);
 /// Short links still fit into the pages of a full disk, so a success within this time proves nothing.
 const FULL_AT_LEAST: Duration = Duration::from_secs(30);
 
-/// The last such obstacle, and when it was found.
+/// The last such obstacle.
 #[derive(Debug, Default)]
-pub(in crate::postgres) struct FailedWrites(Mutex<Option<(Instant, Obstacle)>>);
+pub(in crate::postgres) struct FailedWrites(Mutex<Option<Failure>>);
+
+#[derive(Clone, Debug)]
+struct Failure {
+    at: Instant,
+    /// The primary of another timeline has its own disk and locks.
+    timeline: u32,
+    obstacle: Obstacle,
+}
 
 impl FailedWrites {
     /// Notes the error of any statement on the primary.
-    pub(in crate::postgres) fn note_error(&self, error: &sqlx::Error) {
+    pub(in crate::postgres) fn note_error(&self, timeline: u32, error: &sqlx::Error) {
         if code(error) == Some("53100") {
-            self.note(Cause::DiskFull, error);
+            self.note(timeline, Cause::DiskFull, error);
         }
     }
 
     /// Notes why links weren't created. Reports may time out too, but that stops nobody else.
-    pub(in crate::postgres) fn note_failed_links(&self, error: &sqlx::Error) {
+    pub(in crate::postgres) fn note_failed_links(&self, timeline: u32, error: &sqlx::Error) {
         // The time limits for a lock, and for a statement.
         if matches!(code(error), Some("55P03" | "57014")) {
-            self.note(Cause::WritesTimeOut, error);
+            self.note(timeline, Cause::WritesTimeOut, error);
         }
     }
 
     pub(in crate::postgres) fn note_new_links(&self) {
-        self.0.lock().take_if(|(at, last)| last.cause != Cause::DiskFull || at.elapsed() >= FULL_AT_LEAST);
+        self.0.lock().take_if(|last| last.obstacle.cause != Cause::DiskFull || last.at.elapsed() >= FULL_AT_LEAST);
     }
 
-    pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        let (at, last) = self.0.lock().clone()?;
-        (at.elapsed() < if last.cause == Cause::DiskFull { FULL_FOR } else { TIMED_OUT_FOR }).then_some(last)
+    /// What is in the way on the primary of this timeline.
+    pub(super) fn obstacle(&self, timeline: u32) -> Option<Obstacle> {
+        let Failure { at, obstacle, .. } = self.0.lock().clone().filter(|last| last.timeline == timeline)?;
+        (at.elapsed() < if obstacle.cause == Cause::DiskFull { FULL_FOR } else { TIMED_OUT_FOR }).then_some(obstacle)
     }
 
-    fn note(&self, cause: Cause, error: &sqlx::Error) {
-        *self.0.lock() = Some((Instant::now(), Obstacle { cause, detail: error.to_string() }));
+    fn note(&self, timeline: u32, cause: Cause, error: &sqlx::Error) {
+        let obstacle = Obstacle { cause, detail: error.to_string() };
+        *self.0.lock() = Some(Failure { at: Instant::now(), timeline, obstacle });
     }
 }
 
@@ -55,11 +65,19 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_disk_stays_full_if_one_short_link_has_fitted() {
         let failed = FailedWrites::default();
-        failed.note(Cause::DiskFull, &sqlx::Error::RowNotFound);
+        failed.note(1, Cause::DiskFull, &sqlx::Error::RowNotFound);
         failed.note_new_links();
         tokio::time::advance(FULL_AT_LEAST).await;
-        assert!(failed.obstacle().is_some());
+        assert!(failed.obstacle(1).is_some());
         failed.note_new_links();
-        assert_eq!(failed.obstacle(), None);
+        assert_eq!(failed.obstacle(1), None);
+    }
+
+    #[tokio::test]
+    async fn the_full_disk_of_one_primary_says_nothing_about_the_next() {
+        let failed = FailedWrites::default();
+        failed.note(1, Cause::DiskFull, &sqlx::Error::RowNotFound);
+        assert!(failed.obstacle(1).is_some());
+        assert_eq!(failed.obstacle(2), None);
     }
 }

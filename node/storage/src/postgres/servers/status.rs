@@ -62,7 +62,9 @@ impl Servers {
         let cause = candidates.map(|(_, seen)| why_not_primary(seen)).chain(slow).min().unwrap_or(Cause::NoPrimary);
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
-            obstacle: problem.map(|detail| Obstacle { cause, detail }).or_else(|| self.obstacle_on_primary(check?)),
+            obstacle: problem
+                .map(|detail| Obstacle { cause, detail })
+                .or_else(|| self.obstacle_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
             connections: state.allowance.map(|allowance| allowance.budget(self.tracker.pool_size)),
             new_connections: check.and_then(|check| check.refusal.clone()),
@@ -71,7 +73,7 @@ impl Servers {
         }
     }
 
-    fn obstacle_on_primary(&self, check: &Check) -> Option<Obstacle> {
+    fn obstacle_on_primary(&self, check: &Check, timeline: u32) -> Option<Obstacle> {
         let (cause, detail) = match check.standbys {
             Some(Standbys { needed, connected }) if connected < needed => (
                 Cause::NoStandby,
@@ -82,7 +84,7 @@ impl Servers {
                 (Cause::Rejected, "the nodes' role lacks the privilege INSERT on the table `links`".to_owned())
             }
             _ if !self.is_admitted() => (Cause::Starting, String::new()),
-            _ => return self.failed_writes.obstacle(),
+            _ => return self.failed_writes.obstacle(timeline),
         };
         Some(Obstacle { cause, detail })
     }
