@@ -35,7 +35,7 @@ jobs:
           [ "$version" = "$stated" ] || { echo "::error::the tag says $version, but Cargo.toml says $stated: correct one of them"; exit 1; }
           .github/release-notes "$version" >notes.md
           cat notes.md >>"$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: notes
           path: notes.md
@@ -79,7 +79,7 @@ jobs:
           cp LICENSE README.md CHANGELOG.md node/process/config.default.toml "$NAME"
           # With these options, the same commit always results in the same archive.
           tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(git log -1 --format=%ct)" -cf - "$NAME" | gzip -n >"$NAME.tar.gz"
-      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ env.NAME }}
           path: ${{ env.NAME }}.tar.gz
@@ -99,7 +99,7 @@ jobs:
       - run: |
           .ci/tools
           idgen/clients/package "$RUNNER_TEMP/clients"
-      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: stint-ids
           path: ${{ runner.temp }}/clients
@@ -115,13 +115,13 @@ jobs:
       contents: write
       id-token: write
     steps:
-      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           pattern: "{stint-*,notes}"
           merge-multiple: true
       - run: sha256sum stint[-_]* >SHA256SUMS
       - if: env.ATTESTED == 'true'
-        uses: actions/attest-build-provenance@4d101475d8b20a2381f78447822ac1eab6504dd8 # v4.2.2
+        uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         with:
           subject-checksums: SHA256SUMS
       - env:
@@ -168,7 +168,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: stint-ids
           path: ${{ runner.temp }}/clients

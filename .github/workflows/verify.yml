@@ -80,11 +80,11 @@ jobs:
           persist-credentials: false
       # For the server, this also checks that there is only one TLS stack. The load tester has another one.
       # cargo-deny finds .deny.toml by itself.
-      - uses: EmbarkStudios/cargo-deny-action@3c6349835b2b7b196a839186cb8b78e02f7b5f25 # v2.1.1
+      - uses: EmbarkStudios/cargo-deny-action@91bf2b620e09e18d6eb78b92e7861937469acedb # v2.0.17
         with:
           arguments: --exclude stint-loadtest
           command: check
-      - uses: EmbarkStudios/cargo-deny-action@3c6349835b2b7b196a839186cb8b78e02f7b5f25 # v2.1.1
+      - uses: EmbarkStudios/cargo-deny-action@91bf2b620e09e18d6eb78b92e7861937469acedb # v2.0.17
         with:
           command: check advisories licenses sources
 
@@ -120,7 +120,7 @@ jobs:
         with:
           persist-credentials: false
       # The job `smoke` saves this cache.
-      - uses: actions/cache/restore@caa296126883cff596d87d8935842f9db880ef25 # v5.1.0
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: target
           key: compile-${{ runner.arch }}-${{ hashFiles('Cargo.lock') }}
@@ -141,7 +141,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
-      - uses: actions/cache@caa296126883cff596d87d8935842f9db880ef25 # v5.1.0
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: target
           key: compile-${{ runner.arch }}-${{ hashFiles('Cargo.lock') }}
@@ -155,7 +155,7 @@ jobs:
           docker pull --quiet "$SMOKE_AUTHORITY_IMAGE"
       - run: make smoke
       - if: failure()
-        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: smoke-logs
           path: smoke-logs

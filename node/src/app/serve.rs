@@ -79,8 +79,7 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
     let allocators = client_with(&config.cluster, tls);
     let (allocator, availability) = (Arc::clone(&allocators), Arc::clone(&allocators));
     // If link keys come from the allocators, the check of their lane repairs all namespaces.
-    let checks_lane = !config.ids.only
-        && (config.ids.source == IdSourceKind::Raft || config.ids.fallback.contains(&IdSourceKind::Raft));
+    let checks_lane = !config.ids.only && config.ids.sources().any(|source| source == IdSourceKind::Raft);
     if args.repair_ids && !checks_lane && !config.cluster.allocators.is_empty() {
         skip_ahead(&*allocators).await?;
     }

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::error::ClientError;
 use super::http::Call;
 use super::record::{FieldText as _, Record};
+use super::table::printable;
 use super::{Connection, Console, finish};
 
 /// The exit code if everything works, but something needs attention.
@@ -70,6 +71,6 @@ impl Diagnosis {
             lines.push(format!("  More:  docs/runbook.md#{}", finding.text("section")));
         }
         // The errors of other servers must not control the terminal.
-        lines.iter().map(|line| line.replace(char::is_control, " ")).collect()
+        lines.iter().map(|line| printable(line)).collect()
     }
 }

@@ -33,6 +33,13 @@ pub struct IdsConfig {
     pub warm: Vec<NamespaceName>,
 }
 
+impl IdsConfig {
+    /// All sources, the preferred one first.
+    pub fn sources(&self) -> impl Iterator<Item = IdSourceKind> {
+        std::iter::once(self.source).chain(self.fallback.iter().copied())
+    }
+}
+
 /// A source of link keys and IDs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IdSourceKind {

@@ -36,8 +36,8 @@ pub(super) struct IdSources {
 impl IdSources {
     /// Starts the configured sources. The first one is preferred.
     pub(super) fn start(&self, config: &Config, runtime: &Runtime) -> Arc<dyn KeySource> {
-        let kinds = std::iter::once(config.ids.source).chain(config.ids.fallback.iter().copied());
-        let mut sources: Vec<NamedSource> = kinds.filter_map(|kind| self.source(kind, config, runtime)).collect();
+        let mut sources: Vec<NamedSource> =
+            config.ids.sources().filter_map(|kind| self.source(kind, config, runtime)).collect();
         match sources.len() {
             1 => sources.remove(0).1,
             _ => Arc::new(FallbackKeys::start(sources, FallbackMetrics::new(&self.registry), &self.background)),

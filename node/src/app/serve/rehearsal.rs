@@ -72,14 +72,11 @@ impl Rehearsal<'_> {
         self.found.refusals.extend(outcome.err().map(|error| format!("{error:#}")));
     }
 
-    fn sources(&self) -> impl Iterator<Item = IdSourceKind> {
-        std::iter::once(self.config.ids.source).chain(self.config.ids.fallback.iter().copied())
-    }
-
     async fn try_redis(&mut self, redis: &RedisServer) -> anyhow::Result<()> {
         self.found.warnings.extend(redis.startup_check().await?.warning());
         let failure = redis.failure();
-        self.found.awaits_link_keys = failure.is_some() && self.sources().all(|source| source == IdSourceKind::Redis);
+        self.found.awaits_link_keys =
+            failure.is_some() && self.config.ids.sources().all(|source| source == IdSourceKind::Redis);
         self.found.redis = Some(failure.map_or(Ok(()), Err));
         Ok(())
     }
@@ -115,7 +112,7 @@ impl Rehearsal<'_> {
     async fn compare_lanes(&self, allocator: &dyn Allocator, servers: Servers) -> Result<(), FenceError> {
         let readers = Tasks::default();
         let store = PgStore::new(Arc::new(servers), &readers);
-        for source in self.sources() {
+        for source in self.config.ids.sources() {
             let lane = match source {
                 IdSourceKind::Raft => Lane::Raft,
                 IdSourceKind::Snowflake => Lane::Reserved,

@@ -240,7 +240,7 @@ async fn start_keys(
         allocator: Arc::clone(&sources.allocator),
         redis: sources.redis.clone(),
         code_key,
-        sources: std::iter::once(config.ids.source).chain(config.ids.fallback.iter().copied()).collect(),
+        sources: config.ids.sources().collect(),
         repair_at_ms: repair_ids.then(|| runtime.clock.unix_ms()),
     };
     let keys = Arc::new(DeferredKeys::default());
