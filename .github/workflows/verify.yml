@@ -73,20 +73,20 @@ jobs:
 
   supply-chain:
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
+      - uses: ./.github/actions/rust
+        with:
+          cache: cargo-deny
+      # Compiled in `target`, which is cached. Versions before 0.19.5 can crash on the advisory database.
+      - run: cargo install --locked --target-dir target cargo-deny@0.20.2
       # For the server, this also checks that there is only one TLS stack. The load tester has another one.
       # cargo-deny finds .deny.toml by itself.
-      - uses: EmbarkStudios/cargo-deny-action@91bf2b620e09e18d6eb78b92e7861937469acedb # v2.0.17
-        with:
-          arguments: --exclude stint-loadtest
-          command: check
-      - uses: EmbarkStudios/cargo-deny-action@91bf2b620e09e18d6eb78b92e7861937469acedb # v2.0.17
-        with:
-          command: check advisories licenses sources
+      - run: cargo deny --exclude stint-loadtest check
+      - run: cargo deny --all-features check advisories licenses sources
 
   files:
     runs-on: ubuntu-24.04

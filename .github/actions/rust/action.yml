@@ -13,7 +13,7 @@ runs:
       run: |
         rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
         echo RUSTUP_TOOLCHAIN=1.95 >>"$GITHUB_ENV" # Instead of the one in rust-toolchain.toml.
-    - uses: actions/cache@caa296126883cff596d87d8935842f9db880ef25 # v5.1.0
+    - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: |
           ~/.cargo/registry/index
