@@ -54,7 +54,10 @@ impl ShortLink {
         let is_scheduled = matches!(link.state_at(now), LinkState::Scheduled(_)) && !api.targets.blocks(link);
         let qr = QrCode {
             is_ready: is_scheduled || obstacle(api, link, now).is_none(),
-            image: format!("{}/api/v1/links/{code}/qr?color={color}&margin={margin}", api.settings.base_path()),
+            image: format!(
+                "{}/api/v1/links/{code}/qr?color={color}&margin={margin}&count_scans=true",
+                api.settings.base_path()
+            ),
             color,
             margin,
             error: chosen.and_then(Result::err).map(|error| sentence(&error.to_string())),

@@ -70,10 +70,23 @@ impl Sharing {
     }
 }
 
-/// The name and the page of everything that the visitor's team shares, if they may change that.
-pub(super) async fn of_team(api: &Api, session: &Session) -> Result<Vec<(String, String)>, Problem> {
-    let Ok(writer) = session.permit() else { return Ok(Vec::new()) };
-    Ok(api.shared_stats.of_team(&writer).await?.iter().map(|what| (name(api, what), own_page(api, what))).collect())
+/// A page of what a team shares.
+#[derive(Default)]
+pub(super) struct Shares {
+    /// The name and the page of each.
+    pub(super) rows: Vec<(String, String)>,
+    /// The address that lists the older ones.
+    pub(super) older: Option<String>,
+}
+
+/// What the visitor's team shares, if they may change that.
+pub(super) async fn of_team(api: &Api, session: &Session, query: &StatisticsQuery) -> Result<Shares, Problem> {
+    let Ok(writer) = session.permit() else { return Ok(Shares::default()) };
+    let (shown, next) = api.shared_stats.of_team(&writer, query.newer_shares.parse().unwrap_or(0)).await?;
+    Ok(Shares {
+        rows: shown.iter().map(|what| (name(api, what), own_page(api, what))).collect(),
+        older: next.map(|skip| query.with(&[("newer_shares", &skip.to_string())]) + "#shared"),
+    })
 }
 
 fn name(api: &Api, what: &Shown) -> String {

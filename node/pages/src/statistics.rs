@@ -5,14 +5,13 @@ mod chart;
 mod choices;
 mod panels;
 mod sources;
+mod table;
 mod tops;
 
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use stint_api::http::error::{Problem, ProblemKind};
-use stint_api::http::html::format::number;
+use stint_api::http::html::format::{clicks, number};
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::stats::answer;
-use stint_api::http::routes::stats::view::StatsView;
 use stint_api::http::state::Api;
 use stint_model::domain::statistics::figures::Counts;
 use stint_model::domain::statistics::values::{Kind, Values};
@@ -48,6 +47,8 @@ pub(super) struct Statistics {
     pub(super) notes: Vec<String>,
     /// `None` if there were no clicks.
     pub(super) chart: Option<Chart>,
+    /// How many of a link's clicks are in no period, if any.
+    pub(super) undated: Option<String>,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
     /// If a tag has only the clicks that its links got while they had it: the number of links that it exceeds.
@@ -86,8 +87,9 @@ impl Statistics {
             if let Some(advice) = period.error {
                 return Err(Problem::new(ProblemKind::InvalidQuery, advice));
             }
-            let table = StatsView::table(request, period.interval, audience == Audience::Team);
-            return Ok(Err(answer(api, &table, &of).await?));
+            let request = ReportRequest { depth: Depth::Full, before: None, top_links: MAX_EXACT, ..request };
+            let report = api.stats.report(&of, &request).await?;
+            return Ok(Err(table::table(api, &period, &report, audience).into_response()));
         }
         Ok(Ok(Self::load(api, &of, &request, query, period, audience).await?))
     }
@@ -101,7 +103,9 @@ impl Statistics {
         audience: Audience,
     ) -> Result<Self, Problem> {
         let Period { calendar, interval, .. } = &period;
-        let Report { period: figures, before: earlier, top } = api.stats.report(of, request).await?;
+        let report = api.stats.report(of, request).await?;
+        let notes = notes(&report);
+        let Report { period: figures, before: earlier, top } = report;
         let whole = ReportRequest::new(calendar.whole(), Depth::Overview);
         let missing = match of.with_missing_codes() {
             Some(missing) => api.stats.report(&missing, &whole).await?.period.values,
@@ -113,12 +117,13 @@ impl Statistics {
         };
         let (has_clicks, now) =
             (figures.total.people + figures.total.bots > 0, UnixMs::from_clock(api.clock.unix_ms()));
-        let lacks_campaigns = figures.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
+        let undated = api.stats.undated(of).await?;
         Ok(Self {
             periods: query.periods(),
             bars: query.bars(&period),
             totals: [total(|it| it.people), total(|it| it.bots), total(|it| it.visitors)],
-            notes: notes(top.is_partial, lacks_campaigns),
+            notes,
+            undated: (undated > 0).then(|| clicks(undated)),
             tops: tops::lists(api, &query, audience, &top, &figures, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &figures.intervals, now)),
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
@@ -130,7 +135,9 @@ impl Statistics {
     }
 }
 
-fn notes(is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
+/// What isn't exact in a report.
+fn notes(report: &Report) -> Vec<String> {
+    let lacks_campaigns = report.period.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
     let most = number(MAX_EXACT as u64);
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
@@ -138,6 +145,6 @@ fn notes(is_partial: bool, lacks_campaigns: bool) -> Vec<String> {
          tag’s own page can differ."
     );
     let of_campaigns = "There were too many campaigns to keep them all, so small ones can lack clicks.".to_owned();
-    let notes = [(is_partial, of_top), (lacks_campaigns, of_campaigns)];
+    let notes = [(report.top.is_partial, of_top), (lacks_campaigns, of_campaigns)];
     notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
 }

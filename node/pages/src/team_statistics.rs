@@ -23,7 +23,7 @@ use stint_service::stats::Selection;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::domain_choice::{self, Choice};
 use crate::own_links;
-use crate::sharing::{self, Sharing};
+use crate::sharing::{self, Shares, Sharing};
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -40,8 +40,8 @@ struct StatisticsPage {
     statistics: Statistics,
     /// For a tag.
     sharing: Option<Sharing>,
-    /// For the whole team: the name and the page of everything that it shares.
-    shared: Vec<(String, String)>,
+    /// For the whole team: what it shares.
+    shared: Shares,
 }
 
 async fn show(
@@ -64,9 +64,9 @@ async fn show(
     };
     let StatisticsQuery { tag, domain, owner, campaign, .. } = &statistics.query;
     let (sharing, shared) = match (owner.is_empty() && domain.is_empty() && campaign.is_empty(), tag.is_empty()) {
-        (true, true) => (None, sharing::of_team(&api, &session).await?),
-        (true, false) => (Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await?, Vec::new()),
-        (false, _) => (None, Vec::new()),
+        (true, true) => (None, sharing::of_team(&api, &session, &statistics.query).await?),
+        (true, false) => (Sharing::load(&api, &session, &Shown::Tag(tag.clone())).await?, Shares::default()),
+        (false, _) => (None, Shares::default()),
     };
     let layout = Layout::new(&api, Some(&session), Section::Statistics);
     let domains = domain_choice::for_filter(&api, session.identity.caller, domain);

@@ -20,8 +20,8 @@ use super::lists::LinkFilter;
 use super::long_reads::ReadError;
 use super::stats::{LinkStats, Selection};
 
-/// How many shared statistics of a team are listed.
-const MAX_LISTED: usize = 100;
+/// How many shared statistics of a team are listed at a time.
+const LISTED: u16 = 100;
 
 /// Shares statistics.
 #[derive(Debug)]
@@ -77,11 +77,13 @@ impl ShareStats {
         Ok(self.audit.record(by, action, details, change).await?)
     }
 
-    /// What the sender's team shares, the newest first.
-    pub async fn of_team(&self, by: &Permit<WriteLinks>) -> Result<Vec<Shown>, StoreError> {
-        let shared = self.store.shared_by(by.caller.owner, MAX_LISTED).await?;
+    /// A page of what the sender's team shares, the newest first, and the `skip` of the next page.
+    pub async fn of_team(&self, by: &Permit<WriteLinks>, skip: u32) -> Result<(Vec<Shown>, Option<u32>), StoreError> {
+        let mut shared = self.store.shared_by(by.caller.owner, skip, usize::from(LISTED) + 1).await?;
+        let next = (shared.len() > usize::from(LISTED)).then(|| skip.saturating_add(LISTED.into()));
+        shared.truncate(LISTED.into());
         let found = futures_util::future::try_join_all(shared.into_iter().map(|what| self.find(what))).await?;
-        Ok(found.into_iter().flatten().collect())
+        Ok((found.into_iter().flatten().collect(), next))
     }
 
     /// What is shared under this secret, and its clicks. Reading them takes no turn of the team.

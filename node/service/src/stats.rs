@@ -165,6 +165,14 @@ impl LinkStats {
         total
     }
 
+    /// The clicks of a single link that count for its total, but for no day: imported ones, and those of days that are no
+    /// longer kept. 0 for other selections.
+    pub async fn undated(&self, of: &Selection) -> Result<u64, StoreError> {
+        let Source::Single(subject) = &of.source else { return Ok(0) };
+        let ClickTotals { total, days } = self.store.clicks(*subject, Day(0)).await?;
+        Ok(total.saturating_sub(days.iter().map(|(_, clicks)| clicks).sum()))
+    }
+
     /// A day before which no clicks of these links are kept. `None` if nobody has ever clicked them.
     pub async fn first_day(&self, of: &Selection) -> Result<Option<Day>, StoreError> {
         let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));

@@ -191,7 +191,7 @@ async fn a_filter_with_nul_finds_nothing_although_postgres_refuses_such_text() {
             assert_eq!(browser.open(&format!("/ui/links?{query}")).await.status, 200, "{query}");
         }
         assert_eq!(shop.get("/api/v1/stats?tag=%00&tagged=now&group=code").await.json()["people"], 0);
-        assert!(browser.open("/ui/statistics?tag=%00&campaign=%00").await.text().contains("Nobody has clicked"));
+        assert!(browser.open("/ui/statistics?tag=%00&campaign=%00").await.text().contains("No click was counted"));
     })
     .await;
 }

@@ -39,14 +39,14 @@ const BARRIERS: &str = "return axe.run({ resultTypes: ['violations'] }).then(({ 
     .filter(({ impact }) => impact === 'serious' || impact === 'critical') \
     .map(({ help, nodes }) => `${help}: ${nodes.map(({ html }) => html).join(' ')}`))";
 
-/// The text of the QR code on the page.
+/// The short URL in the QR code on the page, without the marker for scans.
 async fn read_qr_code(browser: &Chromium) -> String {
     const WIDTH: usize = 300;
     let image = browser.find("//img[starts-with(@alt, 'QR code')]").await;
     let pixels = browser.run(READ_IMAGE, &[image, json!(WIDTH)]).await;
     let pixels: Vec<u8> = serde_json::from_value(pixels).unwrap();
     let mut image = rqrr::PreparedImage::prepare_from_greyscale(WIDTH, WIDTH, |x, y| pixels[y * WIDTH + x]);
-    image.detect_grids()[0].decode().unwrap().1
+    image.detect_grids()[0].decode().unwrap().1.strip_suffix("?_qr").expect("scans are counted").to_owned()
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
         browser.press("Show").await;
         browser.find("//tbody[count(tr)=1]").await;
         browser.press(short).await;
-        browser.sees("Nobody has clicked yet.").await;
+        browser.sees("No click was counted yet.").await;
         browser.press("Settings").await;
         browser.fill("Title", "Spring sale").await;
         browser.press("Save").await;

@@ -74,6 +74,7 @@ mod snowflake;
 mod sso;
 mod startup;
 mod statistics;
+mod statistics_pages;
 mod support;
 mod takeovers;
 mod targets;

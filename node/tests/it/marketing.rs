@@ -44,12 +44,14 @@ fn traffic() -> Vec<Click> {
     (0..40).flat_map(of_half_day).collect()
 }
 
-/// The best rows of the last seven days, each with the seven days before, counted one by one.
+/// The best rows of the last seven days, each with the same part of the seven days before, counted one by one.
 fn expected(clicks: &[Click], rows: usize, name: impl Fn(usize) -> Option<String>) -> Value {
     let mut counts = BTreeMap::<String, [u32; 2]>::new();
     for (at, link) in clicks {
         let age = (date(2026, 11, 25) - at.in_tz(ZONE).unwrap().date()).get_days();
-        if let (Some(name), 0..14) = (name(*link), age) {
+        // It is 9:20 in Berlin, so the comparison ends a week ago at 9:15.
+        let is_later_that_day = age == 7 && at.in_tz(ZONE).unwrap().hour() > 9;
+        if let (Some(name), 0..14, false) = (name(*link), age, is_later_that_day) {
             counts.entry(name).or_default()[usize::from(age >= 7)] += 1;
         }
     }
@@ -108,7 +110,7 @@ async fn two_clicks_show_the_best_campaign_and_link_of_the_week_and_every_count_
         browser.sees("318 links").await;
         browser.press_by_keyboard("Statistics").await;
         browser.press_by_keyboard("7 days").await;
-        browser.sees("19 to 25 November 2026 (Europe/Berlin), compared with 12 to 18 November 2026").await;
+        browser.sees("19 to 25 November 2026 (Europe/Berlin), compared with 12 to 18 November 2026 until 09:15").await;
         assert_eq!(rows("top-campaigns", 5).await, expected(&clicks, 5, campaign));
         assert_eq!(rows("top-links", 3).await, expected(&clicks, 3, link));
         assert_eq!(rows("top-tags", 5).await, expected(&clicks, 5, |n| Some(format!("team-{}", n % 3))));
@@ -146,9 +148,9 @@ async fn the_first_click_replaces_the_words_that_nobody_has_clicked() {
     let browser = Chromium::start(&program.base).await;
     browser.open("/ui/links/sale").await;
     browser.sign_in(&program.key).await;
-    browser.sees("Nobody has clicked yet").await;
+    browser.sees("No click was counted yet").await;
     program.client().get("/sale").await;
     browser.sees("1 click since").await;
-    assert_eq!(browser.run("return document.body.innerText.includes('Nobody has clicked')", &[]).await, false);
+    assert_eq!(browser.run("return document.body.innerText.includes('No click was counted')", &[]).await, false);
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

@@ -141,7 +141,7 @@ async fn a_reset_takes_a_links_clicks_out_of_all_sums_and_leaves_the_others() {
         }
         wait_for(&shop, "/api/v1/stats", 5, 0).await;
         let page = browser.submit_and_follow("/ui/links/test/reset", &[]).await;
-        assert!(page.text().contains("Nobody has clicked yet"), "{}", page.text());
+        assert!(page.text().contains("No click was counted yet"), "{}", page.text());
         let link = shop.get("/api/v1/links/test/stats").await.json();
         assert_eq!((&link["clicks"], &link["days"], &link["visits"]), (&json!(0), &json!([]), &json!(3)));
         for (client, query) in [(&shop, "interval=day"), (&shop, "interval=hour&days=2"), (&admin, "owner=all")] {

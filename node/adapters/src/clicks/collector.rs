@@ -48,6 +48,8 @@ pub struct Visit<'a> {
     pub target_query: &'a str,
     /// False if it can't have come from a person, such as a HEAD request. Otherwise the profile's `User-Agent` decides.
     pub is_person: bool,
+    /// Whether the short URL came from a QR code.
+    pub is_scan: bool,
     /// What the client said. `None` for people who don't want to be tracked.
     pub profile: Option<Profile<'a>>,
 }
@@ -88,6 +90,7 @@ pub(super) struct Collected<'a> {
     /// The UTM parameters of the target, as a query.
     pub(super) utm: &'a [u8],
     pub(super) is_person: bool,
+    pub(super) is_scan: bool,
     pub(super) profile: Option<Profile<'a>>,
 }
 
@@ -112,6 +115,7 @@ struct StoredVisit {
     tags_length: usize,
     utm_length: usize,
     is_person: bool,
+    is_scan: bool,
     profile: Option<StoredProfile>,
 }
 
@@ -209,6 +213,7 @@ impl Visits {
             tags_length,
             utm_length,
             is_person: visit.is_person,
+            is_scan: visit.is_scan,
             profile,
         });
     }
@@ -228,13 +233,14 @@ impl Visits {
                 let (language, query) = (next_text(lengths[2]), next_text(lengths[3]));
                 Profile { sender, country, agent, referrer, language, query }
             });
-            let StoredVisit { at, clicked, tags_length, utm_length, is_person, .. } = stored;
+            let StoredVisit { at, clicked, tags_length, utm_length, is_person, is_scan, .. } = stored;
             read(Collected {
                 at,
                 clicked,
                 tags: next_text(tags_length),
                 utm: next_text(utm_length),
                 is_person,
+                is_scan,
                 profile,
             });
             if number % AT_ONCE == 0 {
@@ -260,6 +266,7 @@ mod tests {
             target: Target::Missing("x".into()),
             target_query: "",
             is_person: true,
+            is_scan: false,
             profile: None,
         }
     }
@@ -296,10 +303,18 @@ mod tests {
                     assert_eq!(profile.referrer, &LONG[..MAX_TEXT], "long texts are cut");
                     profile.referrer = &LONG;
                 }
-                let Visit { at, is_person, profile, .. } = recorded[found];
+                let Visit { at, is_person, is_scan, profile, .. } = recorded[found];
                 assert_eq!(
                     visit,
-                    Collected { at, clicked: Clicked::Missing("x".into()), tags: b"", utm: b"", is_person, profile }
+                    Collected {
+                        at,
+                        clicked: Clicked::Missing("x".into()),
+                        tags: b"",
+                        utm: b"",
+                        is_person,
+                        is_scan,
+                        profile
+                    }
                 );
                 found += 1;
             };

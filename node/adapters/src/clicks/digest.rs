@@ -20,7 +20,7 @@ use stint_model::domain::statistics::count::{Count, Groups};
 use stint_model::domain::statistics::period::{Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
-use stint_model::domain::statistics::values::Kind;
+use stint_model::domain::statistics::values::{Kind, SCAN};
 use stint_model::ports::click_store::KnowsDomains;
 
 use super::agent::{Agent, AgentKind, Agents};
@@ -163,6 +163,9 @@ impl Digest {
         if is_person && self.details.allows(owner.details) {
             let before = link.tally.memory();
             self.describer.describe(&mut link.tally, quarter, person, visit.utm);
+            if visit.is_scan {
+                link.tally.values.count(Kind::Via, SCAN);
+            }
             let after = link.tally.memory();
             owner.details = owner.details + after - before;
             self.details.used = self.details.used + after - before;
@@ -216,7 +219,12 @@ impl Describer {
     fn describe(&self, tally: &mut Tally, quarter: Quarter, person: Option<(Profile<'_>, Agent)>, utm: &[u8]) {
         let own = person.map_or(&b""[..], |(profile, _)| profile.query);
         if !(own.is_empty() && utm.is_empty()) {
-            for (kind, value) in campaign(own, utm) {
+            let parameters = campaign(own, utm);
+            let find = |wanted| parameters.iter().find(|(kind, _)| *kind == wanted).map(|(_, value)| value);
+            if let Some((campaign, source)) = find(Kind::UtmCampaign).zip(find(Kind::UtmSource)) {
+                tally.values.count_source_of_campaign(campaign, source);
+            }
+            for (kind, value) in parameters {
                 tally.values.count(kind, value);
             }
         }

@@ -11,6 +11,14 @@ use super::state::IdApi;
 /// How many bytes of a referrer a form keeps. The statistics keep fewer.
 const MAX_ORIGIN: usize = 100;
 
+/// The query of a short URL in a QR code whose scans are counted. It is printed, so it must never change.
+pub(super) const SCAN_MARKER: &str = "_qr";
+
+/// Whether this parameter of a query is the [`SCAN_MARKER`]. Forms and some apps add a `=`.
+pub(super) fn is_scan_marker(parameter: &str) -> bool {
+    matches!(parameter.strip_prefix(SCAN_MARKER), Some("" | "="))
+}
+
 /// Whether the client is a browser that wants a page.
 pub(super) fn wants_html(headers: &HeaderMap) -> bool {
     accept(headers).is_some_and(|accept| accept.contains("text/html"))

@@ -8,6 +8,7 @@ use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
 use stint_model::domain::statistics::period::Day;
+use stint_model::domain::timestamp::UnixMs;
 use url::form_urlencoded::Serializer;
 
 const ALL: &str = "all";
@@ -42,6 +43,8 @@ pub(crate) struct StatisticsQuery {
     pub(crate) tz: String,
     /// The list that shows all its rows.
     pub(super) all: String,
+    /// How many of the team's shares the list leaves out, because they are newer.
+    pub(crate) newer_shares: String,
     /// `csv` for a file.
     pub(super) format: String,
     pub(crate) campaign: String,
@@ -57,7 +60,7 @@ pub(crate) struct StatisticsQuery {
 #[derive(Debug)]
 pub(crate) struct Period {
     pub(crate) calendar: Calendar,
-    /// As many days before them, unless all are shown.
+    /// What they are compared with, unless all are shown.
     pub(crate) before: Option<Calendar>,
     pub(crate) interval: Interval,
     pub(crate) zone: Zone,
@@ -106,7 +109,7 @@ impl StatisticsQuery {
             chosen.or_else(|| BARS.into_iter().find(|bars| days <= bars.3)).map_or(Interval::Month, |bars| bars.0);
         let calendar = Calendar::between(&zone.0, first, last, interval)
             .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
-        let before = calendar.before().filter(|_| !self.wants_all());
+        let before = calendar.before(UnixMs::from_clock(api.clock.unix_ms())).filter(|_| !self.wants_all());
         Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err) })
     }
 
@@ -130,7 +133,8 @@ impl StatisticsQuery {
 
     /// The choices in the address, except for these.
     pub(crate) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
-        let Self { period, from, until, by, tz, all: _, format: _, campaign, tag, domain, owner } = self;
+        let Self { period, from, until, by, tz, all: _, newer_shares: _, format: _, campaign, tag, domain, owner } =
+            self;
         let of_time = [("period", period), ("from", from), ("until", until), ("by", by), ("tz", tz)];
         let of_links = [("campaign", campaign), ("tag", tag), ("domain", domain), ("owner", owner)];
         let all = of_time.into_iter().chain(of_links).map(|(name, value)| (name, value.as_str()));
@@ -172,9 +176,11 @@ impl Period {
         in_words(&self.calendar)
     }
 
-    /// The same for the period before.
+    /// The same for the period before, such as `13 to 19 December 2026 until 09:00`.
     pub(crate) fn words_before(&self) -> Option<String> {
-        self.before.as_ref().map(in_words)
+        let before = self.before.as_ref()?;
+        let until = before.ends_early().then(|| before.end().strftime(" until %H:%M").to_string());
+        Some(in_words(before) + &until.unwrap_or_default())
     }
 }
 

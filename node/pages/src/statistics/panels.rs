@@ -16,9 +16,10 @@ use crate::names;
 pub(super) const ROWS: usize = 5;
 /// How many it shows at most.
 pub(super) const ALL_ROWS: usize = 100;
-const PANELS: [(Kind, &str, &str); 11] = [
+const PANELS: [(Kind, &str, &str); 12] = [
     (Kind::Code, "Codes that don’t exist", "Code"),
     (Kind::Referrer, "Came from", "Site"),
+    (Kind::Via, "QR codes", "Kind of click"),
     (Kind::Country, "Countries", "Country"),
     (Kind::Language, "Languages", "Language"),
     (Kind::Browser, "Browsers", "Browser"),
@@ -61,8 +62,10 @@ pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) 
     PANELS.into_iter().filter_map(panel).collect()
 }
 
-/// All values of a kind, with those added up that have the same key. The most frequent one names its group.
-pub(super) fn grouped(values: &Values, kind: Kind, key: impl Fn(&str) -> String) -> Ranking {
+/// All values of a kind, with those added up that people take for the same: `xmas` and `Xmas`, or the hosts of one site.
+/// The most frequent one names its group.
+pub(super) fn grouped(values: &Values, kind: Kind) -> Ranking {
+    let key = |value: &str| if is_utm(kind) { caseless(value) } else { shown_name(kind, value) };
     let (Ranking { top, others }, mut groups) = (values.ranking(kind, usize::MAX), IndexMap::new());
     for (value, clicks) in top {
         groups.entry(key(&value)).or_insert((value, 0)).1 += clicks;
@@ -70,6 +73,10 @@ pub(super) fn grouped(values: &Values, kind: Kind, key: impl Fn(&str) -> String)
     let mut top: Vec<_> = groups.into_values().collect();
     top.sort_by_key(|(_, clicks)| Reverse(*clicks));
     Ranking { top, others }
+}
+
+fn is_utm(kind: Kind) -> bool {
+    kind.name().starts_with("utm_")
 }
 
 fn sum(ranking: &Ranking) -> u64 {
@@ -83,8 +90,7 @@ impl Panel {
         [people, tracked]: [u64; 2],
         query: &StatisticsQuery,
     ) -> Option<Self> {
-        let is_utm = kind.name().starts_with("utm_");
-        let ranking = grouped(values, kind, |value| if is_utm { caseless(value) } else { shown_name(kind, value) });
+        let ranking = grouped(values, kind);
         let known = sum(&ranking);
         let all = people.max(known).max(1);
         let row = |name: &str, clicks: u64| Row {
@@ -97,11 +103,17 @@ impl Panel {
         let shown = &ranking.top[..if is_whole { count } else { ROWS }];
         let mut rows: Vec<Row> = shown.iter().map(|(value, clicks)| row(&shown_name(kind, value), *clicks)).collect();
         let others = if is_whole { known - shown.iter().map(|(_, clicks)| clicks).sum::<u64>() } else { 0 };
-        // Most clicks belong to no campaign.
-        let (unknown, untracked) =
-            if is_utm { (0, 0) } else { (tracked.saturating_sub(known), people.saturating_sub(tracked)) };
-        let rest = [("Others", others), ("Not recognised", unknown), ("Not tracked", untracked)];
-        rows.extend(rest.into_iter().filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
+        let rest = match kind {
+            Kind::Via => vec![("Other clicks", people.saturating_sub(known))],
+            Kind::UtmSource if query.campaign().is_some() => vec![("No known source", people.saturating_sub(known))],
+            // Most clicks belong to no campaign.
+            _ if is_utm(kind) => Vec::new(),
+            _ => {
+                vec![("Not recognised", tracked.saturating_sub(known)), ("Not tracked", people.saturating_sub(tracked))]
+            }
+        };
+        let rest = std::iter::once(("Others", others)).chain(rest);
+        rows.extend(rest.filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
         let more = (!is_whole).then(|| (count, query.with(&[("all", kind.name())])));
         (count > 0).then_some(Self { name: kind.name(), title, column, rows, more })
     }
@@ -112,6 +124,7 @@ fn shown_name(kind: Kind, value: &str) -> String {
     match kind {
         Kind::Referrer if value.is_empty() => "No site: apps, mail, QR codes",
         Kind::Referrer => source(value),
+        Kind::Via => "Scans",
         Kind::Country => names::country(value),
         Kind::Language => names::language(value),
         Kind::Device => match value {

@@ -2,7 +2,6 @@
 
 use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::state::Api;
-use stint_model::domain::label::caseless;
 use stint_model::domain::link::Link;
 use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
@@ -23,6 +22,8 @@ pub(crate) struct TopList {
     pub(crate) rows: Vec<TopRow>,
     /// The address that shows more rows, unless all are shown.
     pub(crate) more: Option<String>,
+    /// Whether there are more rows than a page can show.
+    pub(crate) is_cut: bool,
 }
 
 #[derive(Debug)]
@@ -78,7 +79,7 @@ pub(super) fn lists(
 ) -> Vec<TopList> {
     let compares = earlier.is_some();
     let before = |name: &str| earlier.map_or(0, |earlier| earlier.values.clicks_with(Kind::UtmCampaign, name));
-    let campaigns = grouped(&figures.values, Kind::UtmCampaign, caseless).top.into_iter().take(ALL_ROWS);
+    let campaigns = grouped(&figures.values, Kind::UtmCampaign).top.into_iter();
     let campaigns: Vec<_> = campaigns.map(|(item, clicks)| Ranked { before: before(&item), item, clicks }).collect();
     let campaign = |name: &String| (name.clone(), None, Some(query.with(&[("campaign", name)])));
     let tag = |name: &String| (name.clone(), None, Some(query.with(&[("tag", name), ("domain", "")])));
@@ -118,7 +119,8 @@ fn list<T>(
         TopRow { name, about, address, clicks: number(*clicks), percent: 100 * clicks / most, change }
     };
     let rows = all.iter().take(if is_whole { ALL_ROWS } else { ROWS }).map(row).collect();
-    TopList { name, title, rows, more: (!is_whole).then(|| query.with(&[("all", name)])) }
+    let is_cut = is_whole && all.len() > ALL_ROWS;
+    TopList { name, title, rows, is_cut, more: (!is_whole).then(|| query.with(&[("all", name)])) }
 }
 
 #[cfg(test)]

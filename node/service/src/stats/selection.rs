@@ -68,7 +68,7 @@ impl Selection {
             .then(|| Self::of_subject(self.viewer, Subject::MISSING))
     }
 
-    /// Only the clicks with this `utm_campaign`, in any letter case. Nothing but their number is known.
+    /// Only the clicks with this `utm_campaign`, in any letter case. Nothing but their number and their sources is known.
     #[must_use]
     pub fn in_campaign(self, campaign: Option<&str>) -> Self {
         Self { campaign: campaign.map(str::to_owned), ..self }

@@ -63,12 +63,21 @@ async fn read(
     each
 }
 
+fn morning_or_evening_before(calendar: &Calendar, round: i64) -> Calendar {
+    let last_day = Calendar::new(calendar.end().time_zone(), calendar.last_date(), 1, Interval::Day).unwrap();
+    let days = if round % 3 == 0 { &last_day } else { calendar };
+    let now = days.end().timestamp().as_millisecond() - (1 + round % 22) * 3_600_000;
+    days.before(stint_model::domain::timestamp::UnixMs::new(now).unwrap()).unwrap()
+}
+
 pub(crate) async fn a_period_has_the_clicks_that_were_counted_one_by_one(store: &dyn ClickStore) {
     let mut dice = Dice(1);
     let counts: Vec<_> = (0..1500).map(|_| dice.click(TODAY, 130)).collect();
     add(store, &[ClickChunk { id: ChunkId { process: 1, seq: 1 }, counts: counts.clone() }]).await;
-    for round in 0..60 {
+    for round in 0..120 {
         let (calendar, campaign) = (dice.calendar(), (round % 4 == 0).then_some("C1"));
+        // Every other pair of rounds has a period of comparison, which ends within a day.
+        let calendar = if round % 8 < 4 { calendar } else { morning_or_evening_before(&calendar, round) };
         let mut expected = HashMap::new();
         for Count { subject, period, tally, .. } in &counts {
             let is_within = match *period {

@@ -247,7 +247,7 @@ impl Node {
         for _ in 0..times {
             for number in 1..=links {
                 let target = Target::Link(Arc::new(link(number)));
-                self.record(Visit { at, target, target_query: "", is_person: true, profile: None });
+                self.record(Visit { at, target, target_query: "", is_scan: false, is_person: true, profile: None });
             }
         }
     }

@@ -108,7 +108,7 @@ fn visit(click: &Click, node: &Node) {
         Who::Private | Who::Program => None,
     };
     let target = Target::Link(tagged_link(click.link));
-    node.record(Visit { at, target, target_query: "", is_person: click.who != Who::Program, profile });
+    node.record(Visit { at, target, target_query: "", is_scan: false, is_person: click.who != Who::Program, profile });
 }
 
 /// The numbers of some clicks, counted one by one.

@@ -40,7 +40,14 @@ fn person(link: &Arc<Link>, last_byte: u8) -> Visit<'static> {
         query: b"utm_source=mail",
     };
     let target = Target::Link(Arc::clone(link));
-    Visit { at: UnixMs::new(1000).unwrap(), target, target_query: "", is_person: true, profile: Some(profile) }
+    Visit {
+        at: UnixMs::new(1000).unwrap(),
+        target,
+        target_query: "",
+        is_scan: false,
+        is_person: true,
+        profile: Some(profile),
+    }
 }
 
 fn digest(max_links: usize) -> Digest {

@@ -17,6 +17,7 @@ use super::layout::{Layout, Section, page};
 use super::session::KnownSession;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::{Api, IdApi};
+use crate::http::visitors::SCAN_MARKER;
 
 /// The longest address that a page repeats, in characters.
 const LONGEST_ADDRESS: usize = 100;
@@ -109,7 +110,8 @@ pub(crate) fn confirm(
     origin: Option<&str>,
 ) -> Response {
     let query = form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned();
-    let parameters = query.filter(|(name, _)| forwards_query || name.starts_with("utm_")).collect();
+    let parameters =
+        query.filter(|(name, _)| forwards_query || name.starts_with("utm_") || name == SCAN_MARKER).collect();
     before_redirect(page(StatusCode::OK, &Confirm { layout: layout(api, domain), origin, parameters }))
 }
 

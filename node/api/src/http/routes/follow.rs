@@ -35,7 +35,7 @@ use crate::http::html::message;
 use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
-use crate::http::visitors::{agent, named_country, origin, profile, restore_origin, wants_json};
+use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profile, restore_origin, wants_json};
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
@@ -189,7 +189,13 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
     }
     api.link_metrics.found_in_l1.increment(1);
     let (target, target_query) = (Target::Link(Arc::clone(&link)), to.query());
-    record(api, Visit { at: now, target, target_query, is_person: true, profile: None }, headers, uri, Some(peer));
+    record(
+        api,
+        Visit { at: now, target, target_query, is_person: true, is_scan: false, profile: None },
+        headers,
+        uri,
+        Some(peer),
+    );
     Some(redirect)
 }
 
@@ -346,7 +352,14 @@ impl Attempt<'_> {
 
     fn record(&self, target: Target, target_query: &str) {
         let Parts { method, uri, headers, .. } = self.request;
-        let visit = Visit { at: self.now, target, target_query, is_person: *method != Method::HEAD, profile: None };
+        let visit = Visit {
+            at: self.now,
+            target,
+            target_query,
+            is_person: *method != Method::HEAD,
+            is_scan: false,
+            profile: None,
+        };
         record(self.api, visit, headers, uri, peer(self.request));
     }
 }
@@ -377,7 +390,8 @@ fn record(api: &Api, visit: Visit<'_>, headers: &HeaderMap, uri: &Uri, peer: Opt
     let target_query = if is_replaced { "" } else { visit.target_query };
     // The `User-Agent` of a profile is looked at later, while no visitor waits.
     let is_person = visit.is_person && (profile.is_some() || agent(headers).kind == AgentKind::Person);
-    api.clicks.record(Visit { target_query, is_person, profile, ..visit });
+    let is_scan = uri.query().is_some_and(|query| query.split('&').any(is_scan_marker));
+    api.clicks.record(Visit { target_query, is_person, is_scan, profile, ..visit });
 }
 
 impl Redirect {

@@ -1,8 +1,8 @@
 //! `/api/v1/stats`: statistics of an owner's links, of all links, and of codes that don't exist.
 
 mod live;
-mod table;
-pub mod view;
+pub mod table;
+pub(crate) mod view;
 pub(crate) mod wire;
 
 use std::sync::Arc;
@@ -14,7 +14,6 @@ use axum::response::{IntoResponse, Response};
 use stint_service::stats::Selection;
 
 pub(crate) use self::live::live;
-use self::table::table;
 use self::view::StatsView;
 use self::wire::{LiveCount, StatsFormat, StatsParams, StatsResponse, UnfilteredParams};
 use crate::http::error::documented::{AccessProblems, ServerProblems};
@@ -107,10 +106,9 @@ pub(crate) async fn watch_stats(
 }
 
 /// Reads statistics, and returns them in the format that the client wants.
-pub async fn answer(api: &Api, view: &StatsView, of: &Selection) -> Result<Response, Problem> {
-    let stats = view.read(api, of).await?;
+pub(crate) async fn answer(api: &Api, view: &StatsView, of: &Selection) -> Result<Response, Problem> {
     Ok(match view.format {
-        StatsFormat::Json => Json(stats).into_response(),
-        StatsFormat::Csv => table(&stats, view.interval.name()),
+        StatsFormat::Json => Json(view.read(api, of).await?).into_response(),
+        StatsFormat::Csv => view.table(api, of).await?.into_response(),
     })
 }

@@ -2,7 +2,7 @@
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Span, Zoned};
+use jiff::{SignedDuration, Span, Timestamp, TimestampRound, Unit, Zoned};
 
 use super::period::{Day, Quarter, Window};
 use crate::domain::timestamp::UnixMs;
@@ -100,11 +100,20 @@ impl Calendar {
         }
     }
 
-    /// As many days right before these, as one interval. `None` if they would begin before 1970.
-    pub fn before(&self) -> Option<Self> {
-        let (start, first) = (&self.bounds[0], self.first_date());
-        let earlier = first.checked_sub(self.end().date() - first).ok()?;
-        Self::with_bounds(vec![earlier.to_zoned(start.time_zone().clone()).ok()?, start.clone()])
+    /// What these days are compared with, as one interval: as many days right before them. If they haven't ended `now`,
+    /// only the same part of the earlier days, to the nearest quarter hour. So on Monday at 9:00, a week so far is
+    /// compared with the week before, until Monday at 9:00.
+    ///
+    /// `None` if that part is empty, or would begin before 1970.
+    pub fn before(&self, now: UnixMs) -> Option<Self> {
+        let (start, length) = (&self.bounds[0], self.end().date() - self.first_date());
+        let earlier =
+            |moment: &Zoned| moment.datetime().checked_sub(length).ok()?.to_zoned(start.time_zone().clone()).ok();
+        let nearest = TimestampRound::new().smallest(Unit::Minute).increment(15);
+        let now = Timestamp::from_millisecond(now.get()).ok()?.round(nearest).ok()?.to_zoned(start.time_zone().clone());
+        let first = self.first_date().checked_sub(length).ok()?.to_zoned(start.time_zone().clone()).ok()?;
+        let end = if now < *self.end() { earlier(&now)? } else { start.clone() };
+        (first < end).then(|| Self::with_bounds(vec![first, end]))?
     }
 
     /// The first day.
@@ -114,12 +123,18 @@ impl Calendar {
 
     /// The last day.
     pub fn last_date(&self) -> Date {
-        self.end().date().saturating_sub(Span::new().days(1))
+        self.end().saturating_sub(SignedDuration::from_secs(1)).date()
+    }
+
+    /// Whether the range ends before its last day does.
+    pub fn ends_early(&self) -> bool {
+        self.last_date() == self.end().date()
     }
 
     /// The whole range.
     pub fn window(&self) -> Window {
         let [first, last] = [self.first_date(), self.last_date()].map(|date| Day((date - EPOCH).get_days()));
+        let last = if self.position_of_date(last).is_some() { last } else { Day(last.0 - 1) };
         Window { first, last, start: self.quarters[0], end: self.quarters[self.len()] }
     }
 
@@ -224,13 +239,28 @@ mod tests {
         let (zone, date) = (TimeZone::get("Europe/Berlin").unwrap(), |text: &str| text.parse::<Date>().unwrap());
         let months = Calendar::between(&zone, date("2026-01-30"), date("2026-03-02"), Interval::Month).unwrap();
         assert_eq!(lengths(&months), [2 * 96, 28 * 96, 2 * 96]);
-        let before = months.before().unwrap();
+        let before = months.before("2030-01-01T00:00:00Z".parse().unwrap()).unwrap();
         assert_eq!(
             (before.first_date(), before.last_date(), before.len()),
             (date("2025-12-29"), date("2026-01-29"), 1)
         );
         assert_eq!(calendar("UTC", "2026-03-02", 3, Interval::Month).first_date(), date("2026-02-01"));
         assert!(Calendar::between(&zone, date("2026-03-02"), date("2026-03-01"), Interval::Day).is_none());
+    }
+
+    #[test]
+    fn days_that_have_not_ended_are_compared_with_the_same_part_of_the_earlier_ones() {
+        let before = |days: u16, now: &str| {
+            let before = calendar("Europe/Berlin", "2026-10-26", days, Interval::Day).before(now.parse().unwrap())?;
+            Some(format!("{} to {}", starts(&before)[0], before.end().strftime("%a %d %H:%M %:z")))
+        };
+        let expected = |text: &str| Some(text.to_owned());
+        // The clocks were set back on Sunday.
+        assert_eq!(before(1, "2026-10-26T09:07:00+01:00"), expected("Sun 25 00:00 +02:00 to Sun 25 09:00 +01:00"));
+        assert_eq!(before(7, "2026-10-26T09:08:00+01:00"), expected("Tue 13 00:00 +02:00 to Mon 19 09:15 +02:00"));
+        assert_eq!(before(7, "2026-10-21T18:00:00+02:00"), expected("Tue 13 00:00 +02:00 to Wed 14 18:00 +02:00"));
+        assert_eq!(before(1, "2026-10-26T23:59:00+01:00"), expected("Sun 25 00:00 +02:00 to Mon 26 00:00 +01:00"));
+        assert_eq!([before(1, "2026-10-26T00:05:00+01:00"), before(1, "2026-10-20T12:00:00+02:00")], [None, None]);
     }
 
     #[test]

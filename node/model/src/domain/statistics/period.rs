@@ -30,13 +30,13 @@ pub enum Period {
     Quarter(Quarter),
 }
 
-/// Whole days in some time zone. Their clicks are those of the same dates in UTC, corrected by the quarter hours between
-/// the two midnights at each end. So counting them reads hardly more than one row a day.
+/// Days in some time zone. Their clicks are those of the same dates in UTC, corrected at each end by the quarter hours
+/// between that end and midnight in UTC. So counting them reads hardly more than one row a day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
     /// The first date.
     pub first: Day,
-    /// The last date.
+    /// The last date whose noon is included. In a window that ends on its first morning, it is before `first`.
     pub last: Day,
     /// The first quarter hour.
     pub start: Quarter,

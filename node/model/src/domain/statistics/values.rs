@@ -3,6 +3,9 @@
 //!
 //! The format is stored, and newer versions of Stint may add kinds. This version keeps their values as they are.
 
+#[cfg(test)]
+mod tests;
+
 use std::borrow::Cow;
 use std::cmp::{Ordering, Reverse};
 
@@ -43,7 +46,14 @@ pub enum Kind {
     UtmContent = 11,
     /// A code that doesn't exist.
     Code = 12,
+    /// [`SCAN`] if the short URL came from a QR code. Other clicks have no value.
+    Via = 13,
 }
+
+/// The value of [`Kind::Via`] for the scan of a QR code.
+pub const SCAN: &str = "qr";
+/// The kind of the values that have a `utm_campaign`, a line break and a `utm_source`. Reports show it in no group.
+const CAMPAIGN_AND_SOURCE: u8 = 14;
 
 /// How many clicks had each value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,7 +84,7 @@ pub struct Ranking {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Referrer,
         Self::Country,
         Self::Language,
@@ -87,6 +97,7 @@ impl Kind {
         Self::UtmTerm,
         Self::UtmContent,
         Self::Code,
+        Self::Via,
     ];
 
     /// The name in requests and responses.
@@ -104,6 +115,7 @@ impl Kind {
             Self::UtmTerm => "utm_term",
             Self::UtmContent => "utm_content",
             Self::Code => "code",
+            Self::Via => "via",
         }
     }
 }
@@ -124,10 +136,19 @@ impl Values {
     pub fn count(&mut self, kind: Kind, text: impl Into<Cow<'static, str>>) {
         let mut text = text.into();
         if text.len() > MAX_LENGTH {
-            text = text[..text.floor_char_boundary(MAX_LENGTH)].to_owned().into();
+            text = cut(&text).to_owned().into();
         }
+        self.count_entry(kind as u8, text);
+    }
+
+    /// Counts a click for a source within a campaign. Neither has a line break.
+    pub fn count_source_of_campaign(&mut self, campaign: &str, source: &str) {
+        self.count_entry(CAMPAIGN_AND_SOURCE, format!("{}\n{}", cut(campaign), cut(source)).into());
+    }
+
+    fn count_entry(&mut self, kind: u8, text: Cow<'static, str>) {
         let before = self.entries.len();
-        self.add(kind as u8, Some(text), 1);
+        self.add(kind, Some(text), 1);
         if self.entries.len() > before {
             self.limit(MAX_STORED);
         }
@@ -206,10 +227,21 @@ impl Values {
         clicks_with(read_entries(Self::stored_of_kind(bytes, kind)).into_iter().flatten(), kind, value)
     }
 
+    /// The sources of the clicks with this campaign, in any letter case, from the stored form.
+    pub fn stored_sources_of(bytes: &[u8], campaign: &str) -> Self {
+        let mut sources = Self::default();
+        for ((_, text), clicks) in read_entries(part_of_kind(bytes, CAMPAIGN_AND_SOURCE)).into_iter().flatten() {
+            let both = text.and_then(|text| std::str::from_utf8(text).ok()?.split_once('\n'));
+            if let Some((_, source)) = both.filter(|(its, _)| is_same(its, campaign)) {
+                sources.add(Kind::UtmSource as u8, Some(source.to_owned().into()), clicks);
+            }
+        }
+        sources
+    }
+
     /// The part of the stored form that has the values of one kind.
     pub fn stored_of_kind(bytes: &[u8], kind: Kind) -> &[u8] {
-        let from = skip_while(bytes, |other| other < kind as u8);
-        &from[..from.len() - skip_while(from, |other| other == kind as u8).len()]
+        part_of_kind(bytes, kind as u8)
     }
 
     /// The most frequent values of a kind, at most `limit`. Equally frequent ones are in alphabetical order.
@@ -306,8 +338,21 @@ impl Values {
 }
 
 fn clicks_with<'a>(entries: impl Iterator<Item = Borrowed<'a>>, kind: Kind, value: &str) -> u64 {
-    let is_same = |text| std::str::from_utf8(text).is_ok_and(|text| text == value || caseless(text) == caseless(value));
-    entries.filter(|((its, text), _)| *its == kind as u8 && text.is_some_and(is_same)).map(|(_, clicks)| clicks).sum()
+    let fits = |text| std::str::from_utf8(text).is_ok_and(|text| is_same(text, value));
+    entries.filter(|((its, text), _)| *its == kind as u8 && text.is_some_and(fits)).map(|(_, clicks)| clicks).sum()
+}
+
+fn is_same(text: &str, other: &str) -> bool {
+    text == other || caseless(text) == caseless(other)
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(MAX_LENGTH)]
+}
+
+fn part_of_kind(bytes: &[u8], kind: u8) -> &[u8] {
+    let from = skip_while(bytes, |other| other < kind);
+    &from[..from.len() - skip_while(from, |other| other == kind).len()]
 }
 
 fn read_entries(mut bytes: &[u8]) -> Option<Vec<Borrowed<'_>>> {
@@ -353,120 +398,4 @@ fn read_number(bytes: &[u8]) -> Option<(u64, &[u8])> {
         }
     }
     None
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::collection::vec;
-
-    use super::*;
-
-    fn values(counts: &[(Kind, &str, u64)]) -> Values {
-        let mut values = Values::default();
-        for (kind, text, clicks) in counts {
-            values.add(*kind as u8, Some(Cow::Owned((*text).to_owned())), *clicks);
-        }
-        values
-    }
-
-    fn clicks(values: &Values, kind: Kind) -> u64 {
-        let ranking = values.ranking(kind, usize::MAX);
-        ranking.others + ranking.top.iter().map(|(_, clicks)| clicks).sum::<u64>()
-    }
-
-    #[test]
-    fn clicks_are_counted_by_value_and_the_most_frequent_come_first() {
-        let mut values = values(&[(Kind::Country, "DE", 3), (Kind::Country, "AT", 7), (Kind::Referrer, "", 1)]);
-        values.merge(
-            &self::values(&[(Kind::Country, "DE", 5), (Kind::Country, "JP", 7), (Kind::Language, "de", 1)]),
-            MAX_STORED,
-        );
-        values.count(Kind::Referrer, "");
-        let top = |kind, limit| values.ranking(kind, limit);
-        let three = [("DE".to_owned(), 8), ("AT".to_owned(), 7), ("JP".to_owned(), 7)];
-        assert_eq!(top(Kind::Country, 9), Ranking { top: three.to_vec(), others: 0 });
-        assert_eq!(top(Kind::Country, 1), Ranking { top: three[..1].to_vec(), others: 14 });
-        assert_eq!(top(Kind::Referrer, 9).top, [(String::new(), 2)]);
-        assert_eq!(top(Kind::Device, 9), Ranking::default());
-    }
-
-    #[test]
-    fn whatever_visitors_send_a_row_stays_small_and_frequent_values_are_counted_exactly() {
-        let flooded = [Kind::Referrer, Kind::UtmSource, Kind::UtmMedium, Kind::UtmCampaign, Kind::UtmTerm];
-        let (mut row, mut collected) = (Values::default(), Values::default());
-        for number in 0..1000 {
-            let mut click = Values::default();
-            for values in [&mut click, &mut collected] {
-                for kind in &flooded {
-                    values.count(*kind, format!("{number} {}", "x".repeat(500)));
-                }
-                values.count(Kind::Country, "AT");
-                values.count(Kind::UtmCampaign, "spring");
-            }
-            // The row is read and written again for each click.
-            row = Values::from_bytes(&row.to_bytes()).unwrap();
-            row.merge(&click, MAX_STORED);
-            assert!(row.to_bytes().len() <= MAX_STORED && collected.to_bytes().len() <= MAX_STORED);
-        }
-        for values in [&row, &collected] {
-            assert_eq!(values.ranking(Kind::Country, 9).top, [("AT".to_owned(), 1000)]);
-            assert_eq!(values.ranking(Kind::UtmCampaign, 1).top, [("spring".to_owned(), 1000)]);
-            assert_eq!(flooded.map(|kind| clicks(values, kind)), [1000, 1000, 1000, 2000, 1000], "no click is lost");
-        }
-    }
-
-    #[test]
-    fn the_stored_form_gives_the_same_values_and_keeps_those_of_newer_versions() {
-        let counts = [(Kind::Referrer, "", 1), (Kind::Device, "tv", 128), (Kind::Code, "x", u64::MAX >> 1)];
-        let mut values = values(&counts);
-        values.add(200, Some("from the future".into()), 3);
-        values.add(200, None, 5);
-        assert_eq!(Values::from_bytes(&values.to_bytes()), Some(values.clone()));
-        assert!(values.to_bytes().len() <= values.size() + 8);
-        assert_eq!(Values::from_bytes(&[]), Some(Values::default()));
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn merging_gives_the_same_as_counting_each_click(
-            parts in vec(vec((0..3_usize, "[ab]{0,2}", 1..300_u64), 0..12), 0..5)
-        ) {
-            let [mut merged, mut from_stored, mut counted] = [(); 3].map(|()| Values::default());
-            for part in &parts {
-                let part: Vec<_> = part.iter().map(|(kind, text, clicks)| (Kind::ALL[*kind], &**text, *clicks)).collect();
-                merged.merge(&values(&part), MAX_STORED);
-                from_stored.merge_stored(&values(&part).to_bytes(), MAX_STORED);
-                from_stored.merge_stored(&[1, 1, 5, 0xff], MAX_STORED);
-                for kind in Kind::ALL {
-                    let of_kind: Vec<_> = part.iter().copied().filter(|entry| entry.0 == kind).collect();
-                    assert_eq!(Values::stored_of_kind(&values(&part).to_bytes(), kind), values(&of_kind).to_bytes());
-                }
-                for (kind, text, clicks) in part {
-                    counted.add(kind as u8, Some(text.to_owned().into()), clicks);
-                }
-            }
-            assert_eq!([&merged, &from_stored], [&counted; 2]);
-        }
-    }
-
-    #[test]
-    fn a_long_value_is_cut_between_characters() {
-        let mut values = Values::default();
-        values.count(Kind::UtmTerm, "ä".repeat(70) + "b");
-        values.count(Kind::UtmTerm, "x".to_owned() + &"ä".repeat(70));
-        let lengths: Vec<_> = values.ranking(Kind::UtmTerm, 9).top.iter().map(|(text, _)| text.len()).collect();
-        assert_eq!(lengths, [63, 64]);
-    }
-
-    #[test]
-    fn damaged_bytes_are_refused() {
-        let whole = values(&[(Kind::Country, "DE", 300), (Kind::Country, "FR", 1)]).to_bytes();
-        for length in (1..whole.len()).filter(|length| *length != 6) {
-            assert_eq!(Values::from_bytes(&whole[..length]), None, "{length} bytes");
-        }
-        let (swapped, endless) = ([&whole[6..], &whole[..6]].concat(), [&[1, 1], &[0xff; 10][..]].concat());
-        for damaged in [&swapped[..], &endless, &[1, 2, 0xff, 1]] {
-            assert_eq!(Values::from_bytes(damaged), None, "{damaged:?}");
-        }
-    }
 }

@@ -24,7 +24,7 @@ pub struct HistoryQuery {
     pub parts: Vec<Part>,
     /// Only the values of this kind are needed.
     pub kind: Option<Kind>,
-    /// Only the clicks with this `utm_campaign`. Nothing but their number is known.
+    /// Only the clicks with this `utm_campaign`. Nothing but their number and their sources is known.
     pub campaign: Option<String>,
     /// Also counts each subject by itself in these days. The parts with details must include their edges.
     pub by_subject: Option<Window>,
@@ -96,7 +96,7 @@ fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
         let is_cut = [quarters.start, quarters.end - 1].iter().any(|at| calendar.position(Quarter(*at)).is_none());
         let (has_visitors, has_values) =
             (!is_of_campaign && (is_cut || depth == Depth::Full), is_of_campaign || is_cut);
-        let is_needed = |position: Option<usize>| position != noon || (has_visitors && position.is_some());
+        let is_needed = |position: Option<usize>| position != noon || ((has_visitors || is_cut) && position.is_some());
         for quarter in quarters.filter(|at| is_needed(calendar.position(Quarter(*at)))) {
             let needs = (quarter, has_visitors, has_values);
             let last = parts.last_mut().filter(|_| has_visitors || has_values || quarter != day.start().0);
@@ -122,7 +122,11 @@ impl HistoryBuilder<'_> {
         };
         let (sum, values) = (self.periods.entry(period).or_default(), values.unwrap_or_default());
         let tally = if let Some(campaign) = &self.query.campaign {
-            Tally::of_people(Values::stored_clicks_with(values, Kind::UtmCampaign, campaign))
+            let people = Values::stored_clicks_with(values, Kind::UtmCampaign, campaign);
+            // A row with too many campaigns can have lost one, but not its sources.
+            let is_needed = people > 0 && self.query.kind.is_none();
+            let values = if is_needed { Values::stored_sources_of(values, campaign) } else { Values::default() };
+            Tally { values, ..Tally::of_people(people) }
         } else {
             let wanted = self.query.kind.map_or(values, |kind| Values::stored_of_kind(values, kind));
             sum.values.merge_stored(wanted, MAX_STORED);
@@ -171,6 +175,7 @@ mod tests {
                 one.visitors.insert(quarter.unsigned_abs() % 40);
                 one.values.count(Kind::Country, "AT");
                 one.values.count(Kind::UtmCampaign, format!("c{}", quarter % 4));
+                one.values.count_source_of_campaign(&format!("c{}", quarter % 4), &format!("s{}", quarter % 5));
                 all.merge(&one);
                 for part in query.parts.iter().filter(|part| part.quarters.contains(&quarter)) {
                     let visitors = part.has_visitors.then(|| one.visitors.to_bytes());

@@ -56,10 +56,12 @@ impl ClickStatements for PgConnection {
         let find = "SELECT key, (
                         SELECT coalesce(sum(clicks), 0) FROM click_days WHERE key = wanted.key AND day BETWEEN $2 AND $3
                     )::bigint + (
-                        SELECT coalesce(sum(CASE WHEN quarter >= $4 AND quarter < $5 THEN clicks ELSE -clicks END), 0)
-                        FROM (SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $6 AND quarter < $7
+                        SELECT coalesce(sum(CASE WHEN is_inside THEN clicks ELSE -clicks END), 0)
+                        FROM (SELECT clicks, quarter >= $4 AS is_inside FROM click_quarters
+                              WHERE key = wanted.key AND quarter >= $6 AND quarter < $7
                               UNION ALL
-                              SELECT * FROM click_quarters WHERE key = wanted.key AND quarter >= $8 AND quarter < $9
+                              SELECT clicks, quarter < $5 FROM click_quarters
+                              WHERE key = wanted.key AND quarter >= $8 AND quarter < $9
                         ) AS edges
                     )::bigint
                     FROM unnest($1::bigint[]) AS wanted (key)";

@@ -10,7 +10,7 @@ use super::{CONTINUE, CONTINUE_FROM, is_confirmed, peer};
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
-use crate::http::visitors::{agent, named_country, origin};
+use crate::http::visitors::{agent, is_scan_marker, named_country, origin};
 
 /// Refuses the visitor if the link has a password, and `given` is another one.
 pub(super) async fn check_password(
@@ -60,7 +60,7 @@ pub(super) fn destination(
     let is_confirmed = is_confirmed(&request.uri);
     let is_from_page =
         |parameter: &str| is_confirmed && (parameter == CONTINUE || parameter.starts_with(CONTINUE_FROM));
-    forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter)))
+    forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter) && !is_scan_marker(parameter)))
 }
 
 fn by_rules<'a>(api: &Api, request: &Parts, options: &'a RedirectOptions, now: UnixMs) -> Option<&'a TargetUrl> {

@@ -20,6 +20,7 @@ use crate::http::extract::{Name, OnDomain, Query};
 use crate::http::limits::Sender;
 use crate::http::routes::follow::{admit, look_up};
 use crate::http::state::Api;
+use crate::http::visitors::SCAN_MARKER;
 
 const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
@@ -51,6 +52,9 @@ pub(crate) struct QrParams {
     /// The white margin, in squares of the code: 0 to 16. The default is 4. With less, leave that much room around it.
     #[param(minimum = 0, maximum = 16)]
     margin: Option<u32>,
+    /// Adds `?_qr` to the short URL, so that the statistics count its scans in the group `via`. The target never gets
+    /// this marker. The default is `false`.
+    count_scans: Option<bool>,
     /// [`Name`] reads it.
     #[serde(rename = "domain")]
     #[param(ignore)]
@@ -117,6 +121,7 @@ pub(crate) async fn qr_code(
     let (size, (color, margin)) = (params.size()?, params.look()?);
     let link = look_up(&api, &code).await?;
     let short_url = api.encoded_short_url(link.domain(), &api.code(&link));
+    let short_url = if params.count_scans == Some(true) { format!("{short_url}?{SCAN_MARKER}") } else { short_url };
     let draw = move || {
         let drawing = Drawing::of(&short_url, params.level.unwrap_or(QrLevel::Medium).into())?;
         let drawing = drawing.with(color, margin);

@@ -1,10 +1,12 @@
-//! Statistics as a table for spreadsheets.
+//! Statistics as a table for spreadsheets. The API and the pages write the same columns.
 
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
-use csv::{QuoteStyle, WriterBuilder};
+use csv::{QuoteStyle, Writer, WriterBuilder};
+use stint_model::domain::statistics::calendar::{Calendar, Interval};
+use stint_model::domain::statistics::figures::Figures;
 
-use super::wire::StatsResponse;
+use super::view::rfc_3339;
 use crate::http::spreadsheet::safe;
 
 const HEADERS: [(HeaderName, &str); 4] = [
@@ -17,25 +19,41 @@ const HEADERS: [(HeaderName, &str); 4] = [
 const TITLES: &[u8] = "\u{feff}group,value,people,bots,visitors\n".as_bytes();
 const WRITABLE: &str = "memory can always be written";
 
-/// The response with the table: a row for each interval and each value. `interval` is the name of the first group.
-pub(super) fn table(stats: &StatsResponse, interval: &str) -> Response {
-    let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec());
-    for row in &stats.intervals {
-        let start =
-            if interval == "hour" { row.start.as_str() } else { row.start.split('T').next().unwrap_or_default() };
-        let counts = [row.people, row.bots, row.visitors].map(|count| count.to_string());
-        let [people, bots, visitors] = counts.each_ref().map(String::as_str);
-        table.write_record([interval, start, people, bots, visitors]).expect(WRITABLE);
-    }
-    for (group, values) in &stats.groups {
-        for row in values {
-            let value = match row.short_url.as_deref().or(row.value.as_deref()) {
-                None => "(others)".to_owned(),
-                Some("") => "(none)".to_owned(),
-                Some(value) => safe(value),
-            };
-            table.write_record([group.as_str(), &value, &row.people.to_string(), "", ""]).expect(WRITABLE);
+/// A table with a row for each interval, and then for each value.
+#[derive(Debug)]
+pub struct Table(Writer<Vec<u8>>);
+
+impl Table {
+    /// Begins with the intervals.
+    pub fn new(calendar: &Calendar, interval: Interval, figures: &Figures) -> Self {
+        let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec());
+        for (start, counts) in calendar.starts().iter().zip(&figures.intervals) {
+            let start = if interval == Interval::Hour { rfc_3339(start) } else { start.date().to_string() };
+            let counts = [counts.people, counts.bots, counts.visitors].map(|count| count.to_string());
+            let [people, bots, visitors] = counts.each_ref().map(String::as_str);
+            table.write_record([interval.name(), &start, people, bots, visitors]).expect(WRITABLE);
         }
+        Self(table)
     }
-    (HEADERS, table.into_inner().expect(WRITABLE)).into_response()
+
+    /// Adds the clicks with a value of a group. `None` stands for all values without a row of their own.
+    pub fn add_value(&mut self, group: &str, value: Option<&str>, people: u64) {
+        let value = match value {
+            None => "(others)".to_owned(),
+            Some("") => "(none)".to_owned(),
+            Some(value) => safe(value),
+        };
+        self.0.write_record([group, &value, &people.to_string(), "", ""]).expect(WRITABLE);
+    }
+
+    /// Adds a sentence that says what the table lacks.
+    pub fn add_note(&mut self, note: &str) {
+        self.0.write_record(["note", note, "", "", ""]).expect(WRITABLE);
+    }
+}
+
+impl IntoResponse for Table {
+    fn into_response(self) -> Response {
+        (HEADERS, self.0.into_inner().expect(WRITABLE)).into_response()
+    }
 }

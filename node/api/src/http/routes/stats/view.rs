@@ -13,6 +13,7 @@ use stint_model::domain::statistics::values::Kind;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{Ranked, Report, ReportRequest, Selection, Top};
 
+use super::table::Table;
 use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::routes::links::list::{on_domain, whose};
@@ -26,9 +27,9 @@ const LINKS: &str = Kind::Code.name();
 const TAGS: &str = "tag";
 
 /// Valid parameters.
-pub struct StatsView {
+pub(crate) struct StatsView {
     request: ReportRequest,
-    pub(super) interval: Interval,
+    interval: Interval,
     groups: Vec<Kind>,
     /// Which of [`LINKS`] and [`TAGS`] are wanted.
     tops: Vec<&'static str>,
@@ -136,11 +137,16 @@ impl StatsParams {
 }
 
 impl StatsView {
-    /// A table with everything about the period of a page, with or without its tags.
-    pub fn table(of_page: ReportRequest, interval: Interval, with_tags: bool) -> Self {
-        let (groups, tops) = (Kind::ALL.to_vec(), if with_tags { vec![LINKS, TAGS] } else { vec![LINKS] });
-        let request = ReportRequest { depth: Depth::Full, before: None, top_links: MAX_LIMIT, ..of_page };
-        Self { request, interval, groups, tops, limit: MAX_LIMIT, wants_current_links: true, format: StatsFormat::Csv }
+    /// Reads the statistics for a spreadsheet.
+    pub(super) async fn table(&self, api: &Api, of: &Selection) -> Result<Table, Problem> {
+        let Report { period: figures, top, .. } = api.stats.report(of, &self.request).await?;
+        let mut table = Table::new(&self.request.period, self.interval, &figures);
+        for (group, rows) in self.groups(api, &figures, top) {
+            for row in rows {
+                table.add_value(&group, row.short_url.as_deref().or(row.value.as_deref()), row.people);
+            }
+        }
+        Ok(table)
     }
 
     /// Reads the statistics.
@@ -196,6 +202,6 @@ impl From<StatsInterval> for Interval {
     }
 }
 
-fn rfc_3339(moment: &Zoned) -> String {
+pub(super) fn rfc_3339(moment: &Zoned) -> String {
     moment.timestamp().display_with_offset(moment.offset()).to_string()
 }

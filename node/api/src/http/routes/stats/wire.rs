@@ -28,8 +28,8 @@ pub(crate) struct StatsParams {
     #[param(inline)]
     pub(super) interval: Option<StatsInterval>,
     /// What to show about the clicks by people, separated by commas: `referrer`, `country`, `language`, `browser`,
-    /// `system`, `device`, `utm_source`, `utm_medium`, `utm_campaign`, `utm_term`, `utm_content`. The default is all
-    /// of these. For many links, `code` and `tag` list the links and tags with the most clicks.
+    /// `system`, `device`, `utm_source`, `utm_medium`, `utm_campaign`, `utm_term`, `utm_content`, and `via`, whose
+    /// value `qr` has the scans of QR codes. The default is all of these. For many links, `code` and `tag` list the links and tags with the most clicks.
     #[param(example = "referrer,country")]
     pub(super) group: Option<String>,
     /// How many values of each group to show, 1 to 100. The default is 10.

@@ -1,0 +1,114 @@
+//! What the pages say about scans, the sources of a campaign and imported clicks, and that their tables and lists are whole.
+
+use serde_json::json;
+
+use crate::statistics::wait_for;
+use crate::support::fleet::on_both_databases;
+use crate::support::{Browser, TestNode, in_parallel};
+
+/// The row of a panel, as the page has it.
+fn row(name: &str, clicks: u32) -> impl Fn(&str) -> bool {
+    move |line| line.contains(&format!("<bdi>{name}</bdi>")) && line.contains(&format!("\"number\">{clicks}<"))
+}
+
+#[tokio::test]
+async fn scans_are_counted_apart_and_their_marker_reaches_no_target() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    client.create(&json!({ "url": "https://example.com/", "alias": "plain" })).await;
+    client.create(&json!({ "url": "https://example.com/", "alias": "passes", "forward_query": true })).await;
+    for (path, target) in [
+        ("plain", "https://example.com/"),
+        ("plain?_qr", "https://example.com/"),
+        ("passes?_qr", "https://example.com/"),
+        ("passes?a=1&_qr=&b=2", "https://example.com/?a=1&b=2"),
+        ("passes?qr&_qr=7", "https://example.com/?qr&_qr=7"),
+    ] {
+        assert_eq!(client.get(&format!("/{path}")).await.header("location"), target);
+    }
+    client.get_with("/plain?_qr", &[("sec-gpc", "1")]).await;
+    client.get_with("/plain?_qr", &[("user-agent", "Googlebot")]).await;
+    let stats = wait_for(&client, "/api/v1/stats?group=via", 6, 1).await;
+    assert_eq!(stats["groups"], json!({ "via": [{ "value": "qr", "people": 4 }] }));
+    let page = Browser::signed_in(&client, &node.key).await.open("/ui/statistics").await;
+    assert!(page.text().lines().any(row("Scans", 4)) && page.text().lines().any(row("Other clicks", 2)), "{page:?}");
+
+    let image = async |query: &str| client.get(&format!("/api/v1/links/plain/qr{query}")).await.body;
+    assert_eq!(image("").await, image("?count_scans=false").await);
+    assert_ne!(image("").await, image("?count_scans=true").await);
+    client.create(&json!({ "url": "https://example.com/", "alias": "once", "max_visits": 1 })).await;
+    let question = client.get_with("/once?_qr", &[("user-agent", "Googlebot")]).await;
+    assert!(question.text().contains("name=\"_qr\""), "the button keeps the marker: {question:?}");
+}
+
+#[tokio::test]
+async fn the_page_of_a_campaign_has_only_its_own_sources() {
+    on_both_databases(async |admin| {
+        let (browser, shop) = Browser::of_shop(&admin).await;
+        shop.create(&json!({ "url": "https://example.com/?utm_campaign=xmas", "alias": "sale" })).await;
+        for query in [
+            "utm_source=mail",
+            "utm_source=Mail&utm_campaign=Xmas",
+            "utm_source=poster",
+            "",
+            "utm_source=mail&utm_campaign=easter",
+        ] {
+            shop.get(&format!("/sale?{query}")).await;
+        }
+        wait_for(&shop, "/api/v1/stats", 5, 0).await;
+        for address in ["statistics?tz=UTC", "statistics?tz=Asia/Tokyo&period=today", "links/sale?tz=America/Lima"] {
+            let page = browser.open(&format!("/ui/{address}&campaign=XMAS")).await;
+            let text = page.text().to_lowercase();
+            for (source, clicks) in [("mail", 2), ("poster", 1), ("no known source", 1)] {
+                assert!(text.lines().any(row(source, clicks)), "{address}, {source}: {text}");
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_saved_table_adds_up_as_its_page_does_and_has_every_link() {
+    let node = TestNode::start().await;
+    let (client, browser) = (node.client(), Browser::signed_in(&node.client(), &node.key).await);
+    let link = |n: usize| json!({ "url": format!("https://example.com/?utm_campaign={}", ["xmas", "xmas", "Xmas"][n % 3]), "alias": format!("link-{n}") });
+    assert_eq!(client.post("/api/v1/links/bulk", &(0..120).map(link).collect()).await.status, 200);
+    in_parallel(4, 0..120_usize, async |n| {
+        let site = ["https://facebook.com/", "https://l.facebook.com/"][n % 2];
+        client.get_with(&format!("/link-{n}"), &[("referer", site)]).await
+    })
+    .await;
+    wait_for(&client, "/api/v1/stats", 120, 0).await;
+    let table = browser.open("/ui/statistics?format=csv").await;
+    for row in [r#""utm_campaign","xmas","120""#, r#""referrer","Facebook","120""#] {
+        assert!(table.text().contains(row), "{row}: {}", table.text());
+    }
+    assert_eq!(table.text().matches("\n\"code\",").count(), 120);
+    assert!(browser.open("/ui/statistics?all=links").await.text().contains("These are the first 100."));
+}
+
+#[tokio::test]
+async fn every_share_of_a_team_is_listed() {
+    on_both_databases(async |admin| {
+        let (mut browser, _) = Browser::of_shop(&admin).await;
+        for n in 0..101 {
+            browser.submit("/ui/shared", &[("do", "share"), ("tag", &format!("tag-{n}"))]).await;
+        }
+        let [first, second] =
+            [browser.open("/ui/statistics").await, browser.open("/ui/statistics?newer_shares=100").await];
+        assert!(first.text().contains("?newer_shares=100#shared") && !second.text().contains("Show older ones"));
+        let both = [first.text(), second.text()].concat();
+        assert!((0..101).all(|n| both.matches(&format!("“tag-{n}”")).count() == 1), "{both}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn imported_clicks_are_explained_instead_of_denied() {
+    let node = TestNode::start().await;
+    let imported = json!([{ "url": "https://example.com/", "alias": "old", "restore": { "clicks": 1559 } }]);
+    assert_eq!(node.client().post("/api/v1/links/bulk", &imported).await.status, 200);
+    let page = Browser::signed_in(&node.client(), &node.key).await.open("/ui/links/old").await;
+    assert!(page.text().contains("includes 1,559 clicks without a date"), "{}", page.text());
+    assert!(!page.text().contains("Nobody has clicked"));
+}
