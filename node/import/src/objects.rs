@@ -21,7 +21,7 @@ const DEPLOYMENT_FIELDS: [&str; 3] = ["short_url", "owner_id", "version"];
 const RESTORE_FIELDS: [&str; 7] =
     ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash", "clicks"];
 /// Fields that other products don't have in this form.
-const OWN_FIELDS: [&str; 6] = ["owner_id", "rules", "restore", "reuse", "former_codes", "drawn_code"];
+const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_names", "former_codes", "drawn_code"];
 
 /// Converts objects, such as the links that the API of Shlink or YOURLS lists.
 #[derive(Debug)]

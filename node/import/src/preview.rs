@@ -143,7 +143,8 @@ impl Forecast {
 fn names_of(link: &Record) -> impl Iterator<Item = (Option<&str>, &str)> {
     let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
     let former = restored("former_codes").and_then(Value::as_array).into_iter().flatten();
-    let names = link.get("alias").into_iter().chain(former).chain(restored("drawn_code"));
+    let others = link.get("other_names").and_then(Value::as_array).into_iter().flatten();
+    let names = link.get("alias").into_iter().chain(others).chain(former).chain(restored("drawn_code"));
     let domain = link.get("domain").and_then(Value::as_str);
     names.filter_map(Value::as_str).map(move |name| (domain, name))
 }

@@ -42,6 +42,8 @@ pub(super) fn label(field: &str) -> &str {
         "url" => "Leads to",
         "alias" => "Name",
         "title" => "Title",
+        "other_names" => "Other names",
+        "notes" => "Notes",
         "tags" => "Tags",
         "expires_at" => "Works until",
         "max_visits" => "Visit limit",

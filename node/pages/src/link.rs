@@ -56,6 +56,7 @@ struct Head {
     link: ShortLink,
     is_for_settings: bool,
     title: Option<String>,
+    notes: Option<String>,
     url: String,
     /// The conditions and target of each rule.
     rules: Vec<(String, String)>,
@@ -122,6 +123,7 @@ impl Head {
             link: ShortLink::with(api, link, look).await?,
             is_for_settings: false,
             title: content.title.as_ref().map(ToString::to_string),
+            notes: content.notes.as_ref().map(ToString::to_string),
             url: content.url.to_string(),
             rules: content.options.rules.iter().map(|rule| (conditions(rule), rule.url.to_string())).collect(),
             has_password: content.options.password_hash.is_some(),

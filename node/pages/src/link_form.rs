@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
+use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
 
@@ -32,7 +33,11 @@ pub(super) struct LinkForm {
     /// The host of a short domain. Empty for the first one.
     pub(super) domain: String,
     pub(super) alias: String,
+    /// The names to add. Those that the link has aren't shown here, because they can't be removed.
+    pub(super) other_names: String,
     pub(super) title: String,
+    /// One text. Pages of earlier releases send none.
+    pub(super) notes: Vec<String>,
     pub(super) tags: String,
     pub(super) utm_campaign: String,
     pub(super) utm_source: String,
@@ -68,7 +73,7 @@ pub(super) struct LinkForm {
 impl LinkForm {
     /// The form with the current values of a link that has this name.
     pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
-        let LinkContent { url, expires_at, limit, title, tags, disabled: _, options } = link.content_or_blank();
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = link.content_or_blank();
         let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
         let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
         let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(url.as_str());
@@ -78,6 +83,7 @@ impl LinkForm {
             url,
             alias,
             title: title.as_ref().map_or_else(String::new, ToString::to_string),
+            notes: vec![notes.as_ref().map_or_else(String::new, ToString::to_string)],
             tags: tags.iter().collect::<Vec<_>>().join(", "),
             utm_campaign,
             utm_source,
@@ -96,9 +102,9 @@ impl LinkForm {
             ..Self::default()
         };
         form.set_rows(rules.iter().map(rules::Row::of).collect());
-        let of_rules = form.hash_of_rules();
+        let others = [form.hash_of_rules(), hash(&form.typed_notes())];
         form.shown =
-            form.values().into_iter().map(|(_, value)| hash(value)).chain([of_rules]).collect::<Vec<_>>().join(".");
+            form.values().into_iter().map(|(_, value)| hash(value)).chain(others).collect::<Vec<_>>().join(".");
         form
     }
 
@@ -121,6 +127,8 @@ impl LinkForm {
             max_visits,
             forward_query,
             forward_path,
+            other_names: _,
+            notes: _,
             domain: _,
             zone: _,
             password: _,
@@ -152,6 +160,11 @@ impl LinkForm {
         values
     }
 
+    /// The notes with the line breaks that a link has.
+    pub(super) fn typed_notes(&self) -> String {
+        Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
+    }
+
     fn hash_of_rules(&self) -> String {
         hash(&format!("{:?}", self.filled_rows()))
     }
@@ -163,6 +176,9 @@ impl LinkForm {
         }
         if self.zone.is_empty() && self.expires_at == current.expires_at {
             self.expires_time.clone_from(&current.expires_time);
+        }
+        if self.notes.is_empty() {
+            self.notes.clone_from(&current.notes);
         }
         if self.rule_url.is_empty() {
             self.set_rows(current.rows());
@@ -188,7 +204,11 @@ impl LinkForm {
         if is_edited("rules", self.hash_of_rules(), newer.hash_of_rules()) {
             newer.set_rows(self.rows());
         }
-        (Self { password: self.password, remove_password: self.remove_password, ..newer }, contested)
+        if is_edited("notes", hash(&self.typed_notes()), hash(&newer.typed_notes())) {
+            newer.notes = self.notes;
+        }
+        let Self { other_names, password, remove_password, .. } = self;
+        (Self { other_names, password, remove_password, ..newer }, contested)
     }
 
     fn campaign(&self) -> [&str; 5] {
@@ -217,6 +237,7 @@ impl LinkForm {
         Ok(UpdateLinkRequest {
             url: has_other_target.then(|| Some(campaign::join(self.url.trim(), self.campaign()))),
             title: changed(&self.title, &before.title),
+            notes: changed(&self.typed_notes(), &before.typed_notes()),
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
             valid_from: moment(Moment::Start, start, [&before.valid_from, &before.valid_time])?,
             expires_at: moment(Moment::End, end, [&before.expires_at, &before.expires_time])?,
@@ -224,6 +245,7 @@ impl LinkForm {
                 .map(|most| most.map(whole).transpose())
                 .transpose()?,
             alias: changed(&self.alias, &before.alias).flatten(),
+            other_names: given(&self.other_names).map(|names| split_names(&names)),
             password: changed(&self.password, "").or_else(|| (!self.remove_password.is_empty()).then_some(None)),
             forward_query: toggled(&self.forward_query, &before.forward_query),
             forward_path: toggled(&self.forward_path, &before.forward_path),
@@ -235,6 +257,11 @@ impl LinkForm {
 
 fn given(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+/// The names in a text in which commas separate them.
+fn split_names(text: &str) -> Vec<String> {
+    text.split(',').filter_map(given).collect()
 }
 
 fn wrong(field: &str, advice: &str) -> Problem {

@@ -3,6 +3,7 @@
 
 mod authors;
 mod names;
+mod pointers;
 mod restoring;
 
 use std::collections::HashSet;
@@ -52,6 +53,8 @@ pub struct CreateRequest {
     pub content: Option<LinkContent>,
     /// The requested alias.
     pub alias: Option<Alias>,
+    /// The names that lead to the link besides. It gets all of them, or isn't created.
+    pub other_names: Vec<Alias>,
     /// The password that visitors need.
     pub password: Option<Password>,
     /// The history of the link, if it is restored.
@@ -95,6 +98,7 @@ impl CreateRequest {
             domain,
             content: None,
             alias,
+            other_names: Vec::new(),
             password: None,
             restored,
             reuse: None,
@@ -121,6 +125,7 @@ impl CreateRequest {
             domain: _,
             content,
             alias,
+            other_names,
             password,
             restored,
             reuse,
@@ -129,8 +134,8 @@ impl CreateRequest {
             is_bulk: _,
         } = self;
         let fits = if *any_title { LinkContent::is_plain } else { LinkContent::has_only_target_and_tags };
-        let is_plain =
-            content.as_ref().is_some_and(fits) && alias.is_none() && password.is_none() && restored.is_none();
+        let has_name = alias.is_some() || !other_names.is_empty();
+        let is_plain = content.as_ref().is_some_and(fits) && !has_name && password.is_none() && restored.is_none();
         match reuse {
             Some(true) if !is_plain && alias.is_none() => Err(CreateError::ReuseNotPlain),
             reuse => Ok(is_plain && reuse.unwrap_or(self.untagged_target().is_some())),
@@ -163,8 +168,11 @@ pub enum CreateError {
     #[error("`{0}` is a path below another link")]
     BelowOtherLink(Alias),
     /// The link would have more than this number of former names.
-    #[error("a link can have at most {0} former names")]
+    #[error("a link can have at most {0} other or former names")]
     TooManyNames(usize),
+    /// One of the link's other names is refused, for this reason.
+    #[error(transparent)]
+    OtherName(Box<Self>),
     /// A target isn't allowed: that of the rule with this index, or the link's own.
     #[error("a target is not allowed")]
     Target(Option<usize>, #[source] TargetRefusal),
@@ -270,7 +278,11 @@ impl CreateLinks {
             return Ok(CreatedLink { link, created: false });
         }
         // The rare cases are boxed, because a bulk request has a thousand of these futures at a time.
-        let refused = match self.complete(&request, reuse).await {
+        let completed = match self.complete(&request, reuse).await {
+            Ok(new) if !request.other_names.is_empty() => Box::pin(self.with_other_names(new, &request)).await,
+            completed => completed,
+        };
+        let refused = match completed {
             Ok(new) if request.alias.is_some() => return Box::pin(self.insert_named(new, request)).await,
             Ok(new) => return self.insert(new, &request).await,
             Err(error @ CreateError::Target(None, TargetRefusal::LeadsBack(_)))
@@ -424,37 +436,6 @@ impl CreateLinks {
             return Ok(CreatedLink { link, created });
         }
         Err(NO_FREE_KEY.into())
-    }
-
-    /// Gives a link that the store has refused another key, if that helps. Otherwise, this returns why it was refused.
-    async fn replace_key(
-        &self,
-        new: &mut NewLink,
-        refused: &CreateOutcome,
-        tried: u32,
-        takes_spare_key: bool,
-    ) -> Result<(), CreateError> {
-        match refused {
-            // A custom alias has the code of this key, so the key is skipped.
-            CreateOutcome::KeyTaken if new.alias.is_some() || new.nonce.is_none() => {
-                for _ in 0..1_u32 << tried {
-                    new.key = if takes_spare_key { self.spare_keys.next() } else { self.draw().await? };
-                }
-                if let Some(codes) = &mut new.codes {
-                    codes.own = self.code(new.key);
-                }
-                Ok(())
-            }
-            CreateOutcome::IdempotencyMismatch => Err(CreateError::IdempotencyMismatch),
-            CreateOutcome::SimilarAliasTaken => Err(CreateError::SimilarAlias(self.chosen_name(new))),
-            CreateOutcome::BelowOtherLink => Err(CreateError::BelowOtherLink(self.chosen_name(new))),
-            _ => Err(CreateError::AliasTaken(self.chosen_name(new))),
-        }
-    }
-
-    /// The alias that was requested. If it is a valid code, the link has only its key.
-    fn chosen_name(&self, new: &NewLink) -> Alias {
-        new.alias.clone().unwrap_or_else(|| self.code(new.key))
     }
 
     fn code(&self, key: Key) -> Alias {

@@ -96,6 +96,8 @@ pub struct ChangeRequest {
     pub change: LinkChange,
     /// The new name.
     pub alias: Option<Alias>,
+    /// Names that lead to the link from now on, besides those that it has.
+    pub other_names: Vec<Alias>,
     /// The new password.
     pub password: Option<Password>,
     /// The versions that the link may have.
@@ -140,8 +142,8 @@ impl ChangeRequest {
     /// The names of the fields that it sets. Their values stay out of the audit log, from which nothing can be erased.
     fn fields(&self) -> Vec<&'static str> {
         // A new password is also in `change`.
-        let Self { change, alias, password: _, expected: _ } = self;
-        alias.iter().map(|_| "alias").chain(change.fields()).collect()
+        let Self { change, alias, other_names, password: _, expected: _ } = self;
+        alias.iter().map(|_| "alias").chain(other_names.first().map(|_| "other_names")).chain(change.fields()).collect()
     }
 }
 
@@ -177,7 +179,7 @@ impl ManageLinks {
 
     async fn change(&self, name: &str, request: ChangeRequest, by: &Identity) -> Result<Link, LinkError> {
         let details = format!("{name}: {}", request.fields().join(", "));
-        let ChangeRequest { mut change, alias, password, expected } = request;
+        let ChangeRequest { mut change, alias, other_names, password, expected } = request;
         let link = self.get_live(name, by.caller).await?;
         let mut content = link.content.clone().ok_or(LinkError::Deleted)?;
         let needs_admin = change.needs_admin(&content);
@@ -202,14 +204,12 @@ impl ManageLinks {
                 change.password_hash =
                     Some(Some(self.passwords.hash(by.caller.owner.into(), password).await.map_err(CreateError::from)?));
             }
-            match alias {
-                Some(alias) => {
-                    match self.create.rename(self.editor(&link, &expected, by), &link, alias, change).await {
-                        Err(CreateError::Stale) => Err(self.stale(&link, &expected, by).await),
-                        renamed => renamed?.map(Arc::unwrap_or_clone).ok_or(LinkError::Deleted),
-                    }
-                }
-                None => self.edit(&link, Edit::Change(change), expected, by).await,
+            if alias.is_none() && other_names.is_empty() {
+                return self.edit(&link, Edit::Change(change), expected, by).await;
+            }
+            match self.create.name(self.editor(&link, &expected, by), &link, alias, &other_names, change).await {
+                Err(CreateError::Stale) => Err(self.stale(&link, &expected, by).await),
+                named => named?.map(Arc::unwrap_or_clone).ok_or(LinkError::Deleted),
             }
         };
         let changing = Box::pin(changing);

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
-use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::label::{Notes, Tags, Title};
 use stint_model::domain::link::{Link, LinkContent, Naming, VisitLimit};
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::{Fields, Sparse};
@@ -37,6 +37,7 @@ pub(super) struct Row<N, T> {
     max_visits: Option<i64>,
     visits: Option<i64>,
     title: Option<String>,
+    notes: Option<String>,
     tags: Option<T>,
     disabled: Option<String>,
     options: Option<String>,
@@ -57,7 +58,7 @@ pub(super) enum Cell<'a> {
 }
 
 /// All columns except those for [`BOOKKEEPING`], with their values.
-pub(super) type Cells<'a> = [(&'static str, Cell<'a>); 11];
+pub(super) type Cells<'a> = [(&'static str, Cell<'a>); 12];
 
 /// The names and types of the columns, in the order in which every link has them.
 pub(super) fn columns() -> Cells<'static> {
@@ -88,7 +89,7 @@ fn cells<'a>(
     naming: &Sparse<Naming>,
     place: Place,
 ) -> Cells<'a> {
-    let LinkContent { url, expires_at, limit, title, tags, disabled, options } =
+    let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } =
         content.unwrap_or(LinkContent::blank());
     [
         ("alias", text(alias.map(Alias::as_str))),
@@ -99,6 +100,7 @@ fn cells<'a>(
         ("max_visits", Cell::Integer(limit.map(|limit| limit.max))),
         ("visits", Cell::Integer(limit.map(|limit| limit.visits))),
         ("title", text(title.as_ref().map(Title::as_str))),
+        ("notes", text(notes.as_ref().map(Notes::as_str))),
         ("tags", Cell::Tags((!tags.is_empty()).then_some(tags))),
         ("disabled", text(disabled.as_ref().map(Disabled::to_stored))),
         ("options", text(options.to_stored())),
@@ -120,6 +122,7 @@ impl<N: Into<i64>, T: StoredTags> TryFrom<Row<N, T>> for Link {
                 expires_at: row.expires_at.map(moment).transpose()?,
                 limit: row.max_visits.map(|max| VisitLimit { max, visits: row.visits.unwrap_or(0) }),
                 title: row.title.map(Title::from_stored),
+                notes: row.notes.map(Notes::from_stored),
                 tags: row.tags.map(T::read).transpose()?.unwrap_or_default(),
                 disabled: row.disabled.as_deref().map(read_disabled).transpose()?,
                 options: read_fields(row.options.as_deref())?,

@@ -12,7 +12,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::UrlHash;
 use stint_model::ports::link_store::{
-    AliasForm, CreateOutcome, EarlierRequest, EditRefusal, Idempotency, NewLink, Parent, Sharing, StoreError,
+    AliasForm, CreateOutcome, EarlierRequest, Idempotency, NewLink, Parent, Sharing, StoreError,
 };
 
 use super::clicks::rows::stored;
@@ -90,7 +90,7 @@ impl Existing {
     }
 
     /// Decides about the pointer of an edit. There is nothing to insert if its name already leads to the link.
-    pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, EditRefusal> {
+    pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, CreateOutcome> {
         let by_key = || self.links.get(&pointer.key);
         let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.place.domain()));
         if holder.is_some_and(|holder| is_same_link(holder, pointer)) {
@@ -98,7 +98,7 @@ impl Existing {
         }
         let (outcomes, inserts) = self.decide(std::slice::from_ref(pointer));
         let refused = outcomes.into_iter().find(|outcome| !matches!(outcome, CreateOutcome::Created(_)));
-        refused.map_or(Ok(inserts), |outcome| Err(EditRefusal::Pointer(Box::new(outcome))))
+        refused.map_or(Ok(inserts), Err)
     }
 
     fn decide_one<'a>(&mut self, new: &'a NewLink, inserts: &mut Inserts<'a>) -> CreateOutcome {
@@ -121,7 +121,8 @@ impl Existing {
             self.note_request(new, link.key, false, inserts);
             return CreateOutcome::Reused(link);
         }
-        if let Some(refused) = new.with_pointers().find_map(|new| self.conflict(new)) {
+        let of_pointer = |(index, pointer)| Some(CreateOutcome::Pointer(index, Box::new(self.conflict(pointer)?)));
+        if let Some(refused) = self.conflict(new).or_else(|| new.pointers.iter().enumerate().find_map(of_pointer)) {
             return refused;
         }
         // If another link has the same hash, it keeps its entry, and this link is never reused.

@@ -1,6 +1,7 @@
 //! Turns the errors about existing links into problems.
 
 use stint_model::domain::history::{Action, Entry};
+use stint_service::create::CreateError;
 use stint_service::creator::Interruption;
 use stint_service::links::{HandOverRefusal, LinkError};
 
@@ -55,6 +56,15 @@ impl From<Interruption> for Problem {
             Interruption::Store(error) => error.into(),
         }
     }
+}
+
+/// Says why one of a link's other names is refused.
+pub(super) fn other_name(cause: CreateError) -> Problem {
+    if matches!(cause, CreateError::TooManyNames(_)) {
+        return Problem::field(ProblemKind::InvalidAlias, "other_names", cause.to_string());
+    }
+    let problem = Problem::from(cause);
+    Problem::field(problem.kind(), "other_names", problem.detail())
 }
 
 /// Says what has changed since the version that the request names. Values are left out, because they can be long.

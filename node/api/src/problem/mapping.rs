@@ -260,6 +260,7 @@ impl From<CreateError> for Problem {
                 "alias",
                 format!("{error}; use one of them, or create a new link"),
             ),
+            CreateError::OtherName(cause) => super::links::other_name(*cause),
             CreateError::Target(rule, refusal) => refuse_target(rule, &refusal),
             CreateError::NoCountries(rule) => Self::field(
                 ProblemKind::InvalidField,

@@ -59,12 +59,18 @@ pub struct CreateLinkArgs {
     /// The last part of the short URL [default: a generated code]
     #[arg(long)]
     pub alias: Option<String>,
+    /// More names that lead to the link, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub other_names: Vec<String>,
     /// The short domain [default: the first one]
     #[arg(long, value_name = "HOST", value_parser = host)]
     pub domain: Option<String>,
     /// A title, which only you see
     #[arg(long)]
     pub title: Option<String>,
+    /// Notes for your team, which visitors never see
+    #[arg(long, value_name = "TEXT")]
+    pub notes: Option<String>,
     /// Tags, separated by commas
     #[arg(long, value_delimiter = ',')]
     pub tags: Vec<String>,
@@ -101,7 +107,7 @@ pub struct ShowLinkArgs {
 /// `stint links list`
 #[derive(Debug, Args)]
 pub struct ListLinksArgs {
-    /// Only links whose URL, title or code contains this text
+    /// Only links whose URL, title, notes or code contain this text
     #[arg(long, value_name = "TEXT")]
     pub search: Option<String>,
     /// Only links with this tag

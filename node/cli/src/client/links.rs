@@ -51,13 +51,19 @@ pub(super) async fn create(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
-    let CreateLinkArgs { url, alias, domain, title, tags, expires_at, max_visits, json, .. } = args;
+    let CreateLinkArgs { url, alias, other_names, domain, title, notes, tags, expires_at, max_visits, json, .. } = args;
     let mut request = json!({
         "url": url, "alias": alias, "title": title, "tags": tags, "expires_at": expires_at, "max_visits": max_visits,
     });
-    // Earlier releases refuse the field even if it is null.
+    // Earlier releases refuse these fields even if they are null.
     if let Some(host) = domain {
         request["domain"] = json!(host);
+    }
+    if let Some(notes) = notes {
+        request["notes"] = json!(notes);
+    }
+    if !other_names.is_empty() {
+        request["other_names"] = json!(other_names);
     }
     let idempotency_key = format!("{:032x}", u128::from_be_bytes(random_128(&OsEntropy)));
     let call = Call::post("/api/v1/links", &request, Some(idempotency_key));

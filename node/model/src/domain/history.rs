@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::identity::Identity;
-use super::label::Title;
+use super::label::{Notes, Title};
 use super::link::LinkContent;
 use super::redirect::{RedirectOptions, Rule};
 use super::timestamp::UnixMs;
@@ -172,7 +172,7 @@ impl FieldChange {
 
 /// All fields except the password.
 fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
-    let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
+    let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
     let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
     let time = |moment: Option<UnixMs>| json!(moment.map(|moment| moment.to_string()));
     let rule = |Rule { url, devices, languages, countries, from, until }: &Rule| {
@@ -185,6 +185,7 @@ fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
     vec![
         ("url", url.as_str().into()),
         ("title", json!(title.as_ref().map(Title::as_str))),
+        ("notes", json!(notes.as_ref().map(Notes::as_str))),
         ("tags", tags.iter().collect()),
         ("expires_at", time(*expires_at)),
         ("max_visits", json!(limit.map(|limit| limit.max))),
@@ -237,7 +238,7 @@ mod tests {
         };
         let (blank, first, second) = (LinkContent::blank(), with("$argon2$first"), with("$argon2$second"));
         for (old, new, count, what) in
-            [(blank, &first, 11, "set"), (&first, &second, 1, "changed"), (&second, blank, 11, "removed")]
+            [(blank, &first, 12, "set"), (&first, &second, 1, "changed"), (&second, blank, 12, "removed")]
         {
             let changes = FieldChange::between(old, new);
             assert_eq!(changes.len(), count, "{changes:?}");
@@ -272,6 +273,7 @@ mod tests {
             let mut content = LinkContent { url: url.clone(), ..LinkContent::example() };
             content.options.update(|options| options.rules[0].url = url);
             content.title = Some(Title::from_stored(mark.repeat(1200)));
+            content.notes = Some(Notes::from_stored(mark.repeat(2000)));
             content.tags = Tags::from_stored(vec![mark.repeat(256); 20]);
             content
         };

@@ -1,10 +1,12 @@
-//! Titles and tags of links.
+//! Titles, notes and tags of links.
 
 use std::fmt;
 use std::str::FromStr;
 
 /// The longest title, in characters.
 pub const MAX_TITLE_LENGTH: usize = 300;
+/// The longest notes, in bytes.
+pub const MAX_NOTES_BYTES: usize = 2000;
 /// The longest tag, in characters.
 pub const MAX_TAG_LENGTH: usize = 64;
 /// The maximum number of tags of a link.
@@ -13,6 +15,10 @@ pub const MAX_TAGS: usize = 20;
 /// A link's title: 1 to 300 characters, without control characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Title(Box<str>);
+
+/// What a team writes down about a link: 1 to 2,000 bytes. Its only control characters are `\n` and tabs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notes(Box<str>);
 
 /// A tag: 1 to 64 characters, without control characters and commas. White space around it is removed, but
 /// a stored tag may have some.
@@ -44,6 +50,20 @@ pub enum LabelError {
     /// There are too many tags.
     #[error("use at most {MAX_TAGS} tags")]
     TooMany,
+}
+
+/// Why a text can't be the notes of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotesError {
+    /// The text contains only white space.
+    #[error("give them at least one visible character, or leave them out")]
+    Empty,
+    /// The text has this many bytes.
+    #[error("use at most {MAX_NOTES_BYTES} bytes, not {0}; a letter with an accent or of another script has 2 to 4")]
+    TooLong(usize),
+    /// The text contains a control character.
+    #[error("leave out control characters, except for line breaks and tabs")]
+    ControlCharacter,
 }
 
 pub(super) fn check(text: &str, max: usize) -> Result<(), LabelError> {
@@ -78,6 +98,23 @@ impl Title {
     }
 
     /// The title as given.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Notes {
+    /// Creates notes from a stored value, which was validated before.
+    pub fn from_stored(notes: String) -> Self {
+        Self(notes.into())
+    }
+
+    /// The text with `\n` for each line break. Browsers and spreadsheets send `\r\n`.
+    pub fn unify_line_breaks(text: &str) -> String {
+        text.replace("\r\n", "\n").replace('\r', "\n")
+    }
+
+    /// The notes as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -138,6 +175,24 @@ impl FromStr for Title {
     }
 }
 
+impl FromStr for Notes {
+    type Err = NotesError;
+
+    fn from_str(text: &str) -> Result<Self, NotesError> {
+        let text = Self::unify_line_breaks(text);
+        if text.len() > MAX_NOTES_BYTES {
+            return Err(NotesError::TooLong(text.len()));
+        }
+        if text.trim().is_empty() {
+            return Err(NotesError::Empty);
+        }
+        if text.chars().any(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
+            return Err(NotesError::ControlCharacter);
+        }
+        Ok(Self(text.into()))
+    }
+}
+
 impl FromStr for Tag {
     type Err = LabelError;
 
@@ -149,6 +204,12 @@ impl FromStr for Tag {
 }
 
 impl fmt::Display for Title {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl fmt::Display for Notes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }

@@ -8,14 +8,14 @@ use stint_idgen::Key;
 use super::access::OwnerId;
 use super::alias::Alias;
 use super::disabled::Disabled;
-use super::label::{Tags, Title};
+use super::label::{Notes, Tags, Title};
 use super::redirect::{RedirectOptions, Rule};
 use super::short_domain::{DomainId, Place};
 use super::sparse::{Fields, Sparse};
 use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
 
-/// How many former names a link can get by renaming. Without a limit, this could reserve names beyond any rate limit.
+/// How many further names a link can get, also by renaming. Without a limit, this could reserve names beyond any rate limit.
 pub(crate) const MAX_FORMER_CODES: usize = 10;
 /// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
 /// a restored link keeps its generated code as one.
@@ -58,7 +58,7 @@ pub struct Link {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Naming {
-    /// The earlier names of a renamed link, oldest first.
+    /// The link's other names, oldest first: those that it was given, and those from before it was renamed.
     pub former_codes: Vec<Alias>,
     /// For a pointer: the link to which its name leads.
     pub points_to: Option<Key>,
@@ -87,6 +87,8 @@ pub struct LinkContent {
     pub limit: Option<VisitLimit>,
     /// The title.
     pub title: Option<Title>,
+    /// What its team has written down about it. Visitors never see this.
+    pub notes: Option<Notes>,
     /// The tags.
     pub tags: Tags,
     /// Why visitors can't follow the link. `None` if they can.
@@ -182,7 +184,8 @@ impl Link {
         /// The bytes that a text or a list takes besides its content.
         const PART: usize = 32;
         let Self { key: _, alias, owner: _, version: _, created_at: _, content, naming, place: _ } = self;
-        let Some(LinkContent { url, expires_at: _, limit: _, title, tags, disabled: _, options }) = content else {
+        let Some(LinkContent { url, expires_at: _, limit: _, title, notes, tags, disabled: _, options }) = content
+        else {
             return LEAST_WEIGHT;
         };
         let RedirectOptions { valid_from: _, password_hash: _, forward_query: _, forward_path: _, rules } = &**options;
@@ -190,7 +193,7 @@ impl Link {
             url.as_str().len() + PART * (5 + devices.len() + languages.len() + countries.len())
         });
         let names = alias.iter().chain(&naming.former_codes).map(Alias::as_str);
-        let labels = title.iter().map(Title::as_str).chain(tags.iter());
+        let labels = title.iter().map(Title::as_str).chain(notes.iter().map(Notes::as_str)).chain(tags.iter());
         let texts = names.chain([url.as_str()]).chain(labels).map(|text| PART + text.len());
         LEAST_WEIGHT + texts.chain(rules).sum::<usize>()
     }
@@ -211,7 +214,7 @@ impl LinkContent {
     /// A target, and nothing else.
     pub fn new(url: TargetUrl) -> Self {
         let (tags, options) = (Tags::default(), Sparse::default());
-        Self { url, expires_at: None, limit: None, title: None, tags, disabled: None, options }
+        Self { url, expires_at: None, limit: None, title: None, notes: None, tags, disabled: None, options }
     }
 
     /// Nothing at all: even the target is empty.
@@ -223,27 +226,28 @@ impl LinkContent {
     /// Whether the link has no expiry, limit or options, and isn't disabled. Only then can it be reused when its owner
     /// shortens the same URL again.
     pub const fn is_plain(&self) -> bool {
-        let Self { url: _, expires_at, limit, title: _, tags: _, disabled, options } = self;
+        let Self { url: _, expires_at, limit, title: _, notes: _, tags: _, disabled, options } = self;
         expires_at.is_none() && limit.is_none() && disabled.is_none() && options.is_empty()
     }
 
     /// Whether a request with this content can get an existing link, which is found by its target and tags.
     pub const fn has_only_target_and_tags(&self) -> bool {
-        let Self { url: _, expires_at, limit, title, tags: _, disabled, options } = self;
-        expires_at.is_none() && limit.is_none() && title.is_none() && disabled.is_none() && options.is_empty()
+        let Self { url: _, expires_at: _, limit: _, title, notes, tags: _, disabled: _, options: _ } = self;
+        self.is_plain() && title.is_none() && notes.is_none()
     }
 
     /// The content without its labels, which describe the link to its owner and make no difference to visitors.
     #[must_use]
     pub fn without_labels(self) -> Self {
-        let Self { url, expires_at, limit, title: _, tags: _, disabled, options } = self;
+        let Self { url, expires_at, limit, title: _, notes: _, tags: _, disabled, options } = self;
         Self { expires_at, limit, disabled, options, ..Self::new(url) }
     }
 
     /// Takes the labels that this content lacks from `other`.
     pub fn fill_labels(&mut self, other: &Self) {
-        let Self { url: _, expires_at: _, limit: _, title, tags, disabled: _, options: _ } = self;
+        let Self { url: _, expires_at: _, limit: _, title, notes, tags, disabled: _, options: _ } = self;
         *title = title.take().or_else(|| other.title.clone());
+        *notes = notes.take().or_else(|| other.notes.clone());
         if tags.is_empty() {
             tags.clone_from(&other.tags);
         }
@@ -279,6 +283,7 @@ impl LinkContent {
             expires_at: Some(UnixMs::MAX),
             limit: Some(VisitLimit { max: 5, visits: 2 }),
             title: Some("Summer 🏖️".parse().expect("it is valid")),
+            notes: Some("For the poster.\nAsk Zoë".parse().expect("it is valid")),
             tags: Tags::parse(&["b", "a"]).expect("it is valid"),
             disabled: Some(Disabled::new(true, Some("A court order".to_owned())).expect("it is valid")),
             options: options.into(),
@@ -299,7 +304,7 @@ mod tests {
     #[test]
     fn the_labels_that_are_hidden_are_those_that_a_request_can_leave_out() {
         let mut content = LinkContent::example().without_labels();
-        assert!(content.title.is_none() && content.tags.is_empty());
+        assert!(content.title.is_none() && content.notes.is_none() && content.tags.is_empty());
         content.fill_labels(&LinkContent::example());
         assert_eq!(content, LinkContent::example());
     }

@@ -218,6 +218,8 @@ pub enum CreateOutcome {
     SimilarAliasTaken,
     /// The alias is a path below another owner's link.
     BelowOtherLink,
+    /// The link's pointer with this index can't be created, for this reason.
+    Pointer(usize, Box<Self>),
 }
 
 /// An earlier request with an idempotency key, and its result.
@@ -303,8 +305,8 @@ pub trait LinkStore: Send + Sync + std::fmt::Debug + 'static {
     /// One page of a list. It ends early at [`PAGE_BYTES`](super::link_search::PAGE_BYTES).
     async fn list(&self, query: ListQuery) -> Result<Vec<Link>, StoreError>;
 
-    /// Edits a link, writes its [`Records`] and creates the edit's pointer, in one transaction. Returns the link's new
-    /// version.
+    /// Edits a link, writes its [`Records`] and creates the edit's pointers, in one transaction. Returns the link's
+    /// new version.
     async fn edit_as(&self, by: Editor, key: Key, edit: Edit) -> Result<Result<Link, EditRefusal>, StoreError>;
 
     /// Counts visits of links with a limit, in one transaction. Returns one result for each, in the same order.

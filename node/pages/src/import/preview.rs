@@ -143,7 +143,8 @@ impl Example {
 /// The names in a request. Those on a further domain begin with its host.
 fn names(link: &Record) -> Vec<String> {
     let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
-    let former = restored("former_codes").and_then(Value::as_array).into_iter().flatten();
+    let former =
+        [link.get("other_names"), restored("former_codes")].into_iter().flatten().filter_map(Value::as_array).flatten();
     let names = link.get("alias").into_iter().chain(restored("drawn_code")).chain(former).filter_map(Value::as_str);
     let host = link.get("domain").and_then(Value::as_str).map(|host| readable(host) + "/").unwrap_or_default();
     names.map(|name| shown(&format!("{host}{name}"))).collect()

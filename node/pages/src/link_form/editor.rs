@@ -38,7 +38,7 @@ impl Editor {
     pub(crate) fn show(&mut self, problem: Problem) -> Result<(), Problem> {
         let Some(field) = problem.invalid_field() else { return Err(problem) };
         let advice = match field {
-            "alias" => problem.detail().replace(" alias", " name"),
+            "alias" | "other_names" => problem.detail().replace(" alias", " name"),
             "expires_at" if problem.detail().contains("in the past") => {
                 "this time has passed; choose a later one".into()
             }

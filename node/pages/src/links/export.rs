@@ -33,6 +33,8 @@ const HEADERS: [(HeaderName, &str); 4] = [
 ];
 /// The column with the host of a further domain. A table has it only if there are such domains.
 const DOMAIN: &str = "domain";
+/// The last column, so that the others are where earlier releases have them.
+const NOTES: &str = "notes";
 /// Tells Excel that the text is UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
@@ -82,6 +84,7 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
         let cells = cells(api.short_url(link.domain(), &code), code, link.created_at, content, *clicks);
         let cells = cells.into_iter().chain(option_cells(&content.options)).chain(name_cells(api, Some(link)));
         let cells = cells.chain(has_domains.then(|| (DOMAIN, shown(api.host_of(link)))));
+        let cells = cells.chain([(NOTES, shown(content.notes.as_ref()))]);
         table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
@@ -91,7 +94,7 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
 fn titles(api: &Api, has_domains: bool) -> String {
     let titles = cells(String::new(), String::new(), UnixMs::MAX, LinkContent::blank(), 0).into_iter();
     let titles = titles.chain(option_cells(&RedirectOptions::default())).chain(name_cells(api, None));
-    let titles: Vec<_> = titles.map(|(title, _)| title).chain(has_domains.then_some(DOMAIN)).collect();
+    let titles: Vec<_> = titles.map(|(title, _)| title).chain(has_domains.then_some(DOMAIN)).chain([NOTES]).collect();
     format!("{BYTE_ORDER_MARK}{}\n", titles.join(","))
 }
 
@@ -103,7 +106,7 @@ fn cells(
     content: &LinkContent,
     clicks: u64,
 ) -> [(&'static str, String); 12] {
-    let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
+    let LinkContent { url, expires_at, limit, title, notes: _, tags, disabled, options } = content;
     [
         ("short_url", short_url),
         ("url", safe_url(url.as_str())),

@@ -7,7 +7,7 @@ use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
-use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::label::{Notes, Tags, Title};
 use stint_model::domain::link::{Link, LinkContent, VisitLimit};
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
@@ -31,6 +31,7 @@ struct ContentBody<'a> {
     expires_at: Option<i64>,
     limit: Option<(i64, i64)>,
     title: Option<&'a str>,
+    notes: Option<&'a str>,
     #[serde(borrow)]
     tags: Vec<&'a str>,
     /// Whether the link is disabled for legal reasons, and the reason for visitors.
@@ -43,19 +44,21 @@ struct ContentBody<'a> {
 pub fn pack(link: &Link, start: Vec<u8>) -> Vec<u8> {
     let Link { key: _, alias, owner, version: _, created_at, content, naming, place } = link;
     let content =
-        content.as_ref().map(|LinkContent { url, expires_at, limit, title, tags, disabled, options }| ContentBody {
-            url: url.as_str(),
-            expires_at: expires_at.map(UnixMs::get),
-            limit: limit.map(|VisitLimit { max, visits }| (max, visits)),
-            title: title.as_ref().map(Title::as_str),
-            tags: tags.iter().collect(),
-            disabled: disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
-            options: options.to_stored(),
+        content.as_ref().map(|LinkContent { url, expires_at, limit, title, notes, tags, disabled, options }| {
+            ContentBody {
+                url: url.as_str(),
+                expires_at: expires_at.map(UnixMs::get),
+                limit: limit.map(|VisitLimit { max, visits }| (max, visits)),
+                title: title.as_ref().map(Title::as_str),
+                notes: notes.as_ref().map(Notes::as_str),
+                tags: tags.iter().collect(),
+                disabled: disabled.as_ref().map(|disabled| (disabled.is_legal(), disabled.reason())),
+                options: options.to_stored(),
+            }
         });
     let alias = alias.as_ref().map(Alias::as_str);
     let body = LinkBody { alias, owner: owner.0, created_at: created_at.get(), content, naming: naming.to_stored() };
-    // Only links from after the first registration of a domain have a place. Until then, the bytes are those of earlier
-    // releases, so their nodes can share one Redis with this one.
+    // Only links from after the first registration of a domain have a place.
     let packed = match place.to_stored() {
         Some(place) => postcard::to_extend(&(body, place), start),
         None => postcard::to_extend(&body, start),
@@ -75,6 +78,7 @@ pub fn unpack(key: Key, version: i64, body: &[u8]) -> Option<Link> {
             expires_at: content.expires_at.map(UnixMs::new).transpose().ok()?,
             limit: content.limit.map(|(max, visits)| VisitLimit { max, visits }),
             title: content.title.map(|title| Title::from_stored(title.to_owned())),
+            notes: content.notes.map(|notes| Notes::from_stored(notes.to_owned())),
             tags: Tags::from_stored(content.tags.into_iter().map(str::to_owned).collect()),
             disabled: content
                 .disabled

@@ -108,6 +108,7 @@ impl CreateLinks {
             domain: _,
             content,
             alias: _,
+            other_names: _,
             password,
             restored: _,
             reuse: _,

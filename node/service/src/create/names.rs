@@ -1,22 +1,20 @@
-//! What happens if a request names an existing link, and how a link gets more names.
+//! Creates links with names, and decides what happens if a request names an existing link.
 //!
 //! **Invariant: a name never passes to another link.** A renamed link keeps its former names, and a reclaimed link is a
-//! new version of the deleted one. One transaction makes a further name work and lists it, so no name is left over from
-//! a request that was refused or cut off.
+//! new version of the deleted one.
 
 use std::sync::Arc;
 
 use indexmap::IndexSet;
-use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::{Link, LinkContent, LinkState, max_former_codes};
 use stint_model::domain::short_domain::DomainId;
 use stint_model::ports::link_store::{
-    AliasForm, CreateOutcome, Edit, EditRefusal, Editor, LinkChange, NewLink, Parent, Rename, Sharing,
+    AliasForm, CreateOutcome, Edit, EditRefusal, Editor, NewLink, Parent, Rename, Sharing,
 };
 
-use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, NO_FREE_KEY, Restored, TRIES};
+use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, Restored};
 use crate::resolve::Located;
 
 impl CreateLinks {
@@ -28,7 +26,8 @@ impl CreateLinks {
         }
         let mut created = match (new.content.clone(), self.insert(new, &request).await) {
             (Some(content), Err(CreateError::AliasTaken(alias))) => {
-                self.use_existing(&alias, content, &request).await?.ok_or(CreateError::AliasTaken(alias))?
+                let existing = self.use_existing(&alias, content, &request).await?;
+                Box::pin(self.add_missing_names(existing.ok_or(CreateError::AliasTaken(alias))?, &request)).await?
             }
             (_, outcome) => outcome?,
         };
@@ -57,7 +56,7 @@ impl CreateLinks {
         let code = self.code(new.key);
         let all = former_codes.iter().chain(drawn_code.iter().filter(|drawn| **drawn != code));
         let names: IndexSet<&Alias> = all.filter(|name| Some(*name) != request.alias.as_ref()).collect();
-        if !request.is_bulk || !(1..=max_former_codes(*by_admin)).contains(&names.len()) {
+        if !request.is_bulk || !new.pointers.is_empty() || !(1..=max_former_codes(*by_admin)).contains(&names.len()) {
             return Ok(None);
         }
         let mut new = new.clone();
@@ -69,21 +68,6 @@ impl CreateLinks {
             CreateOutcome::Created(link) => Some(link),
             _ => None,
         })
-    }
-
-    /// The pointer that gives the link with this key another name.
-    async fn pointer(
-        &self,
-        to: Key,
-        owner: OwnerId,
-        domain: Option<DomainId>,
-        name: Alias,
-        by_admin: bool,
-    ) -> Result<NewLink, CreateError> {
-        let request = CreateRequest::for_name(owner, domain, name, Restored { by_admin, ..Restored::default() });
-        let mut pointer = self.complete(&request, false).await?;
-        pointer.naming.update(|naming| naming.points_to = Some(to));
-        Ok(pointer)
     }
 
     async fn use_existing(
@@ -165,64 +149,6 @@ impl CreateLinks {
         let is_public = matches!(link.state_at(self.now()), LinkState::Live(_)) && content.options.is_empty();
         let link = Arc::new(link.showing_only(Some(content.without_labels())));
         Ok(is_public.then_some(CreatedLink { link, created: false }))
-    }
-
-    /// Renames a link, and makes the other changes together with that. `None` if the link was deleted.
-    pub(crate) async fn rename(
-        &self,
-        by: Editor,
-        link: &Link,
-        to: Alias,
-        change: LinkChange,
-    ) -> Result<Option<Arc<Link>>, CreateError> {
-        let rename = Rename { to: to.clone(), code: self.code(link.key) };
-        if !rename.is_listed(link) {
-            self.admit(link.domain(), link.owner, change.by_admin).await?;
-        }
-        let edit = |pointer| Edit::Rename { pointer, rename: rename.clone(), change: change.clone() };
-        let renamed = self.add_name(by, link, to, false, edit).await?;
-        // This only caches the new name, so that it redirects even if the primary fails.
-        let _ = self.resolve.key_on(link.domain(), rename.to.as_str()).await;
-        Ok(renamed)
-    }
-
-    /// Gives a restored link a former name, unless an earlier run of the import has done that.
-    async fn restore_name(&self, link: &mut Arc<Link>, name: Alias, by_admin: bool) -> Result<(), CreateError> {
-        let rename = Rename { to: name.clone(), code: self.code(link.key) };
-        if rename.is_listed(link)
-            && self.resolve.find_latest_on(link.domain(), name.as_str()).await?.is_some_and(|it| it.key == link.key)
-        {
-            return Ok(());
-        }
-        let edit = |pointer| Edit::RestoreName { pointer, rename: rename.clone(), by_admin };
-        let by = Editor::unknown(link.owner, self.now());
-        if let Some(edited) = self.add_name(by, link, name, by_admin, edit).await? {
-            *link = edited;
-        }
-        Ok(())
-    }
-
-    /// Makes the edit that `edit` builds from a pointer for `name`. `None` if it doesn't apply to the link.
-    async fn add_name(
-        &self,
-        by: Editor,
-        link: &Link,
-        name: Alias,
-        by_admin: bool,
-        edit: impl Fn(Box<NewLink>) -> Edit,
-    ) -> Result<Option<Arc<Link>>, CreateError> {
-        let mut pointer = Box::new(self.pointer(link.key, link.owner, link.domain(), name, by_admin).await?);
-        for tried in 0..TRIES {
-            match self.edits.make(by.clone(), link, edit(pointer.clone())).await.map_err(CreateError::Store)? {
-                Ok(link) => return Ok(Some(link)),
-                Err(EditRefusal::NotApplicable | EditRefusal::InBin) => return Ok(None),
-                Err(EditRefusal::Stale) => return Err(CreateError::Stale),
-                Err(EditRefusal::OtherOwner) => return Err(CreateError::HandedOver),
-                Err(EditRefusal::TooManyNames(limit)) => return Err(CreateError::TooManyNames(limit)),
-                Err(EditRefusal::Pointer(refused)) => self.replace_key(&mut pointer, &refused, tried, true).await?,
-            }
-        }
-        Err(NO_FREE_KEY.into())
     }
 
     /// What the store must check for the names of a new link: their forms, and the names above them.

@@ -36,7 +36,8 @@ impl ManageLinks {
             let link = self.get_live(name, by.caller).await?;
             let change = adjustment.change(link.content_or_blank())?;
             let expected = Expected::version(version.unwrap_or(link.version));
-            match self.change(name, ChangeRequest { change, alias: None, password: None, expected }, by).await {
+            let request = ChangeRequest { change, alias: None, other_names: Vec::new(), password: None, expected };
+            match self.change(name, request, by).await {
                 Err(LinkError::Stale(_)) if version.is_none() => {}
                 changed => return changed.map(drop),
             }

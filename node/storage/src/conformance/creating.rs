@@ -32,7 +32,7 @@ pub(crate) async fn a_link_is_created_with_all_its_pointers_or_not_at_all(store:
         [(pointer(6, "old-name"), CreateOutcome::AliasTaken), (pointer(3, "unused-name"), CreateOutcome::KeyTaken)]
     {
         let second = NewLink { pointers: vec![pointer(5, "free-name"), taken], ..with_alias(4, "another-name") };
-        assert_eq!(create(store, second).await, expected);
+        assert_eq!(create(store, second).await, CreateOutcome::Pointer(1, Box::new(expected)));
     }
     insert(store, [with_alias(4, "another-name"), with_alias(5, "free-name")]).await;
 }

@@ -8,7 +8,7 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::bin::Binned;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::history::{Actor, History};
-use stint_model::domain::label::{Tags, Title};
+use stint_model::domain::label::{Notes, Tags, Title};
 use stint_model::domain::link::{Link, LinkContent, VisitLimit};
 use stint_model::domain::redirect::RedirectOptions;
 use stint_model::domain::target_url::TargetUrl;
@@ -51,6 +51,7 @@ struct StoredContent {
     /// The maximum, and the visits so far.
     limit: Option<(i64, i64)>,
     title: Option<String>,
+    notes: Option<String>,
     tags: Vec<String>,
     disabled: Option<String>,
     options: RedirectOptions,
@@ -161,12 +162,13 @@ impl<'a> EditWrites<'a> {
 
 impl StoredContent {
     fn new(content: &LinkContent) -> Self {
-        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
         Self {
             url: url.clone(),
             expires_at: *expires_at,
             limit: limit.map(|VisitLimit { max, visits }| (max, visits)),
             title: title.as_ref().map(ToString::to_string),
+            notes: notes.as_ref().map(ToString::to_string),
             tags: tags.iter().map(str::to_owned).collect(),
             disabled: disabled.as_ref().map(Disabled::to_stored),
             options: RedirectOptions::clone(options),
@@ -182,13 +184,14 @@ pub(crate) fn records((history, at, by, content): RecordsRow) -> Result<Records,
 
 fn binned(deleted_at: i64, deleted_by: Option<String>, json: &str) -> Result<Binned, StoreError> {
     const CORRUPT: StoreError = StoreError::Corrupt { what: "link_bin.content" };
-    let StoredContent { url, expires_at, limit, title, tags, disabled, options } =
+    let StoredContent { url, expires_at, limit, title, notes, tags, disabled, options } =
         serde_json::from_str(json).map_err(|_| CORRUPT)?;
     let content = LinkContent {
         url,
         expires_at,
         limit: limit.map(|(max, visits)| VisitLimit { max, visits }),
         title: title.map(Title::from_stored),
+        notes: notes.map(Notes::from_stored),
         tags: Tags::from_stored(tags),
         disabled: disabled.map(|text| Disabled::from_stored(&text).ok_or(CORRUPT)).transpose()?,
         options: options.into(),

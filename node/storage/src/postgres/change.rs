@@ -1,5 +1,5 @@
-//! Changes and deletes links. One transaction writes the new version, everything that belongs to it, the pointer for a
-//! new name, the history, and an entry in `changes`.
+//! Changes and deletes links. One transaction writes the new version, everything that belongs to it, the pointers for
+//! new names, the history, and an entry in `changes`.
 
 use sqlx::{PgConnection, Postgres};
 use stint_idgen::Key;
@@ -68,10 +68,10 @@ async fn edit_link(
         Ok(made) => made,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    if let Some(pointer) = edit.pointer()
-        && let Err(refusal) = create_pointer(&mut transaction, pointer).await?
-    {
-        return Ok(Err(refusal));
+    for (index, pointer) in edit.new_pointers().iter().enumerate() {
+        if let Err(outcome) = create_pointer(&mut transaction, pointer).await? {
+            return Ok(Err(EditRefusal::Pointer(index, Box::new(outcome))));
+        }
     }
     write(&mut transaction, &before, &after).await?;
     let writes = EditWrites::new(&before, edit, kept);

@@ -15,7 +15,7 @@ mod tests;
 use std::time::Duration;
 
 use sqlx::PgConnection;
-use stint_model::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
+use stint_model::ports::link_store::{CreateOutcome, NewLink, StoreError};
 use tokio::time::{Instant, sleep};
 
 use self::streak::Plan;
@@ -108,7 +108,7 @@ impl PgStore {
 pub(super) async fn create_pointer(
     connection: &mut PgConnection,
     pointer: &NewLink,
-) -> Result<Result<(), EditRefusal>, sqlx::Error> {
+) -> Result<Result<(), CreateOutcome>, sqlx::Error> {
     match existing::find(connection, std::slice::from_ref(pointer), Earlier::None).await?.decide_pointer(pointer) {
         Ok(inserts) => insert::run(connection, &inserts).await.map(|_| Ok(())),
         Err(refusal) => Ok(Err(refusal)),

@@ -11,7 +11,7 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::target_url::UrlHash;
-use stint_model::ports::link_store::{CreateOutcome, EditRefusal, NewLink, StoreError};
+use stint_model::ports::link_store::{CreateOutcome, NewLink, StoreError};
 
 use super::row::{LinkRow, values};
 use super::{SqliteStore, begin, failed};
@@ -46,7 +46,7 @@ impl SqliteStore {
 pub(super) async fn create_pointer(
     transaction: &mut Transact<'_>,
     pointer: &NewLink,
-) -> Result<Result<(), EditRefusal>, StoreError> {
+) -> Result<Result<(), CreateOutcome>, StoreError> {
     match find_existing(transaction, std::slice::from_ref(pointer)).await?.decide_pointer(pointer) {
         Ok(inserts) => insert(transaction, &inserts).await.map(Ok),
         Err(refusal) => Ok(Err(refusal)),

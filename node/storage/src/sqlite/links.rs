@@ -81,7 +81,11 @@ impl LinkStore for SqliteStore {
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin changing a link");
         let after = edit_link(&mut transaction, &by, key, &edit).await?;
-        transaction.commit().await.map_err(failed("commit a changed link"))?;
+        if after.is_ok() {
+            transaction.commit().await.map_err(failed("commit a changed link"))?;
+        } else {
+            transaction.rollback().await.map_err(failed("undo a refused change"))?;
+        }
         writer.done();
         Ok(after)
     }
@@ -113,7 +117,7 @@ impl LinkStore for SqliteStore {
     }
 }
 
-/// Edits a link. If the edit is refused, nothing was written.
+/// Edits a link. If the edit is refused, some of its pointers may have been written.
 async fn edit_link(
     transaction: &mut Transaction<'_, Sqlite>,
     by: &Editor,
@@ -126,10 +130,10 @@ async fn edit_link(
         Ok(made) => made,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    if let Some(pointer) = edit.pointer()
-        && let Err(refusal) = create_pointer(transaction, pointer).await?
-    {
-        return Ok(Err(refusal));
+    for (index, pointer) in edit.new_pointers().iter().enumerate() {
+        if let Err(outcome) = create_pointer(transaction, pointer).await? {
+            return Ok(Err(EditRefusal::Pointer(index, Box::new(outcome))));
+        }
     }
     write_change(transaction, &before, &after).await?;
     let writes = EditWrites::new(&before, edit, kept);

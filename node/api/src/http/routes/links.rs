@@ -200,9 +200,9 @@ pub(crate) async fn update_link(
 
 /// Delete a link
 ///
-/// The URL, title, tags and history are erased at once, also of a link in the bin. After that, requests for the code get
-/// 410. No other link ever gets the code. For 30 days, an owner who deleted its own link can give it a new target by
-/// creating a link with the code as `alias`.
+/// The URL, title, notes, tags and history are erased at once, also of a link in the bin. After that, requests for the
+/// code get 410. No other link ever gets the code. For 30 days, an owner who deleted its own link can give it a new
+/// target by creating a link with the code as `alias`.
 #[utoipa::path(
     delete,
     path = "/api/v1/links/{code}",

@@ -6,7 +6,7 @@ use super::{CreateOutcome, NewLink};
 use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
-use crate::domain::label::{Tags, Title};
+use crate::domain::label::{Notes, Tags, Title};
 use crate::domain::link::{Link, LinkContent, VisitLimit, max_former_codes};
 use crate::domain::redirect::{RedirectOptions, Rule};
 use crate::domain::target_url::TargetUrl;
@@ -17,12 +17,14 @@ use crate::domain::timestamp::UnixMs;
 pub enum Edit {
     /// Changes a live link.
     Change(LinkChange),
-    /// Renames a live link, and changes it.
-    Rename {
-        /// The pointer for the new name. It is created unless the name already leads to the link.
-        pointer: Box<NewLink>,
-        /// The new name.
-        rename: Rename,
+    /// Renames a live link or gives it more names, and changes it.
+    Name {
+        /// The pointers for the new names. Each is created unless its name already leads to the link.
+        pointers: Vec<NewLink>,
+        /// The name that the link shows from now on.
+        rename: Option<Rename>,
+        /// The names that it gets besides.
+        others: Vec<Rename>,
         /// What else changes.
         change: LinkChange,
     },
@@ -85,8 +87,8 @@ pub enum EditRefusal {
     OtherOwner,
     /// The link would have more than this number of former names.
     TooManyNames(usize),
-    /// The pointer for the new name wasn't created, with this result.
-    Pointer(Box<CreateOutcome>),
+    /// The pointer with this index wasn't created, with this result.
+    Pointer(usize, Box<CreateOutcome>),
 }
 
 /// Another name for a link.
@@ -109,6 +111,8 @@ pub struct LinkChange {
     pub max_visits: Option<Option<i64>>,
     /// The new title. An inner `None` removes it.
     pub title: Option<Option<Title>>,
+    /// The new notes. An inner `None` removes them.
+    pub notes: Option<Option<Notes>>,
     /// The new tags, which replace all old ones.
     pub tags: Option<Tags>,
     /// Why to disable the link. An inner `None` enables it.
@@ -128,16 +132,17 @@ pub struct LinkChange {
 }
 
 impl Edit {
-    /// The pointer that the edit needs.
-    pub fn pointer(&self) -> Option<&NewLink> {
+    /// The pointers that the edit creates.
+    pub fn new_pointers(&self) -> &[NewLink] {
         match self {
-            Self::Rename { pointer, .. } | Self::RestoreName { pointer, .. } => Some(pointer),
+            Self::Name { pointers, .. } => pointers,
+            Self::RestoreName { pointer, .. } => std::slice::from_ref(pointer),
             Self::Change(_)
             | Self::Delete { .. }
             | Self::Bin { .. }
             | Self::Restore { .. }
             | Self::HandOver { .. }
-            | Self::Reclaim { .. } => None,
+            | Self::Reclaim { .. } => &[],
         }
     }
 
@@ -148,12 +153,16 @@ impl Edit {
         let limit = max_former_codes(matches!(self, Self::RestoreName { by_admin: true, .. }));
         match self {
             Self::Change(change) => change.apply(link.content.as_mut().ok_or(NotApplicable)?),
-            Self::Rename { rename, change, .. } => {
+            Self::Name { rename, others, change, .. } => {
                 change.apply(link.content.as_mut().ok_or(NotApplicable)?);
-                rename.apply(&mut link);
+                if let Some(rename) = rename {
+                    rename.apply(&mut link);
+                }
+                for other in others {
+                    other.add_to(&mut link);
+                }
             }
-            Self::RestoreName { rename, .. } if rename.is_listed(&link) => {}
-            Self::RestoreName { rename, .. } => link.naming.update(|naming| naming.former_codes.push(rename.to)),
+            Self::RestoreName { rename, .. } => rename.add_to(&mut link),
             Self::Delete { reclaim_until: None } | Self::Bin { reclaim_until: None }
                 if link.naming.reclaim_until.is_some() =>
             {
@@ -193,6 +202,13 @@ impl Rename {
         *link.alias.as_ref().unwrap_or(&self.code) == self.to || link.naming.former_codes.contains(&self.to)
     }
 
+    /// Lists the name among the link's others, unless it has it already.
+    fn add_to(self, link: &mut Link) {
+        if !self.is_listed(link) {
+            link.naming.update(|naming| naming.former_codes.push(self.to));
+        }
+    }
+
     /// Makes the name the one that is shown.
     fn apply(self, link: &mut Link) {
         let former = link.alias.take().unwrap_or_else(|| self.code.clone());
@@ -214,13 +230,14 @@ impl LinkChange {
     /// admin may have disabled it after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
         let may_enable = self.by_admin || !self.needs_admin(content);
-        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = content;
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
         set(disabled, self.disabled.filter(|_| may_enable));
         set(url, self.url);
         set(expires_at, self.expires_at);
         let visits = limit.map_or(0, |limit| limit.visits);
         set(limit, self.max_visits.map(|limit| limit.map(|max| VisitLimit { max, visits })));
         set(title, self.title);
+        set(notes, self.notes);
         set(tags, self.tags);
         options.update(|RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules }| {
             set(valid_from, self.valid_from);
@@ -238,6 +255,7 @@ impl LinkChange {
             expires_at,
             max_visits,
             title,
+            notes,
             tags,
             disabled,
             valid_from,
@@ -253,6 +271,7 @@ impl LinkChange {
             ("expires_at", expires_at.is_some()),
             ("max_visits", max_visits.is_some()),
             ("title", title.is_some()),
+            ("notes", notes.is_some()),
             ("tags", tags.is_some()),
             ("disabled", disabled.is_some()),
             ("valid_from", valid_from.is_some()),

@@ -5,6 +5,7 @@
 
 use super::{Edit, EditRefusal};
 use crate::domain::access::OwnerId;
+use crate::domain::alias::Alias;
 use crate::domain::bin::Binned;
 use crate::domain::history::{Action, Actor, Entry, FieldChange, History};
 use crate::domain::link::Link;
@@ -78,10 +79,15 @@ impl Editor {
         let (action, changes) = match edit {
             Edit::Delete { .. } => return Ok((after, None)),
             Edit::Change(_) | Edit::RestoreName { .. } => (Action::Changed, edited()),
-            Edit::Rename { rename, .. } => {
-                let former = before.alias.as_ref().unwrap_or(&rename.code);
-                let name = FieldChange::new("alias", former.as_str().into(), rename.to.as_str().into());
-                (Action::Changed, name.into_iter().chain(edited()).collect())
+            Edit::Name { rename, others, .. } => {
+                let name = rename.as_ref().and_then(|rename| {
+                    let former = before.alias.as_ref().unwrap_or(&rename.code);
+                    FieldChange::new("alias", former.as_str().into(), rename.to.as_str().into())
+                });
+                let listed = |link: &Link| link.naming.former_codes.iter().map(Alias::as_str).collect();
+                let has_more = others.iter().any(|other| !other.is_listed(before));
+                let names = FieldChange::new("other_names", listed(before), listed(&after)).filter(|_| has_more);
+                (Action::Changed, name.into_iter().chain(names).chain(edited()).collect())
             }
             Edit::Reclaim { .. } if binned.is_some() => return Err(EditRefusal::InBin),
             Edit::Reclaim { .. } => {

@@ -1,25 +1,28 @@
 //! Requests about links as JSON, and their conversion to validated values.
 
 mod response;
+mod restore;
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
+use stint_model::domain::alias::{Alias, AliasError};
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::label::Tags;
-use stint_model::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit, max_former_codes};
+use stint_model::domain::link::{LinkContent, VisitLimit, max_former_codes};
 use stint_model::domain::redirect::RedirectOptions;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::link_store::{Expected, Idempotency, LinkChange};
-use stint_service::create::{Author, CreateRequest, Restored};
+use stint_service::create::{Author, CreateRequest};
 use stint_service::links::{ChangeRequest, LinkError};
 use stint_service::passwords::Passwords;
 use utoipa::ToSchema;
 
 pub(crate) use self::response::LinkResponse;
+use self::restore::RestoreRequest;
 use super::rules::{self, RuleBody};
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{double_option, parse_field, parse_optional};
+use crate::http::extract::{double_option, parse_optional};
 use crate::http::state::Api;
 
 /// 2^53 - 1: the largest whole number that every JSON reader keeps exact.
@@ -41,6 +44,11 @@ pub struct CreateLinkRequest {
     /// By default, a code is generated.
     #[schema(min_length = 1, max_length = 64, example = "summer1")]
     pub(crate) alias: Option<String>,
+    /// More names that lead to the link, with the rules of `alias`: at most 10. If one is taken, no link is created.
+    /// Responses list them in `former_codes`. This needs the scope `links:write`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(example = json!(null))]
+    other_names: Option<Vec<String>>,
     /// The host of a further short domain, from `GET /api/v1/short-domains`. By default, the link is on the first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(example = json!(null))]
@@ -54,6 +62,10 @@ pub struct CreateLinkRequest {
     /// A title, at most 300 characters.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     title: Option<String>,
+    /// Notes for your team, which visitors never see: at most 2,000 bytes. They can have line breaks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(pattern = r"^[^\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]+$", max_length = 2000)]
+    notes: Option<String>,
     /// Tags, at most 20 of at most 64 characters each.
     #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
     pub(crate) tags: Option<Vec<String>>,
@@ -99,35 +111,6 @@ pub struct DisabledBody {
     pub reason: Option<String>,
 }
 
-/// The history of a link from an export.
-#[derive(Debug, Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct RestoreRequest {
-    /// When it was created, RFC 3339. Ignored unless the key has the scope `links:write`.
-    #[schema(format = DateTime)]
-    created_at: Option<String>,
-    /// How often it was followed. Requires `max_visits`.
-    visits: Option<u64>,
-    /// True for a deleted link. Its `alias` stays reserved, and its `url` must be empty.
-    deleted: Option<bool>,
-    /// The generated code that it had in addition to its alias.
-    drawn_code: Option<String>,
-    /// Its other names: at most 10, or 100 with the scope `admin`. This needs the scope `links:write`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    former_codes: Option<Vec<String>>,
-    /// The hash of its password, from a list with `password_hashes=true`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    password_hash: Option<String>,
-    /// The clicks with which its total starts. They count for no day. This needs the scope `links:write`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(maximum = 1_000_000_000_000_u64)]
-    clicks: Option<u64>,
-    /// The name of the team that gets the link. If there is no such team, it is created. This needs the scope `admin`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
-    team: Option<String>,
-}
-
 /// A change to a link. Fields left out stay as they are.
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -149,6 +132,10 @@ pub struct UpdateLinkRequest {
     #[serde(default, deserialize_with = "double_option")]
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     pub title: Option<Option<String>>,
+    /// The new notes, at most 2,000 bytes. Null removes them.
+    #[serde(default, deserialize_with = "double_option")]
+    #[schema(pattern = r"^[^\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]+$", max_length = 2000)]
+    pub notes: Option<Option<String>>,
     /// The new tags, which replace all old ones. Null removes them.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
@@ -160,6 +147,8 @@ pub struct UpdateLinkRequest {
     /// The new name. The former ones keep leading to the link.
     #[schema(min_length = 1, max_length = 64)]
     pub alias: Option<String>,
+    /// More names that lead to the link. They are added to those that it has, because a name never stops working.
+    pub other_names: Option<Vec<String>>,
     /// When the link begins to work, RFC 3339 with a time zone. Null removes it.
     #[serde(default, deserialize_with = "double_option")]
     #[schema(format = DateTime)]
@@ -193,9 +182,11 @@ impl CreateLinkRequest {
             expires_at,
             max_visits,
             title,
+            notes,
             tags,
             disabled,
             alias,
+            other_names,
             valid_from,
             password,
             forward_query,
@@ -205,9 +196,11 @@ impl CreateLinkRequest {
         Self {
             url: url.flatten().unwrap_or_default(),
             alias,
+            other_names,
             expires_at: expires_at.flatten(),
             max_visits: max_visits.flatten(),
             title: title.flatten(),
+            notes: notes.flatten(),
             tags: tags.flatten(),
             disabled: disabled.flatten(),
             valid_from: valid_from.flatten(),
@@ -244,7 +237,8 @@ impl CreateLinkRequest {
         let further = self.restore.iter().flat_map(|restore| {
             restore.drawn_code.iter().chain(restore.former_codes.iter().flatten().take(max_former_codes(true)))
         });
-        self.alias.iter().chain(further).map(String::as_str).collect()
+        let others = self.other_names.iter().flatten().take(max_former_codes(true));
+        self.alias.iter().chain(others).chain(further).map(String::as_str).collect()
     }
 
     fn validate_on(
@@ -269,14 +263,28 @@ impl CreateLinkRequest {
         };
         let url = if is_deleted { None } else { Some(self.url.parse()?) };
         let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let other_names = other_names(self.other_names)?;
+        if !other_names.is_empty() && !author.may_restore() {
+            let detail = "only an API key with the scope `links:write` can give a link several names";
+            return Err(Problem::field(ProblemKind::Forbidden, "other_names", detail));
+        }
         let expires_at = parse_optional("expires_at", self.expires_at)?;
         let so_far = self.restore.as_ref().map_or(0, RestoreRequest::visits);
         let restored = self.restore.map(|restore| restore.validate(author)).transpose()?;
         let limit = self.max_visits.map(visits).transpose()?.map(|max| VisitLimit { max, visits: so_far });
         let title = parse_optional("title", self.title)?;
+        let notes = parse_optional("notes", self.notes)?;
         let tags = tags(self.tags)?;
-        let content =
-            url.map(|url| LinkContent { url, expires_at, limit, title, tags, disabled, options: options.into() });
+        let content = url.map(|url| LinkContent {
+            url,
+            expires_at,
+            limit,
+            title,
+            notes,
+            tags,
+            disabled,
+            options: options.into(),
+        });
         let password = parse_optional("password", self.password)?;
         let (owner, reuse) = (author.owner(), self.reuse);
         Ok(CreateRequest {
@@ -284,6 +292,7 @@ impl CreateLinkRequest {
             domain,
             content,
             alias,
+            other_names,
             password,
             restored,
             reuse,
@@ -298,10 +307,12 @@ impl CreateLinkRequest {
         let Self {
             url,
             alias,
+            other_names: _,
             domain: _,
             expires_at,
             max_visits,
             title,
+            notes,
             tags,
             disabled,
             valid_from,
@@ -318,6 +329,7 @@ impl CreateLinkRequest {
             && expires_at.is_none()
             && max_visits.is_none()
             && title.is_none()
+            && notes.is_none()
             && tags.as_ref().is_none_or(Vec::is_empty)
             && disabled.is_none()
             && valid_from.is_none()
@@ -365,40 +377,6 @@ impl DisabledBody {
     }
 }
 
-impl RestoreRequest {
-    fn visits(&self) -> i64 {
-        i64::try_from(self.visits.unwrap_or(0).min(MAX_VISITS)).unwrap_or(i64::MAX)
-    }
-
-    fn validate(self, author: Author) -> Result<Restored, Problem> {
-        let given = [("restore.former_codes", self.former_codes.is_some()), ("restore.clicks", self.clicks.is_some())];
-        if let Some((field, _)) = given.into_iter().find(|(_, is_given)| *is_given && !author.may_restore()) {
-            let detail = "only an API key with the scope `links:write` can restore the names and clicks of a link";
-            return Err(Problem::field(ProblemKind::Forbidden, field, detail));
-        }
-        if self.team.is_some() && !author.is_admin() {
-            let detail = "only an API key with the scope `admin` can choose the team of a link";
-            return Err(Problem::field(ProblemKind::Forbidden, "restore.team", detail));
-        }
-        let clicks = self.clicks.unwrap_or(0);
-        if clicks > MAX_RESTORED_CLICKS {
-            let detail = format!("use a number from 0 to {MAX_RESTORED_CLICKS}");
-            return Err(Problem::field(ProblemKind::InvalidField, "restore.clicks", detail));
-        }
-        let parse_names = |names: Vec<String>| -> Result<Vec<_>, Problem> {
-            names.iter().map(|name| parse_field("restore.former_codes", name)).collect()
-        };
-        Ok(Restored {
-            created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.may_restore()),
-            drawn_code: parse_optional("restore.drawn_code", self.drawn_code)?,
-            former_codes: self.former_codes.map(parse_names).transpose()?,
-            clicks,
-            team: parse_optional("restore.team", self.team)?,
-            by_admin: author.is_admin(),
-        })
-    }
-}
-
 impl UpdateLinkRequest {
     pub fn validate(self) -> Result<ChangeRequest, Problem> {
         let change = LinkChange {
@@ -406,6 +384,7 @@ impl UpdateLinkRequest {
             expires_at: self.expires_at.map(|given| parse_optional("expires_at", given)).transpose()?,
             max_visits: self.max_visits.map(|given| given.map(visits).transpose()).transpose()?,
             title: self.title.map(|given| parse_optional("title", given)).transpose()?,
+            notes: self.notes.map(|given| parse_optional("notes", given)).transpose()?,
             tags: self.tags.map(tags).transpose()?,
             disabled: self.disabled.map(|given| given.map(DisabledBody::validate).transpose()).transpose()?,
             valid_from: self.valid_from.map(|given| parse_optional("valid_from", given)).transpose()?,
@@ -417,7 +396,13 @@ impl UpdateLinkRequest {
         };
         let alias = self.alias.map(|alias| alias.parse()).transpose()?;
         let password = parse_optional("password", self.password.flatten())?;
-        Ok(ChangeRequest { change, alias, password, expected: Expected::Any })
+        Ok(ChangeRequest {
+            change,
+            alias,
+            other_names: other_names(self.other_names)?,
+            password,
+            expected: Expected::Any,
+        })
     }
 }
 
@@ -425,6 +410,22 @@ fn target(given: Option<String>) -> Result<TargetUrl, Problem> {
     let missing =
         || Problem::field(ProblemKind::InvalidField, "url", "a link needs a URL; send a new one, or leave `url` out");
     Ok(given.ok_or_else(missing)?.parse()?)
+}
+
+fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
+    let given = given.unwrap_or_default();
+    // The exact limit depends on the link and the sender.
+    if given.len() > max_former_codes(true) {
+        let detail = format!("a link can have at most {} other or former names", max_former_codes(false));
+        return Err(Problem::field(ProblemKind::InvalidAlias, "other_names", detail));
+    }
+    let parse = |name: &String| {
+        name.parse().map_err(|error: AliasError| {
+            let (problem, shown) = (Problem::from(error), name.chars().take(64).collect::<String>());
+            Problem::field(problem.kind(), "other_names", format!("`{shown}` can't be used: {}", problem.detail()))
+        })
+    };
+    given.iter().map(parse).collect()
 }
 
 /// The hash of a request is stored for a day, and is fast to compute. So it must not depend on a password.

@@ -169,7 +169,8 @@ impl Given {
 
 impl Wanted {
     pub(super) fn matches(&self, api: &Api, link: &Link) -> bool {
-        let LinkContent { url, expires_at, limit, title: _, tags, disabled, options } = link.content_or_blank();
+        let LinkContent { url, expires_at, limit, title: _, notes: _, tags, disabled, options } =
+            link.content_or_blank();
         *url == self.url
             && self.slug.as_ref().is_none_or(|slug| *slug == api.code(link))
             && self.valid_from.is_none_or(|time| options.valid_from == Some(time))
@@ -200,7 +201,7 @@ pub(super) fn shlink_name(field: &str) -> &str {
 
 /// A link as Shlink shows it. Stint has no total of the requests by bots.
 pub(super) fn short_url(api: &Api, link: &Link, clicks: u64) -> Value {
-    let LinkContent { url, expires_at, limit, title, tags, disabled: _, options } = link.content_or_blank();
+    let LinkContent { url, expires_at, limit, title, notes: _, tags, disabled: _, options } = link.content_or_blank();
     let (code, time) = (api.code(link), |time: UnixMs| format!("{}+00:00", &time.to_string()[..19]));
     json!({
         "shortUrl": api.short_url(link.domain(), &code),

@@ -38,6 +38,9 @@ pub(crate) struct LinkResponse {
     pub(crate) clicks: Option<i64>,
     /// Its title.
     title: Option<String>,
+    /// What its team has written down about it. Left out if there is nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    notes: Option<String>,
     /// Its tags, sorted.
     tags: Vec<String>,
     /// Why it is disabled. Left out if it isn't.
@@ -62,7 +65,7 @@ pub(crate) struct LinkResponse {
     /// Other targets for some visitors.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rules: Vec<RuleBody>,
-    /// Its earlier names, which still work.
+    /// The other names that lead to it: those from `other_names`, and those from before it was renamed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     former_codes: Vec<String>,
     /// The number of its owner. Links that were created without an API key have 0.
@@ -76,7 +79,7 @@ pub(crate) struct LinkResponse {
     /// there, and finds the link in this API without `?domain=`.
     #[serde(skip_serializing_if = "Option::is_none")]
     drawn_code: Option<String>,
-    /// True for a deleted link, whose URL, title and tags are erased. Otherwise left out.
+    /// True for a deleted link, whose URL, title, notes and tags are erased. Otherwise left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     deleted: Option<bool>,
 }
@@ -84,7 +87,7 @@ pub(crate) struct LinkResponse {
 impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
     pub(crate) fn new(api: &Api, link: &Link) -> Self {
-        let LinkContent { url, expires_at, limit, title, tags, disabled, options } = link.content_or_blank();
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = link.content_or_blank();
         let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = &**options;
         let code = api.code(link);
         Self {
@@ -98,6 +101,7 @@ impl LinkResponse {
             visits: limit.map(|limit| limit.visits),
             clicks: None,
             title: title.as_ref().map(ToString::to_string),
+            notes: notes.as_ref().map(ToString::to_string),
             tags: tags.iter().map(str::to_owned).collect(),
             disabled: disabled.as_ref().map(DisabledBody::new),
             valid_from: valid_from.map(|moment| moment.to_string()),

@@ -13,10 +13,13 @@ fn a_change_distinguishes_null_from_a_missing_field() {
 }
 
 #[test]
-fn null_removes_every_field_except_the_target_and_the_name() {
+fn null_removes_every_field_except_the_target_and_the_names() {
     let schema = json!(UpdateLinkRequest::schema());
-    for field in
-        schema["properties"].as_object().unwrap().keys().filter(|field| !["url", "alias"].contains(&field.as_str()))
+    for field in schema["properties"]
+        .as_object()
+        .unwrap()
+        .keys()
+        .filter(|field| !["url", "alias", "other_names"].contains(&field.as_str()))
     {
         let request: UpdateLinkRequest = serde_json::from_value(json!({ field: null })).unwrap();
         let changed: Vec<_> = request.validate().unwrap().change.fields().collect();
