@@ -95,6 +95,12 @@ impl Problem {
         self.excess.as_deref()
     }
 
+    /// The same problem in other words.
+    #[must_use]
+    pub fn saying(self, detail: String) -> Self {
+        Self { detail: shorten(detail, LONGEST_DETAIL), ..self }
+    }
+
     /// Marks the problem as a possible guess: the client asked for something that doesn't exist.
     #[must_use]
     pub const fn guessed(mut self) -> Self {

@@ -104,9 +104,9 @@ document.addEventListener("change", ({ target }) => {
   }
   if (target.matches("[data-submit]")) target.form.requestSubmit();
   if (target.matches("[data-tick]")) {
-    for (const box of target.form.querySelectorAll(`input[name="${target.dataset.tick}"]`)) box.checked = target.checked;
+    for (const box of target.form.elements) if (box.name === target.dataset.tick) box.checked = target.checked;
   }
-  const all = target.form?.querySelector(`[data-tick="${CSS.escape(target.name)}"]`);
+  const all = [...(target.form?.elements ?? [])].find((box) => box.dataset.tick === target.name);
   if (all && !target.checked) all.checked = false;
 });
 

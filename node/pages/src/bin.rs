@@ -175,6 +175,14 @@ pub(super) async fn team_names(api: &Api, session: &Session) -> Result<HashMap<O
     Ok(teams.chain([(OwnerId::ANONYMOUS, "anonymous".to_owned())]).collect())
 }
 
+/// The names of those among the owners that can get a link, sorted.
+pub(super) fn receiving_teams(mut owners: HashMap<OwnerId, String>) -> Vec<String> {
+    owners.remove(&OwnerId::ANONYMOUS);
+    let mut teams: Vec<String> = owners.into_values().collect();
+    teams.sort_by_key(|name| name.to_lowercase());
+    teams
+}
+
 impl BinnedPage {
     /// `None` if the link isn't in the bin.
     async fn load(api: &Api, session: &Session, code: &str) -> Result<Option<Self>, Problem> {

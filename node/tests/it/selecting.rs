@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
-use crate::support::{Browser, TestNode};
+use crate::support::{Browser, Chromium, TestNode, eventually};
 
 async fn count(browser: &Browser, query: &str) -> String {
     between(&browser.open(&format!("/ui/links?{query}")).await, "id=\"count\"><strong>", '<').to_owned()
@@ -49,4 +49,77 @@ async fn links_that_were_made_in_stint_dev_before_signing_in_are_in_the_admins_l
     assert_eq!(count(&admin, "").await, "2 links");
     assert!(!Browser::of_shop(&node.client()).await.0.open("/").await.text().contains("early-bird"));
     assert_eq!(node.client().get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn sixty_links_go_to_the_bin_come_back_and_change_their_team_with_a_few_clicks() {
+    let node = TestNode::start().await;
+    let (admin, shop) = (node.client(), node.client_of("shop", &["links:read"]).await);
+    let colleague = node.client_of("admin", &["links:write"]).await;
+    let link = |n: usize| json!({ "url": format!("https://example.com/{n}"), "alias": format!("link-{n}") });
+    admin.post("/api/v1/links/bulk", &(0..62).map(link).collect()).await;
+    for name in ["link-60", "link-61"] {
+        assert_eq!(colleague.post(&format!("/api/v1/links/{name}/bin"), &json!({})).await.status, 204);
+    }
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.open("/login").await;
+    browser.sign_in(&node.key).await;
+    browser.tick("Select all").await;
+    browser.press("Delete…").await;
+    browser.press("Delete").await;
+    browser.press("restore it there").await;
+    browser.sees("Visitors can’t open these links").await;
+    browser.tick("Select all").await;
+    assert_eq!(browser.run("return document.querySelectorAll('[name=code]:checked').length", &[]).await, 50);
+    browser.press("Restore selected").await;
+    browser.sees("Restore 62 links?").await;
+    browser.press("Restore the last 60 links").await;
+    browser.sees("Restored").await;
+    assert_eq!(admin.get("/api/v1/bin").await.json()["entries"].as_array().unwrap().len(), 2);
+    assert_eq!(admin.location("link-59").await, "https://example.com/59");
+
+    browser.run("document.querySelector('[name=code][value=link-61]').click()", &[]).await;
+    browser.press("Restore selected").await;
+    eventually("the ticked link is restored", || async { admin.get("/link-61").await.status == 302 }).await;
+    browser.open("/ui/links").await;
+    browser.tick("Select all").await;
+    browser.press("Hand over…").await;
+    browser.sees("Hand over 61 links?").await;
+    browser.run("document.getElementById('team').value = 'shop'", &[]).await;
+    browser.press("Hand over").await;
+    browser.sees("No links yet").await;
+    assert_eq!(shop.get("/api/v1/links").await.json()["links"].as_array().unwrap().len(), 61);
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_action_names_the_links_that_failed_and_leaves_the_version_of_those_that_it_does_not_change() {
+    let node = TestNode::start().await;
+    let (mut browser, shop) = Browser::of_shop(&node.client()).await;
+    let many: Vec<_> = (0..20).map(|number| format!("tag{number}")).collect();
+    for (alias, tags) in [("first-link", &many[..0]), ("full-link", &many[..]), ("last-link", &many[..0])] {
+        shop.create(&json!({ "url": "https://example.com/", "alias": alias, "tags": tags })).await;
+    }
+    let versions = async || {
+        let list = shop.get("/api/v1/links").await.json();
+        list["links"].as_array().unwrap().iter().map(|link| link["version"].as_i64().unwrap()).sum::<i64>()
+    };
+    let all = [("all", "yes"), ("confirmed", "yes"), ("tag", "new")];
+    for action in ["untag", "enable"] {
+        assert_eq!(browser.submit("/ui/selection", &[&all[..], &[("do", action)]].concat()).await.status, 303);
+    }
+    assert_eq!(versions().await, 3);
+    let page = browser.submit("/ui/selection", &[&all[..], &[("do", "tag")]].concat()).await;
+    assert_eq!((page.status.as_u16(), versions().await), (422, 5));
+    for text in ["1 link wasn’t tagged", "2 links were tagged", "/full-link</bdi></strong><br>Use at most 20 tags."] {
+        assert!(page.text().contains(text), "{text}: {page:?}");
+    }
+    let ticked = [("do", "untag"), ("tag", "new"), ("code", "first-link"), ("code", "unknown"), ("code", "last-link")];
+    let stopped = browser.submit("/ui/links", &ticked).await;
+    assert!(
+        stopped.text().contains("stopped at “unknown”") && stopped.text().contains("1 link was untagged"),
+        "{stopped:?}"
+    );
+    let handing = [("do", "hand-over"), ("code", "last-link"), ("team", "admin"), ("confirmed", "yes")];
+    assert_eq!(browser.submit("/ui/links", &handing).await.status, 403);
 }

@@ -18,7 +18,6 @@ use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::links::wire::UpdateLinkRequest;
 use stint_api::http::routes::links::{find, refused};
 use stint_api::http::state::Api;
-use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::Link;
 use stint_model::ports::link_store::Expected;
 use stint_service::links::{ChangeRequest, LinkError, LinkHistory};
@@ -180,9 +179,7 @@ impl Visit<'_> {
         let layout = Layout::new(api, Some(session), Section::Links);
         let mut teams = if layout.is_admin { bin::team_names(api, session).await? } else { HashMap::new() };
         let team = teams.remove(&link.owner);
-        teams.remove(&OwnerId::ANONYMOUS);
-        let mut other_teams: Vec<String> = teams.into_values().collect();
-        other_teams.sort_by_key(|name| name.to_lowercase());
+        let other_teams = bin::receiving_teams(teams);
         let head = Head { is_for_settings: true, ..Head::load(api, session, link, look).await? };
         let editor = Editor::new(api, typed.unwrap_or_else(|| self.form(link)), zone);
         Ok(SettingsPage {
@@ -202,7 +199,11 @@ impl Visit<'_> {
     /// Shows what has changed since the form was opened, and a form from which a save loses nobody's work.
     async fn refuse_stale(&self, link: &Link, form: LinkForm) -> Result<Response, Problem> {
         let (seen, current) = (form.version.unwrap_or(link.version - 1), self.form(link));
-        let (form, contested) = form.rebase(current.clone());
+        let (mut form, contested) = form.rebase(current.clone());
+        // A target that was pasted with its campaign is shown without it once it is saved.
+        if form.url.trim() == link.content_or_blank().url.as_str() {
+            form.url.clone_from(&current.url);
+        }
         // The link already has all that the visitor wants, for example after a double click.
         if form == current {
             return Ok(go(self.api, link, SAVED));

@@ -1,36 +1,32 @@
-//! What can be done with selected links: tag, disable, enable and delete them. Before links are disabled or deleted, or
-//! more are changed than the list showed, a page asks for a reason or a confirmation. Deleted links go to the bin.
+//! What can be done with selected links: tag, disable, enable, delete, restore and hand over. If some of them can't be
+//! changed, the others still are, and the visitor reads which failed and why.
+
+mod ask;
+mod outcome;
+mod selection;
 
 use std::sync::Arc;
 
-use askama::Template;
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::{StreamExt as _, stream};
-use indexmap::IndexSet;
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
-use stint_api::http::html::format::{number, without_scheme};
-use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{CheckedForm, Session};
+use stint_api::http::routes::links::refused;
 use stint_api::http::routes::links::wire::DisabledBody;
-use stint_api::http::routes::links::{find, refused};
 use stint_api::http::state::Api;
-use stint_model::domain::permit::{ReadLinks, WriteLinks};
-use stint_model::domain::timestamp::UnixMs;
+use stint_model::domain::label::Tags;
+use stint_model::domain::permit::{Administer, ReadLinks, WriteLinks};
 use stint_model::ports::link_store::Expected;
 use stint_service::links::{Adjustment, LinkError};
 use url::form_urlencoded::{self, Serializer};
 
-use super::filter::{Filter, MANY};
-use super::{links, split_tags};
+use self::outcome::Outcome;
+use super::split_tags;
 
-/// How many links that match a list can be changed at once.
-const MAX_SELECTED: usize = 10_000;
-/// How many of them are changed at the same time, and how many the page that asks names.
+/// How many links are changed at the same time.
 const AT_ONCE: usize = 8;
-const NAMED: usize = 10;
 
 /// The selected links, and what to do with them.
 #[derive(Debug, Deserialize)]
@@ -43,6 +39,11 @@ pub(super) struct ActionForm {
     all: Option<String>,
     /// When the page that asks counted them. Newer links aren't meant.
     counted_at: Option<i64>,
+    /// Given if only the links that went to the bin last are meant: when the first of them did.
+    deleted_since: Option<i64>,
+    /// The name of the team that gets the links.
+    #[serde(default)]
+    team: String,
     /// The tags to add or remove.
     #[serde(default)]
     tag: String,
@@ -53,7 +54,7 @@ pub(super) struct ActionForm {
     legal: Option<String>,
     /// Given if the visitor has seen the page that asks.
     confirmed: Option<String>,
-    /// The query of the list to return to.
+    /// The query of the list, or of the bin, to return to.
     #[serde(default)]
     list: String,
     /// If the form is on the page of the only selected link: the name in its address.
@@ -63,118 +64,65 @@ pub(super) struct ActionForm {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 enum Action {
     Tag,
     Untag,
     Enable,
     Disable,
     Delete,
+    Restore,
+    HandOver,
 }
 
-/// The page that asks before links are disabled or deleted.
-#[derive(Template)]
-#[template(path = "links_ask.html")]
-struct AskPage {
-    layout: Layout,
-    /// The short URLs as people write them.
-    names: Vec<String>,
-    /// Such as `3,180 links`.
-    count: String,
-    has_more: bool,
-    form: ActionForm,
-    back: String,
-}
-
-/// Applies the form's action to the selected links, and returns to the page with the form. If one link fails, the
-/// others are still changed, and the error is shown.
+/// Applies the form's action to the selected links, and returns to the page with the form.
 pub(super) async fn act(
     State(api): State<Arc<Api>>,
     CheckedForm { session, mut form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     session.permit::<WriteLinks>()?;
+    if form.action == Action::HandOver {
+        session.permit::<Administer>()?;
+    }
     let ticked = form.code.len();
-    if form.all.is_some() {
-        form.counted_at.get_or_insert(UnixMs::from_clock(api.clock.unix_ms()).get());
-        form.code = form.all_that_match(&api, &session).await?;
+    let last_deletion = if form.all.is_some() { form.select_all(&api, &session).await? } else { None };
+    if form.code.is_empty() {
+        return Ok(Redirect::to(&form.back(&api)).into_response());
     }
     if form.must_ask(ticked) {
-        return ask(&api, &session, form).await;
+        return ask::ask(&api, &session, form, last_deletion).await;
     }
-    let mut refusal = None;
-    // Each request may guess only one code, so those from the browser are tried one by one.
-    let applying = stream::iter(0..form.code.len()).map(|at| form.apply(&api, &session, &form.code[at]));
-    let mut outcomes = applying.buffered(if form.all.is_some() { AT_ONCE } else { 1 });
-    while let Some(outcome) = outcomes.next().await {
-        match outcome {
-            Err(problem) if problem.is_guess() || problem.kind().status().is_server_error() => return Err(problem),
-            Err(problem) => refusal = refusal.or(Some(problem)),
-            Ok(()) => {}
-        }
-    }
-    let end = match (refusal, form.version) {
+    let outcome = form.apply_to_all(&api, &session).await?;
+    let end = match (outcome.first_problem(), form.version) {
         (Some(problem), Some(seen)) if problem.kind() == ProblemKind::LinkChanged && form.single.is_some() => {
             format!("?seen={seen}#change")
         }
-        (Some(problem), _) => return Err(problem),
-        (None, _) if form.code.is_empty() => String::new(),
-        (None, _) => if form.deletes() { "#binned" } else { "#done" }.to_owned(),
+        (Some(problem), _) if form.single.is_some() => return Err(problem.clone()),
+        (Some(problem), _) => return Ok(outcome.page(&api, &session, &form, problem.kind().status()).await),
+        (None, _) if form.action == Action::Delete => "#binned".to_owned(),
+        (None, _) if form.action == Action::Restore => "#restored".to_owned(),
+        (None, _) => "#done".to_owned(),
     };
     Ok(Redirect::to(&format!("{}{end}", form.back(&api))).into_response())
 }
 
-async fn ask(api: &Api, session: &Session, form: ActionForm) -> Result<Response, Problem> {
-    let mut names = Vec::new();
-    for code in form.code.iter().take(if form.all.is_some() { NAMED } else { usize::MAX }) {
-        names.push(match find(api, code, &session.permit()?).await {
-            Ok(link) => without_scheme(&api.short_url(link.domain(), &api.code(&link))).to_owned(),
-            Err(problem) if problem.kind() == ProblemKind::LinkDeleted => format!("{code} (deleted in the meantime)"),
-            Err(problem) => return Err(problem),
-        });
-    }
-    let layout = Layout::new(api, Some(session), Section::Links);
-    let count = if form.code.len() == 1 { "this link".to_owned() } else { links(form.code.len() as u64) };
-    let has_more = names.len() < form.code.len();
-    Ok(page(StatusCode::OK, &AskPage { layout, names, count, has_more, back: form.back(api), form }))
-}
-
 impl ActionForm {
     fn must_ask(&self, ticked: usize) -> bool {
-        let is_risky = matches!(self.action, Action::Disable | Action::Delete) || self.code.len() > ticked;
-        is_risky && self.confirmed.is_none() && !self.code.is_empty()
+        let is_risky = matches!(self.action, Action::Disable | Action::Delete | Action::HandOver);
+        (is_risky || self.code.len() > ticked) && self.confirmed.is_none()
     }
 
-    /// The value and the text of the action's button.
-    const fn button(&self) -> (&'static str, &'static str) {
+    /// The value and the text of the action's button, and what a link is afterwards.
+    const fn words(&self) -> (&'static str, &'static str, &'static str) {
         match self.action {
-            Action::Tag => ("tag", "Tag"),
-            Action::Untag => ("untag", "Untag"),
-            Action::Enable => ("enable", "Enable"),
-            Action::Disable => ("disable", "Disable"),
-            Action::Delete => ("delete", "Delete"),
+            Action::Tag => ("tag", "Tag", "tagged"),
+            Action::Untag => ("untag", "Untag", "untagged"),
+            Action::Enable => ("enable", "Enable", "enabled"),
+            Action::Disable => ("disable", "Disable", "disabled"),
+            Action::Delete => ("delete", "Delete", "deleted"),
+            Action::Restore => ("restore", "Restore", "restored"),
+            Action::HandOver => ("hand-over", "Hand over", "handed over"),
         }
-    }
-
-    /// The codes of all links in the list, on all its pages.
-    async fn all_that_match(&self, api: &Api, session: &Session) -> Result<Vec<String>, Problem> {
-        let (filter, reader, mut codes) = (Filter::parse(&self.list)?, session.permit()?, IndexSet::new());
-        let mut cursor = Some(String::new());
-        while let Some(from) = cursor {
-            let found = filter.read(api, &reader, &from, MANY).await?;
-            let counted = found.links.iter().filter(|(link, _)| Some(link.created_at.get()) <= self.counted_at);
-            codes.extend(counted.map(|(link, _)| api.code_of(link.key, None)));
-            if codes.len() > MAX_SELECTED {
-                let most = number(MAX_SELECTED as u64);
-                let detail = format!("over {most} links match, so nothing was changed; narrow the list down first");
-                return Err(Problem::new(ProblemKind::InvalidField, detail));
-            }
-            cursor = found.next;
-        }
-        Ok(codes.into_iter().collect())
-    }
-
-    fn deletes(&self) -> bool {
-        self.action == Action::Delete
     }
 
     /// The page from which the form came.
@@ -186,27 +134,67 @@ impl ActionForm {
         }
         // The text comes from the browser, and not every character can be in an address.
         let list = form_urlencoded::parse(self.list.as_bytes());
-        format!("{base}/ui/links?{}", Serializer::new(String::new()).extend_pairs(list).finish())
+        let page = if self.action == Action::Restore { "bin" } else { "links" };
+        format!("{base}/ui/{page}?{}", Serializer::new(String::new()).extend_pairs(list).finish())
     }
 
-    async fn apply(&self, api: &Api, session: &Session, code: &str) -> Result<(), Problem> {
-        let by = &session.permit::<WriteLinks>()?;
-        let adjustment = match self.action {
-            Action::Tag => Adjustment::AddTags(self.tags()?),
+    /// Stops at a code that may be a guess, and when the server fails.
+    async fn apply_to_all(&self, api: &Api, session: &Session) -> Result<Outcome, Problem> {
+        let adjustment = self.adjustment()?;
+        if adjustment.is_some() {
+            session.permit::<ReadLinks>()?;
+        }
+        // Each request may guess only one code, so those from the browser are tried one by one. A hand-over checks the
+        // owners of other links, which the next one can change.
+        let at_once = if self.all.is_some() && self.action != Action::HandOver { AT_ONCE } else { 1 };
+        let applying =
+            stream::iter(0..self.code.len()).map(|at| self.apply(api, session, adjustment.as_ref(), &self.code[at]));
+        let (mut results, mut outcome) = (applying.buffered(at_once), Outcome::default());
+        for code in &self.code {
+            match results.next().await {
+                Some(Err(problem)) if problem.is_guess() || problem.kind().status().is_server_error() => {
+                    return Err(outcome.stopped(self, code, problem));
+                }
+                Some(result) => outcome.add(code, result),
+                None => {}
+            }
+        }
+        Ok(outcome)
+    }
+
+    fn adjustment(&self) -> Result<Option<Adjustment>, Problem> {
+        Ok(Some(match self.action {
+            Action::Tag => {
+                let tags = self.tags()?;
+                Tags::parse(&tags).map_err(LinkError::Tags)?;
+                Adjustment::AddTags(tags)
+            }
             Action::Untag => Adjustment::RemoveTags(self.tags()?),
             Action::Enable => Adjustment::Enable,
             Action::Disable => Adjustment::Disable(self.disabled().validate()?),
-            Action::Delete => {
-                let expected = self.version.map_or(Expected::Any, Expected::version);
-                return match api.links.move_to_bin(code, expected, by).await {
-                    // A colleague was faster, or the form was sent twice.
-                    Ok(()) | Err(LinkError::Deleted) => Ok(()),
-                    Err(error) => Err(refused(error, by.caller)),
-                };
-            }
+            Action::Delete | Action::Restore | Action::HandOver => return Ok(None),
+        }))
+    }
+
+    async fn apply(
+        &self,
+        api: &Api,
+        session: &Session,
+        adjustment: Option<&Adjustment>,
+        code: &str,
+    ) -> Result<(), Problem> {
+        let by = &session.permit::<WriteLinks>()?;
+        let applied = match (adjustment, self.action) {
+            (Some(adjustment), _) => api.links.adjust(code, adjustment, self.version, by).await,
+            (None, Action::Restore) => api.links.restore(code, by).await.map(drop),
+            (None, Action::HandOver) => api.links.hand_over(code, &self.team, &session.permit()?).await.map(drop),
+            (None, _) => api.links.move_to_bin(code, self.version.map_or(Expected::Any, Expected::version), by).await,
         };
-        session.permit::<ReadLinks>()?;
-        api.links.adjust(code, &adjustment, self.version, by).await.map_err(|error| refused(error, by.caller))
+        match (applied, self.action) {
+            // A colleague was faster, or the form was sent twice.
+            (Err(LinkError::Deleted), Action::Delete) | (Err(LinkError::NotInBin), Action::Restore) => Ok(()),
+            (applied, _) => applied.map_err(|error| refused(error, by.caller)),
+        }
     }
 
     fn disabled(&self) -> DisabledBody {

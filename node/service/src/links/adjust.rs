@@ -24,7 +24,8 @@ pub enum Adjustment {
 }
 
 impl ManageLinks {
-    /// Adjusts the link with this code or alias. With a `version`, the link must still have it.
+    /// Adjusts the link with this code or alias. With a `version`, the link must still have it. A link that is as
+    /// wanted keeps its version.
     pub async fn adjust(
         &self,
         name: &str,
@@ -36,6 +37,12 @@ impl ManageLinks {
             let link = self.get_live(name, by.caller).await?;
             let change = adjustment.change(link.content_or_blank())?;
             let expected = Expected::version(version.unwrap_or(link.version));
+            let mut adjusted = link.content_or_blank().clone();
+            LinkChange { by_admin: true, ..change.clone() }.apply(&mut adjusted);
+            // A new version would make the open forms of colleagues stale for nothing.
+            if adjusted == *link.content_or_blank() && expected.allows(link.version) {
+                return Ok(());
+            }
             let request = ChangeRequest { change, alias: None, other_names: Vec::new(), password: None, expected };
             match self.change(name, request, by).await {
                 Err(LinkError::Stale(_)) if version.is_none() => {}

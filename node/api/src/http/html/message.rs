@@ -60,7 +60,6 @@ struct Message<'a> {
     layout: Layout,
     title: &'a str,
     text: String,
-    strip: Option<Strip>,
     /// The address that the visitor opened, if there is no such link.
     address: Option<String>,
     /// Whether the front page is the one on which links are made.
@@ -80,14 +79,6 @@ struct FrontPage {
 struct Explanation {
     layout: Layout,
     kind: ProblemKind,
-}
-
-/// The picture of a message: a short link and the long one behind it, each with the CSS class of its bar.
-#[derive(Clone, Copy)]
-struct Strip {
-    short: &'static str,
-    long: &'static str,
-    is_off: bool,
 }
 
 /// Shows that a link leads this visitor to `target`.
@@ -163,7 +154,7 @@ pub(crate) fn problem(
         words => words,
     };
     let layout = session.map_or_else(|| layout(api, domain), |session| Layout::new(api, Some(session), Section::Home));
-    let message = Message { layout, title, text, strip: strip(kind), address, has_form: domain.is_none(), request_id };
+    let message = Message { layout, title, text, address, has_form: domain.is_none(), request_id };
     page(kind.status(), &message)
 }
 
@@ -214,15 +205,4 @@ fn words(problem: &Problem) -> (&'static str, String) {
         ProblemKind::LinkBlocked => ("This link is blocked for legal reasons", problem.detail().to_owned()),
         kind => (kind.title(), sentence(problem.detail())),
     }
-}
-
-const fn strip(kind: ProblemKind) -> Option<Strip> {
-    let (short, long, is_off) = match kind {
-        ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => ("rest", "gone", false),
-        ProblemKind::LinkDisabled | ProblemKind::TargetBlocked | ProblemKind::LinkBlocked => ("rest", "rest", true),
-        ProblemKind::LinkNotActive => ("rest", "rest", false),
-        ProblemKind::LinkDeleted | ProblemKind::LinkNotFound | ProblemKind::NotFound => ("gone", "gone", false),
-        _ => return None,
-    };
-    Some(Strip { short, long, is_off })
 }

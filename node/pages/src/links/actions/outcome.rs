@@ -1,0 +1,96 @@
+//! What became of the selected links, and the page that names those that couldn't be changed.
+
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::Response;
+use stint_api::http::error::Problem;
+use stint_api::http::html::format::{number, sentence};
+use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::session::Session;
+use stint_api::http::state::Api;
+
+use super::ActionForm;
+use super::selection::name_of;
+use crate::links::links;
+
+/// How many links that failed are named: on the page, and in the text of an error.
+const LISTED: usize = 100;
+const QUOTED: usize = 5;
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    done: u64,
+    failed: u64,
+    /// The codes of the first links that failed, and why.
+    problems: Vec<(String, Problem)>,
+}
+
+#[derive(Template)]
+#[template(path = "links_failed.html")]
+struct FailedPage {
+    layout: Layout,
+    /// Such as `2 links weren’t tagged`.
+    heading: String,
+    /// What became of the others.
+    others: Option<String>,
+    /// The short URLs as people write them, and the reasons.
+    failures: Vec<(String, String)>,
+    unlisted: u64,
+    back: String,
+}
+
+impl Outcome {
+    pub(super) fn add(&mut self, code: &str, result: Result<(), Problem>) {
+        let Err(problem) = result else {
+            self.done += 1;
+            return;
+        };
+        self.failed += 1;
+        if self.problems.len() < LISTED {
+            self.problems.push((code.to_owned(), problem));
+        }
+    }
+
+    pub(super) fn first_problem(&self) -> Option<&Problem> {
+        self.problems.first().map(|(_, problem)| problem)
+    }
+
+    /// The problem that stops the action at the link with this code. It also says how far the action got.
+    pub(super) fn stopped(&self, form: &ActionForm, code: &str, problem: Problem) -> Problem {
+        if form.code.len() == 1 {
+            return problem;
+        }
+        let quoted: Vec<_> = self.problems.iter().take(QUOTED).map(|(code, _)| format!("`{code}`")).collect();
+        let failed = match self.failed {
+            0 => String::new(),
+            count => format!(", and {} failed, such as {}", number(count), quoted.join(", ")),
+        };
+        let (code, done): (String, _) = (code.chars().take(64).collect(), were(self.done));
+        let detail =
+            format!("this stopped at `{code}`: {}. Before it, {done} {}{failed}", problem.detail(), form.words().2);
+        problem.saying(detail)
+    }
+
+    pub(super) async fn page(&self, api: &Api, session: &Session, form: &ActionForm, status: StatusCode) -> Response {
+        let mut failures = Vec::new();
+        for (code, problem) in &self.problems {
+            let name = name_of(api, session, code).await.map_or_else(|_| code.clone(), |(name, _)| name);
+            failures.push((name, sentence(problem.detail())));
+        }
+        let (_, _, done) = form.words();
+        let failed = FailedPage {
+            layout: Layout::new(api, Some(session), Section::Links),
+            heading: format!("{}n’t {done}", were(self.failed)),
+            others: (self.done > 0).then(|| format!("{} {done}.", were(self.done))),
+            unlisted: self.failed - failures.len() as u64,
+            failures,
+            back: form.back(api),
+        };
+        page(status, &failed)
+    }
+}
+
+/// Such as `1 link was` or `60 links were`.
+fn were(count: u64) -> String {
+    format!("{} {}", links(count), if count == 1 { "was" } else { "were" })
+}
