@@ -1,5 +1,8 @@
 //! The quote that keeps a spreadsheet from running a text as a formula. "Save as CSV" adds it, and an import removes it.
 
+/// After these characters, a spreadsheet that expects semicolons begins a new cell, even within a text.
+pub const CELL_ENDS: [char; 2] = [';', '\n'];
+
 /// Whether a spreadsheet would take a cell with this text for a formula.
 pub fn begins_formula(text: &str) -> bool {
     // The last four are what Japanese and Chinese keyboards write.
@@ -12,8 +15,10 @@ pub fn needs_quote(text: &str) -> bool {
     begins_formula(text.trim_start_matches('\''))
 }
 
-/// Removes the quotes at the beginning of a cell and after its semicolons.
+/// Removes the quotes at the beginning of a cell and after its semicolons and line breaks.
 pub(super) fn unquote(cell: &str) -> String {
-    let parts = cell.split(';').map(|part| part.strip_prefix('\'').filter(|rest| needs_quote(rest)).unwrap_or(part));
-    parts.collect::<Vec<_>>().join(";")
+    let parts = cell
+        .split_inclusive(CELL_ENDS)
+        .map(|part| part.strip_prefix('\'').filter(|rest| needs_quote(rest)).unwrap_or(part));
+    parts.collect()
 }

@@ -14,10 +14,12 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::Problem;
 use stint_api::http::extract::SingleLinkCreator;
+use stint_api::http::html::held_form::hold;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::message::send_to;
 use stint_api::http::html::session::{
-    LARGEST_FORM, Session, check_token, parse_fields, read_fields, refuse_other_sites, sign_in_first,
+    LARGEST_FORM, Session, parse_fields, read_fields, refuse_other_session, refuse_other_sites, sign_in_first,
+    signed_out,
 };
 use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::links::create;
@@ -78,16 +80,19 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     refuse_other_sites(&api, &parts.headers)?;
     let session = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, &api).await?;
     if session.is_none() && !api.settings.anonymous_create {
-        return Ok(sign_in_first(&api, &parts));
+        return Ok(signed_out(&api, &parts, body).await);
     }
     let creator = SingleLinkCreator::from_request_parts(&mut parts, &api).await?;
     let fields = read_fields(&api, &parts.headers, body, LARGEST_FORM).await?;
     let submission: Submission = parse_fields(&fields)?;
-    match &session {
-        Some(session) => check_token(&fields, session)?,
+    let refusal = match &session {
+        Some(session) => refuse_other_session(&api, &parts, &fields, session),
+        None if submission.csrf.is_empty() => None,
         // With a token, the visitor had signed in, and the session has ended since.
-        None if !submission.csrf.is_empty() => return Ok(sign_in_first(&api, &parts)),
-        None => {}
+        None => Some(hold(&api, &parts, &fields, None).unwrap_or_else(|| sign_in_first(&api, &parts))),
+    };
+    if let Some(refusal) = refusal {
+        return Ok(refusal);
     }
     let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
     let (form, several) = (&home.editor.form, several::split(&home.editor.form.url));

@@ -62,6 +62,8 @@ pub(super) struct LinkForm {
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
+    /// Not empty if the targets of the rules don't get the campaign.
+    pub(super) rules_as_typed: String,
     /// Not empty if the visitor only wants to see more fields.
     pub(super) more: String,
     /// The version of the link that the form showed. Pages of earlier releases don't send it.
@@ -76,7 +78,8 @@ impl LinkForm {
         let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = link.content_or_blank();
         let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
         let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
-        let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(url.as_str());
+        let target = url.as_str();
+        let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
         let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
         let (expires_at, expires_time) = Moment::End.fields(*expires_at, zone);
         let mut form = Self {
@@ -102,7 +105,9 @@ impl LinkForm {
             ..Self::default()
         };
         form.set_rows(rules.iter().map(rules::Row::of).collect());
-        let others = [form.hash_of_rules(), hash(&form.typed_notes())];
+        // Otherwise, a save would change targets that nobody has edited.
+        form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
+        let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
         form.shown =
             form.values().into_iter().map(|(_, value)| hash(value)).chain(others).collect::<Vec<_>>().join(".");
         form
@@ -142,6 +147,7 @@ impl LinkForm {
             rule_countries: _,
             rule_from: _,
             rule_until: _,
+            rules_as_typed: _,
         } = self;
         let mut values = vec![
             ("url", url),
@@ -182,6 +188,7 @@ impl LinkForm {
         }
         if self.rule_url.is_empty() {
             self.set_rows(current.rows());
+            self.rules_as_typed.clone_from(&current.rules_as_typed);
         }
     }
 
@@ -206,6 +213,9 @@ impl LinkForm {
         }
         if is_edited("notes", hash(&self.typed_notes()), hash(&newer.typed_notes())) {
             newer.notes = self.notes;
+        }
+        if is_edited("rules", hash(&self.rules_as_typed), hash(&newer.rules_as_typed)) {
+            newer.rules_as_typed = self.rules_as_typed;
         }
         let Self { other_names, password, remove_password, .. } = self;
         (Self { other_names, password, remove_password, ..newer }, contested)
@@ -233,9 +243,11 @@ impl LinkForm {
         };
         let whole = |text: String| text.parse::<u64>().map_err(|_| wrong("max_visits", "use a whole number"));
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
+        let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
+        let rows = self.rows_to_save(&campaign::join(&before.url, before.campaign()), &target);
         let (start, end) = ([&self.valid_from, &self.valid_time], [&self.expires_at, &self.expires_time]);
         Ok(UpdateLinkRequest {
-            url: has_other_target.then(|| Some(campaign::join(self.url.trim(), self.campaign()))),
+            url: has_other_target.then_some(Some(target)),
             title: changed(&self.title, &before.title),
             notes: changed(&self.typed_notes(), &before.typed_notes()),
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
@@ -250,13 +262,23 @@ impl LinkForm {
             forward_query: toggled(&self.forward_query, &before.forward_query),
             forward_path: toggled(&self.forward_path, &before.forward_path),
             disabled: None,
-            rules: (self.filled_rows() != before.filled_rows()).then(|| self.rules().map(Some)).transpose()?,
+            rules: (rows != before.filled_rows()).then(|| rules::of_rows(rows).map(Some)).transpose()?,
         })
     }
 }
 
 fn given(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+/// A URL without the brackets or quotes that mail programs and people put around it.
+pub(super) fn unwrapped(text: &str) -> &str {
+    const PAIRS: [(char, char); 9] =
+        [('<', '>'), ('(', ')'), ('[', ']'), ('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('„', '“'), ('«', '»')];
+    let text = text.trim();
+    let inside =
+        |(open, close): (char, char)| text.trim_end_matches(['.', ',', ';']).strip_prefix(open)?.strip_suffix(close);
+    PAIRS.into_iter().find_map(inside).map_or(text, str::trim)
 }
 
 /// The names in a text in which commas separate them.

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Browser, Chromium, TestNode};
+use crate::support::{Browser, Chromium, TestNode, eventually};
 
 #[tokio::test]
 async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_and_without_javascript() {
@@ -121,5 +121,87 @@ async fn qr_codes_have_the_colour_of_the_site_until_the_team_chooses_its_own() {
     assert_eq!(image.info().palette.as_deref(), Some(&[0xaa, 0, 0, 0xff, 0xff, 0xff][..]));
     for query in ["color=ffee00", "color=red", "margin=17"] {
         node.visitor().get(&format!("/api/v1/links/sale/qr?{query}")).await.problem(400, "invalid-query");
+    }
+}
+
+#[tokio::test]
+async fn the_teams_colour_is_the_one_in_the_field_even_if_it_was_not_drawn() {
+    let node = TestNode::start().await;
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.open("/login?next=/ui/links/sale/settings").await;
+    browser.sign_in(&node.key).await;
+    browser.press("Draw it").await;
+    let drawn = || async { browser.run("return location.search", &[]).await == "?color=%23000000&margin=4" };
+    eventually("the address has the look, and no token", drawn).await;
+    browser.sees("Draw it").await;
+    browser.run("document.getElementById('color').value = '#aa0000'", &[]).await;
+    browser.press("Make this the team’s colour").await;
+    browser.sees("Saved").await;
+    browser.find("//img[contains(@src, 'qr?color=aa0000')]").await;
+    assert_eq!(browser.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_password_again() {
+    let node = TestNode::start().await;
+    let browser = Chromium::start(&node.node.public_url).await;
+    browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": true })).await;
+    browser.open("/login?next=/ui/new").await;
+    browser.sign_in(&node.key).await;
+    let notes = "First \"line\"\n<second>";
+    for (label, text) in
+        [("Your long link", "https://example.com/"), ("Name", "sale"), ("Notes", notes), ("Password", "sesame")]
+    {
+        browser.fill(label, text).await;
+    }
+    browser.devtools("Network.clearBrowserCookies", &json!({})).await;
+    browser.press("Make the link").await;
+    browser.sees("You are signed out").await;
+    assert_eq!(browser.run("return document.body.innerHTML.includes('sesame')", &[]).await, false);
+
+    // Another tab shares the cookie.
+    let cookie = Browser::signed_in(&node.client(), &node.key).await.cookie;
+    let (name, value) = cookie.split_once('=').unwrap();
+    browser.devtools("Network.setCookie", &json!({ "name": name, "value": value, "url": node.node.public_url })).await;
+    browser.press("Continue").await;
+    browser.fill("The link’s password", "sesame").await;
+    node.client().get("/api/v1/links/sale").await.problem(404, "link-not-found");
+    browser.press("Send it").await;
+    browser.sees("Your short link is ready").await;
+    assert_eq!(node.client().get("/api/v1/links/sale").await.json()["notes"], notes);
+    assert_eq!(node.visitor().get_with("/sale", &[("x-link-password", "sesame")]).await.status, 302);
+    assert_eq!(browser.end(&["/ui/new"]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn only_forms_from_own_pages_are_kept_and_what_was_confirmed_is_asked_again() {
+    let node = TestNode::start().await;
+    let (browser, _) = Browser::of_shop(&node.client()).await;
+    let form = [("csrf", "old"), ("do", "disable"), ("all", "yes"), ("reason", "typed"), ("confirmed", "yes")];
+    for (sender, kept, refused) in [(browser.another(), 401, 303), (browser, 403, 403)] {
+        let page = sender.send("/ui/links", &[("sec-fetch-site", "same-origin")], &form).await;
+        assert!(page.status == kept && page.text().contains("name=\"reason\" value=\"typed\""), "{page:?}");
+        assert!(!page.text().contains("confirmed"), "{page:?}");
+        let unknown = sender.send("/ui/links", &[], &form).await;
+        assert!(unknown.status == refused && !unknown.text().contains("typed"), "{unknown:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_url_in_brackets_is_one_link_and_pages_for_visitors_have_no_bar() {
+    let node = TestNode::start().await;
+    let mut visitor = Browser::new(&node.visitor());
+    for (number, (open, close)) in [("<", ">"), ("<", ">."), ("“", "”"), ("(", ")")].into_iter().enumerate() {
+        let (url, alias) = (format!("{open}https://example.com/a_(b){close}"), format!("link-{number}"));
+        assert_eq!(visitor.submit("/", &[("url", &url), ("alias", &alias)]).await.status, 200, "{url}");
+        assert_eq!(node.visitor().location(&alias).await, "https://example.com/a_(b)");
+    }
+    let list = visitor.submit("/", &[("url", "<https://a.example/><https://b.example/>")]).await;
+    assert!(list.text().contains("like 2 links") && list.text().contains(">https://a.example/</li>"), "{list:?}");
+    node.client().create(&json!({ "url": "https://example.com/", "alias": "locked", "password": "sesame" })).await;
+    for path in ["/link-0+", "/locked", "/unknown"] {
+        let page = visitor.open(path).await;
+        assert!(!page.text().split_once("<main").unwrap().1.contains("<svg"), "{page:?}");
     }
 }

@@ -2,6 +2,7 @@
 //! links. The pages use it, and so do redirects and errors when a browser asks.
 
 pub mod format;
+pub mod held_form;
 pub mod layout;
 pub mod message;
 pub mod note;

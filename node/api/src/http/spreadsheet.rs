@@ -1,27 +1,22 @@
 //! Cells of tables that people open in a spreadsheet. No text may become a formula there, because formulas can send
 //! other cells to strangers.
 //!
-//! In many countries, Excel separates cells by semicolons. It then begins a new cell even at a semicolon within a text.
+//! In many countries, Excel separates cells by semicolons. It then begins a new cell even at a semicolon or line break
+//! within a text.
 
-use stint_import::formula::{begins_formula, needs_quote};
+use stint_import::formula::{CELL_ENDS, begins_formula, needs_quote};
 
 /// Puts a quote before what a spreadsheet would take for a formula.
 pub fn safe(cell: &str) -> String {
-    let quote = if needs_quote(cell) { "'" } else { "" };
-    format!("{quote}{}", replace_separators(cell, ";'", needs_quote))
+    cell.split_inclusive(CELL_ENDS).flat_map(|part| [if needs_quote(part) { "'" } else { "" }, part]).collect()
 }
 
 /// The same for a URL, which a quote would change. An encoded semicolon leads to the same page.
 pub fn safe_url(url: &str) -> String {
-    replace_separators(url, "%3B", begins_formula)
-}
-
-/// Replaces each semicolon before a formula.
-fn replace_separators(cell: &str, replacement: &str, is_formula: fn(&str) -> bool) -> String {
-    let mut parts = cell.split(';');
+    let mut parts = url.split(';');
     let mut replaced = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        replaced.push_str(if is_formula(part) { replacement } else { ";" });
+        replaced.push_str(if begins_formula(part) { "%3B" } else { ";" });
         replaced.push_str(part);
     }
     replaced
@@ -41,6 +36,7 @@ mod tests {
         for cell in ["", "a=1", "https://example.com/?a=-1;b=2", "2026-11-03", "قائمة; a"] {
             assert_eq!((safe(cell), safe_url(cell)), (cell.to_owned(), cell.to_owned()));
         }
+        assert_eq!(safe("To do:\n\n=1+1\nb"), "To do:\n\n'=1+1\nb");
         assert_eq!(safe_url("https://example.com/?a;=1;b"), "https://example.com/?a%3B=1;b");
     }
 

@@ -15,7 +15,7 @@ use super::sparse::{Fields, Sparse};
 use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
 
-/// How many further names a link can get, also by renaming. Without a limit, this could reserve names beyond any rate limit.
+/// How many other and former names a link can get. Without a limit, this could reserve names beyond any rate limit.
 pub(crate) const MAX_FORMER_CODES: usize = 10;
 /// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
 /// a restored link keeps its generated code as one.

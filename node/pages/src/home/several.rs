@@ -4,6 +4,8 @@
 use stint_api::http::html::format::without_scheme;
 use stint_model::domain::target_url::TargetUrl;
 
+use crate::link_form::unwrapped;
+
 /// After these characters, a URL is a part of the one before it, as in `?next=https://…` or `git+https://…`.
 const EMBEDDING: [char; 5] = ['=', '?', '#', ':', '+'];
 /// Its URLs end with the URL of the page that they show.
@@ -13,8 +15,12 @@ const ARCHIVE: &str = "web.archive.org/";
 pub(super) fn split(text: &str) -> Vec<String> {
     let mut urls: Vec<String> = Vec::new();
     let mut has_path = false;
-    for word in text.split_whitespace().flat_map(cut_before_schemes) {
+    // Mail programs put `<` and `>` around each URL of a list.
+    let text = if text.trim_start().starts_with('<') { text.replace(['<', '>'], " ") } else { text.to_owned() };
+    for word in text.split_whitespace().map(unwrapped).flat_map(cut_before_schemes) {
         match urls.last_mut() {
+            // Words before the first URL, such as `see` or `(`, aren't links.
+            None if word.trim_end_matches([',', ';']).parse::<TargetUrl>().is_err() => {}
             Some(last) if !begins_url(word, has_path) => last.extend([" ", word]),
             _ => {
                 has_path = without_scheme(word).contains('/');
@@ -22,7 +28,7 @@ pub(super) fn split(text: &str) -> Vec<String> {
             }
         }
     }
-    urls.iter().map(|url| url.trim_end_matches([',', ';', ' ']).to_owned()).collect()
+    urls.iter().map(|url| url.trim_end_matches([',', ';', ' ']).trim_end_matches(" .").to_owned()).collect()
 }
 
 /// After a path, a word such as `report.pdf` is the rest of a file's name, and no domain.
@@ -61,6 +67,17 @@ mod tests {
         }
         let bare = ["a.example", "b.example", "c.example/my report.pdf", "www.d.example", "e.example/x"];
         assert_eq!(split(&bare.join(" ")), bare);
+    }
+
+    #[test]
+    fn brackets_quotes_and_words_around_urls_are_no_links() {
+        for text in ["<https://a.example/>", "“https://a.example/”,", "(https://a.example/)", "see https://a.example/"]
+        {
+            assert_eq!(split(text), ["https://a.example/"], "{text}");
+        }
+        for text in ["<https://a.example/><https://b.example/>", "\"https://a.example/\", \"https://b.example/\""] {
+            assert_eq!(split(text), ["https://a.example/", "https://b.example/"], "{text}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The campaign builder: the UTM parameters of a target as fields of their own. The rest of the target stays as it is.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use stint_model::domain::target_url::around_query;
+use stint_model::domain::target_url::{TargetUrl, around_query};
 
 const NAMES: [&str; 5] = ["utm_campaign", "utm_source", "utm_medium", "utm_term", "utm_content"];
 /// Braces stay, because advertising platforms look for placeholders such as `{{campaign.name}}`.
@@ -38,6 +38,30 @@ pub(super) fn join(url: &str, values: [&str; 5]) -> String {
         &query.split('&').filter(stays).chain(added.iter().map(String::as_str)).collect::<Vec<_>>(),
         fragment,
     )
+}
+
+/// The target for a form in which `url` and the fields `typed` have replaced `old_url` and `old`.
+///
+/// A parameter that was pasted with the URL wins over a field that wasn't edited. If it is the campaign's name, all
+/// such fields belong to the old campaign, and are left out.
+pub(super) fn target(url: &str, typed: [&str; 5], old_url: &str, old: [&str; 5]) -> String {
+    let is_pasted = |name| value_in(url, name).is_some_and(|value| Some(value) != value_in(old_url, name));
+    let yields = |at: usize| typed[at] == old[at] && (is_pasted(NAMES[0]) || is_pasted(NAMES[at]));
+    join(url, std::array::from_fn(|at| if yields(at) { "" } else { typed[at] }))
+}
+
+/// The target of a rule, after the link's campaign has changed from `old` to `new`. It keeps the values that are its
+/// own. It stays as it is if it names another campaign, or leads to an app, which has its own syntax.
+pub(super) fn follow(url: &str, old: &[String; 5], new: &[String; 5]) -> String {
+    let (rest, own) = split(url);
+    let is_own = |at: usize| !own[at].is_empty() && own[at] != old[at];
+    let values: [&str; 5] = std::array::from_fn(|at| if is_own(at) { own[at].as_str() } else { new[at].as_str() });
+    let is_page = url.parse::<TargetUrl>().is_ok_and(|url| url.is_web());
+    if !is_page || (is_own(0) && own[0] != new[0]) || own == values { url.to_owned() } else { join(&rest, values) }
+}
+
+fn value_in<'a>(url: &'a str, name: &str) -> Option<&'a str> {
+    around_query(url).1.split('&').find_map(|parameter| parameter.strip_prefix(name)?.strip_prefix('='))
 }
 
 fn with_query(path: &str, parameters: &[&str], fragment: &str) -> String {

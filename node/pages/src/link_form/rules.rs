@@ -6,7 +6,7 @@ use stint_api::http::routes::links::rules::{MAX_RULES, RuleBody};
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::timestamp::UnixMs;
 
-use super::{LinkForm, given, wrong};
+use super::{LinkForm, campaign, given, unwrapped, wrong};
 use crate::links::split_tags;
 use crate::names::{country_code, language_code};
 
@@ -73,7 +73,7 @@ impl LinkForm {
         let row = |at: usize| {
             let cell = |column: &[String]| column.get(at).map_or("", |cell| cell.trim()).to_owned();
             Row {
-                url: cell(&self.rule_url),
+                url: unwrapped(&cell(&self.rule_url)).to_owned(),
                 devices: cell(&self.rule_devices),
                 languages: cell(&self.rule_languages),
                 countries: cell(&self.rule_countries),
@@ -87,6 +87,18 @@ impl LinkForm {
 
     pub(super) fn filled_rows(&self) -> Vec<Row> {
         self.rows().into_iter().filter(|row| !row.url.is_empty()).collect()
+    }
+
+    /// The rows as they are saved, if the link's target changes from `old` to `new`: with its campaign, unless the
+    /// visitor wants them as they are.
+    pub(super) fn rows_to_save(&self, old: &str, new: &str) -> Vec<Row> {
+        let (mut rows, (_, old), (_, new)) = (self.filled_rows(), campaign::split(old), campaign::split(new));
+        if self.rules_as_typed.is_empty() {
+            for row in &mut rows {
+                row.url = campaign::follow(&row.url, &old, &new);
+            }
+        }
+        rows
     }
 
     pub(super) fn set_rows(&mut self, rows: Vec<Row>) {
@@ -115,23 +127,24 @@ impl LinkForm {
             Err(wrong(&field, "enter where these visitors go, or empty the row"))
         })
     }
+}
 
-    pub(super) fn rules(&self) -> Result<Vec<RuleBody>, Problem> {
-        let rule = |(index, row): (usize, Row)| {
-            if !row.has_conditions() {
-                return Err(wrong(&format!("rules[{index}].devices"), "choose a device, a language or a country"));
-            }
-            let codes =
-                |list: &str, code: fn(&str) -> &str| split_tags(list).iter().map(|it| code(it).to_owned()).collect();
-            Ok(RuleBody {
-                devices: split_tags(&row.devices),
-                languages: codes(&row.languages, language_code),
-                countries: codes(&row.countries, country_code),
-                from: given(&row.from),
-                until: given(&row.until),
-                url: row.url,
-            })
-        };
-        self.filled_rows().into_iter().enumerate().map(rule).collect()
-    }
+/// The rules for the rows that have a target.
+pub(super) fn of_rows(rows: Vec<Row>) -> Result<Vec<RuleBody>, Problem> {
+    let rule = |(index, row): (usize, Row)| {
+        if !row.has_conditions() {
+            return Err(wrong(&format!("rules[{index}].devices"), "choose a device, a language or a country"));
+        }
+        let codes =
+            |list: &str, code: fn(&str) -> &str| split_tags(list).iter().map(|it| code(it).to_owned()).collect();
+        Ok(RuleBody {
+            devices: split_tags(&row.devices),
+            languages: codes(&row.languages, language_code),
+            countries: codes(&row.countries, country_code),
+            from: given(&row.from),
+            until: given(&row.until),
+            url: row.url,
+        })
+    };
+    rows.into_iter().enumerate().map(rule).collect()
 }

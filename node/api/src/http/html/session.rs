@@ -19,6 +19,7 @@ use stint_service::keys::Checked;
 use subtle::ConstantTimeEq;
 use url::form_urlencoded::byte_serialize;
 
+use super::held_form::hold;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, find_session, read_body, wrong_content_type};
 use crate::http::sessions::{Ticket, is_from_own_page};
@@ -127,21 +128,28 @@ impl<T: DeserializeOwned> FromRequest<Arc<Api>> for CheckedForm<T> {
     async fn from_request(request: Request, api: &Arc<Api>) -> Result<Self, Response> {
         let (mut parts, body) = request.into_parts();
         refuse_other_sites(api, &parts.headers).map_err(IntoResponse::into_response)?;
-        let session = <Session as FromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, api).await?;
-        let form = read_checked(api, &parts.headers, body, &session).await.map_err(IntoResponse::into_response)?;
-        Ok(Self { session, form })
+        let found = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, api).await;
+        let Some(session) = found.map_err(IntoResponse::into_response)? else {
+            return Err(signed_out(api, &parts, body).await);
+        };
+        let fields = read_fields(api, &parts.headers, body, LARGEST_FORM).await.map_err(IntoResponse::into_response)?;
+        if let Some(refusal) = refuse_other_session(api, &parts, &fields, &session) {
+            return Err(refusal);
+        }
+        Ok(Self { session, form: parse_fields(&fields).map_err(IntoResponse::into_response)? })
     }
 }
 
-async fn read_checked<T: DeserializeOwned>(
-    api: &Api,
-    headers: &HeaderMap,
-    body: Body,
-    session: &Session,
-) -> Result<T, Problem> {
-    let fields = read_fields(api, headers, body, LARGEST_FORM).await?;
-    check_token(&fields, session)?;
-    parse_fields(&fields)
+/// The answer to a form that needs a session, and has none. It keeps what was entered, if it can.
+pub async fn signed_out(api: &Api, request: &Parts, body: Body) -> Response {
+    let fields = read_fields(api, &request.headers, body, LARGEST_FORM).await.unwrap_or_default();
+    hold(api, request, &fields, None).unwrap_or_else(|| sign_in_first(api, request))
+}
+
+/// The same if the form wasn't made for this session.
+pub fn refuse_other_session(api: &Api, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
+    let problem = check_token(fields, session).err()?;
+    Some(hold(api, request, fields, Some(session)).unwrap_or_else(|| problem.into_response()))
 }
 
 /// Refuses a form that another site submits on behalf of its visitors. Programs don't say where a form comes from, and

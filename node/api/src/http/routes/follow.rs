@@ -26,7 +26,7 @@ use url::form_urlencoded;
 use utoipa::ToSchema;
 
 use self::decision::{Decision, Screened, Wish, decide};
-use self::options::{check_password, destination};
+use self::options::{check_password, counted_query, destination};
 use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
@@ -306,7 +306,7 @@ impl Attempt<'_> {
             )));
         }
         let redirect = Redirect::new(api, url, !limited && link.options().password_hash.is_none())?;
-        self.record(Target::Link(link), url.query());
+        self.record(Target::Link(Arc::clone(&link)), &counted_query(&link, url));
         Ok(Some(redirect.into_response(HeaderMap::new())))
     }
 

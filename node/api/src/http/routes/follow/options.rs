@@ -1,7 +1,10 @@
 //! Applies the options of a link to a request: checks its password, and finds the target for this visitor.
 
+use std::borrow::Cow;
+
 use axum::http::request::Parts;
 use axum::http::{Method, header};
+use stint_model::domain::link::Link;
 use stint_model::domain::redirect::{RedirectOptions, Visitor, forward};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
@@ -61,6 +64,16 @@ pub(super) fn destination(
     let is_from_page =
         |parameter: &str| is_confirmed && (parameter == CONTINUE || parameter.starts_with(CONTINUE_FROM));
     forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter)))
+}
+
+/// The query in which the statistics find the campaign of a visitor who is sent to `url`. Unless the target of a
+/// rule names a campaign, it is followed by the link's own, because the first value of each parameter counts.
+pub(super) fn counted_query<'a>(link: &Link, url: &'a TargetUrl) -> Cow<'a, str> {
+    if link.options().rules.is_empty() || url.query().split('&').any(|it| it.starts_with("utm_campaign=")) {
+        return url.query().into();
+    }
+    let parameters = [url, &link.content_or_blank().url].into_iter().flat_map(|url| url.query().split('&'));
+    parameters.filter(|parameter| parameter.starts_with("utm_")).collect::<Vec<_>>().join("&").into()
 }
 
 fn by_rules<'a>(api: &Api, request: &Parts, options: &'a RedirectOptions, now: UnixMs) -> Option<&'a TargetUrl> {

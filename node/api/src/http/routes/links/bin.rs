@@ -94,8 +94,8 @@ pub(crate) async fn move_to_bin(
 
 /// Restore a link from the bin
 ///
-/// It gets back its target, title, tags, options, password and visits. Without the scope `links:read`, the response
-/// shows none of them.
+/// It gets back its target, title, notes, tags, options, password and visits. Without the scope `links:read`, the
+/// response shows none of them.
 #[utoipa::path(
     post,
     path = "/api/v1/links/{code}/restore",

@@ -35,9 +35,9 @@ pub(crate) struct ListLinksResponse {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ListLinksParams {
-    /// Only links whose code, names, target, title, notes or tags contain all words of this text, in any order and case.
-    /// A short URL finds its link. One or two ASCII characters find only links whose code, name, title or a tag is
-    /// exactly this text.
+    /// Only links whose code, names, target, title, notes or tags contain all words of this text, in any order and
+    /// case. A short URL finds its link. One or two ASCII characters find only links whose code, name, title or a tag
+    /// is exactly this text.
     q: Option<String>,
     /// Only links with this tag.
     tag: Option<String>,

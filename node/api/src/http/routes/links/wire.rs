@@ -5,7 +5,7 @@ mod restore;
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
-use stint_model::domain::alias::{Alias, AliasError};
+use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::{LinkContent, VisitLimit, max_former_codes};
@@ -420,7 +420,7 @@ fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
         return Err(Problem::field(ProblemKind::InvalidAlias, "other_names", detail));
     }
     let parse = |name: &String| {
-        name.parse().map_err(|error: AliasError| {
+        name.parse::<Alias>().map_err(|error| {
             let (problem, shown) = (Problem::from(error), name.chars().take(64).collect::<String>());
             Problem::field(problem.kind(), "other_names", format!("`{shown}` can't be used: {}", problem.detail()))
         })

@@ -1,0 +1,50 @@
+//! Keeps a form that was sent after its session had ended, so that the visitor can send it again after signing in.
+//!
+//! The fields travel in the page that answers, so no node stores them. **A held form gets the token of the new session
+//! only if the browser says that it comes from one of our pages, and is sent only when the visitor confirms it.**
+
+use askama::Template;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::response::Response;
+use url::form_urlencoded;
+
+use super::layout::{Layout, Section, page};
+use super::session::Session;
+use crate::http::sessions::is_from_own_page;
+use crate::http::state::Api;
+
+/// More than any page has. Each field makes the answer longer than it is itself.
+const MAX_FIELDS: usize = 500;
+/// The password of a link. It is asked for again, because no page shows a password.
+const PASSWORD: &str = "password";
+/// The passwords of an account. Their form has nothing else to keep.
+const SECRETS: [&str; 2] = ["old", "new"];
+/// What was confirmed in one team may mean other links in the next, so the page that asks does so again.
+const DROPPED: [&str; 3] = ["csrf", "confirmed", "counted_at"];
+
+#[derive(Template)]
+#[template(path = "held_form.html")]
+struct HeldForm {
+    layout: Layout,
+    fields: Vec<(String, String)>,
+    has_password: bool,
+}
+
+/// The page that keeps these fields. `session` is the one that has replaced the form's. `None` if the form wasn't
+/// opened in a session, or can't be kept.
+pub fn hold(api: &Api, request: &Parts, fields: &[u8], session: Option<&Session>) -> Option<Response> {
+    let mut fields: Vec<_> = form_urlencoded::parse(fields)
+        .take(MAX_FIELDS + 1)
+        .map(|(name, value)| (name.into_owned(), value.into_owned()))
+        .collect();
+    let has = |wanted: &str| fields.iter().any(|(name, value)| name == wanted && !value.is_empty());
+    let is_own = is_from_own_page(&request.headers, &api.settings.public_url) == Some(true);
+    if !is_own || !has("csrf") || fields.len() > MAX_FIELDS || SECRETS.into_iter().any(has) {
+        return None;
+    }
+    let has_password = has(PASSWORD);
+    fields.retain(|(name, _)| name != PASSWORD && !DROPPED.contains(&name.as_str()));
+    let status = if session.is_some() { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
+    Some(page(status, &HeldForm { layout: Layout::new(api, session, Section::None), fields, has_password }))
+}
