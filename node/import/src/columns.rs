@@ -3,6 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::products::Product;
+use super::xlsx::LINE_BREAK;
+
 /// What a column contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Field {
@@ -16,10 +19,14 @@ pub enum Field {
     FormerCodes,
     /// The generated code of a link that has an alias too.
     DrawnCode,
+    /// A secret that follows the name in its short URL.
+    SecretKey,
     /// The host of its short URL.
     Domain,
     /// The title.
     Title,
+    /// The notes.
+    Notes,
     /// The tags.
     Tags,
     /// When the link was created.
@@ -50,6 +57,12 @@ pub enum Field {
     ForwardPath,
     /// Its rules, as JSON.
     Rules,
+    /// The target for iPhones and iPads.
+    IosUrl,
+    /// The target for Android.
+    AndroidUrl,
+    /// A UTM parameter for the target. The heading says which.
+    Utm,
     /// Whether it has options that the table lacks.
     HasOptions,
     /// Nothing that is imported.
@@ -61,14 +74,16 @@ pub enum Field {
 #[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownField;
 
-const FIELDS: [(Field, &str); 24] = [
+const FIELDS: [(Field, &str); 29] = [
     (Field::Url, "url"),
     (Field::Alias, "alias"),
     (Field::ShortUrl, "short_url"),
     (Field::FormerCodes, "former_codes"),
     (Field::DrawnCode, "drawn_code"),
+    (Field::SecretKey, "secret_key"),
     (Field::Domain, "domain"),
     (Field::Title, "title"),
+    (Field::Notes, "notes"),
     (Field::Tags, "tags"),
     (Field::CreatedAt, "created_at"),
     (Field::Clicks, "clicks"),
@@ -84,18 +99,22 @@ const FIELDS: [(Field, &str); 24] = [
     (Field::ForwardQuery, "forward_query"),
     (Field::ForwardPath, "forward_path"),
     (Field::Rules, "rules"),
+    (Field::IosUrl, "ios_url"),
+    (Field::AndroidUrl, "android_url"),
+    (Field::Utm, "utm"),
     (Field::HasOptions, "has_options"),
     (Field::Ignore, "ignore"),
 ];
 
 /// The [`plain`] names of columns. Every column with one of the first names gets the field. Otherwise only one does:
 /// that with the earliest of the second names. So `url` is the target, unless there is also a `long_url`.
-const NAMES: [(Field, &str, &str); 24] = [
+const NAMES: [(Field, &str, &str); 28] = [
     (
         Field::Url,
         "",
         "longurl destinationurl destination targeturl target originalurl original redirectsto redirectto \
-         forwardsto url link longlink originallink destinationlink redirecturl finalurl landingpage landingpageurl",
+         forwardsto url link longlink originallink destinationlink redirecturl finalurl landingpage landingpageurl \
+         dest",
     ),
     (
         Field::Alias,
@@ -104,10 +123,11 @@ const NAMES: [(Field, &str, &str); 24] = [
     ),
     (Field::ShortUrl, "customlink customlinks custombitlink custombitlinks customurl brandedlink", ""),
     (Field::ShortUrl, "shorturl shortlink bitlink shortenedurl shortenedlink tinyurl", "short link url"),
-    (Field::FormerCodes, "formercodes", ""),
+    (Field::FormerCodes, "formercodes othernames", ""),
     (Field::DrawnCode, "", "drawncode"),
     (Field::Domain, "", "shortdomain domain"),
     (Field::Title, "", "title"),
+    (Field::Notes, "", "notes note comment comments remarks remark"),
     (Field::Tags, "", "tags tag"),
     (Field::CreatedAt, "", "createdat created datecreated creationdate createddate createdon timestamp"),
     (
@@ -134,40 +154,19 @@ const NAMES: [(Field, &str, &str); 24] = [
     (Field::Enabled, "enabled isenabled active isactive", ""),
     (Field::Deleted, "deleted isdeleted deletedat", ""),
     (Field::Status, "status linkstatus", ""),
-    (Field::ForwardQuery, "", "forwardquery"),
+    (Field::ForwardQuery, "", "forwardquery redirectwithquery"),
     (Field::ForwardPath, "", "forwardpath"),
     (Field::Rules, "", "rules"),
+    (Field::IosUrl, "", "iosurl"),
+    (Field::AndroidUrl, "", "androidurl"),
+    (
+        Field::Utm,
+        "utmsource utmmedium utmcampaign utmterm utmcontent utmid utmsourceplatform utmcreativeformat \
+         utmmarketingtactic",
+        "",
+    ),
     (Field::HasOptions, "", "hasoptions"),
 ];
-
-/// Products, each with columns that it has together.
-const PRODUCTS: [(Product, &str); 13] = [
-    (Product::Stint, "shorturl hasoptions"),
-    (Product::Bitly, "customlink"),
-    (Product::Bitly, "custombitlinks"),
-    (Product::Bitly, "bitlink"),
-    (Product::Bitly, "link longurl"),
-    (Product::Shlink, "shortcode longurl"),
-    (Product::Yourls, "keyword url timestamp"),
-    (Product::Yourls, "shorturl url timestamp ip"),
-    (Product::Yourls, "source target hits"),
-    (Product::Kutt, "address target"),
-    (Product::Dub, "shortlink destinationurl"),
-    (Product::Dub, "domain key url"),
-    (Product::ShortIo, "idstring originalurl"),
-];
-
-/// The product that wrote a table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Product {
-    Stint,
-    Bitly,
-    Shlink,
-    Yourls,
-    Kutt,
-    Dub,
-    ShortIo,
-}
 
 /// A column, and what it becomes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -185,6 +184,10 @@ pub(super) struct Mapping {
     /// The columns with names of links. The first name that a row has is its alias.
     pub(super) names: Vec<usize>,
     pub(super) product: Option<Product>,
+    /// For each column, whether it is known what it contains, even if it isn't imported.
+    pub(super) is_decided: Vec<bool>,
+    /// The options that all links of the product have, although no column says so.
+    pub(super) implied: &'static [Field],
 }
 
 impl Field {
@@ -216,20 +219,6 @@ impl FromStr for Field {
 
     fn from_str(text: &str) -> Result<Self, UnknownField> {
         FIELDS.into_iter().find(|(_, name)| *name == text).map(|(field, _)| field).ok_or(UnknownField)
-    }
-}
-
-impl Product {
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Stint => "Stint",
-            Self::Bitly => "Bitly",
-            Self::Shlink => "Shlink",
-            Self::Yourls => "YOURLS",
-            Self::Kutt => "Kutt",
-            Self::Dub => "Dub",
-            Self::ShortIo => "Short.io",
-        }
     }
 }
 
@@ -280,12 +269,22 @@ impl Assignment {
 
     /// Names that mean something only next to others.
     fn complete(&mut self, product: Option<Product>) {
+        if !self.has(Field::Url) && self.has_column("from") && self.give("to", Field::Url) {
+            self.give("from", Field::ShortUrl);
+        }
         let has_names = self.fields.iter().flatten().any(|field| field.is_name());
-        if !has_names && (self.has_column("target") || self.has_column("destination")) {
+        if !has_names && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
             self.give("source", Field::Alias);
+        }
+        // Without its domain, a name would work at another address.
+        if self.has(Field::Alias) && !self.has(Field::Domain) && !self.has(Field::ShortUrl) {
+            self.give("domainid", Field::Domain);
         }
         if product == Some(Product::Kutt) && !self.has(Field::Title) {
             self.give("description", Field::Title);
+        }
+        if !self.has(Field::Notes) {
+            self.give("description", Field::Notes);
         }
         if !self.has(Field::Clicks) {
             self.replace(Field::Visits, Field::Clicks);
@@ -300,14 +299,23 @@ impl Assignment {
 impl Mapping {
     /// Maps the columns with these names. The user's choices come first.
     pub(super) fn new(names: &[impl AsRef<str>], choices: &[(String, Field)]) -> Self {
-        let name = |(at, name): (usize, &str)| if name.is_empty() { (at + 1).to_string() } else { name.to_owned() };
+        let name = |(at, name): (usize, &str)| {
+            if name.is_empty() { (at + 1).to_string() } else { name.replace(LINE_BREAK, " ") }
+        };
         let names: Vec<String> = names.iter().map(|name| name.as_ref().trim()).enumerate().map(name).collect();
         let fields: Vec<_> = names.iter().map(|name| chosen(choices, name)).collect();
         let order = (0..names.len()).filter(|at| fields[*at].is_some()).collect();
         let by_user: Vec<Field> = fields.iter().flatten().copied().collect();
         let mut found = Assignment { names: names.iter().map(|name| plain(name)).collect(), fields, order };
+        let product = Product::with_columns(|name| found.has_column(name) || names.iter().any(|own| own == name));
+        for (field, own) in product.map(Product::columns).unwrap_or_default() {
+            for name in own.split_ascii_whitespace().filter(|_| *field != Field::Url || !by_user.contains(field)) {
+                found.give(name, *field);
+            }
+        }
+        let given: Vec<Field> = found.fields.iter().flatten().copied().collect();
         for (field, all, one) in NAMES {
-            let mut has_one = by_user.contains(&field);
+            let mut has_one = given.contains(&field);
             for name in all.split_ascii_whitespace() {
                 while found.give(name, field) {
                     has_one = true;
@@ -317,19 +325,35 @@ impl Mapping {
                 has_one = has_one || found.give(name, field);
             }
         }
-        let product = PRODUCTS.into_iter().find(|(_, names)| names.split(' ').all(|name| found.has_column(name)));
-        let product = product.map(|(product, _)| product);
         found.complete(product);
+        let implied = product.map(|product| product.implied(|name| found.has_column(name))).unwrap_or_default();
+        let is_decided = found.fields.iter().map(Option::is_some).collect();
         let Assignment { fields, order: mut ranked, .. } = found;
         ranked.retain(|at| fields[*at].is_some_and(Field::is_name));
         ranked.sort_by_key(|at| fields[*at]);
         let column = |(name, field): (String, Option<Field>)| Column { name, field: field.unwrap_or(Field::Ignore) };
-        Self { columns: names.into_iter().zip(fields).map(column).collect(), names: ranked, product }
+        Self {
+            columns: names.into_iter().zip(fields).map(column).collect(),
+            names: ranked,
+            product,
+            is_decided,
+            implied,
+        }
     }
 
     /// The first column with this field.
     pub(super) fn find(&self, field: Field) -> Option<usize> {
         self.columns.iter().position(|column| column.field == field)
+    }
+
+    /// The first column with this [`plain`] name.
+    pub(super) fn find_named(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|column| plain(&column.name) == name)
+    }
+
+    /// Whether a table of a database with these columns is one of links.
+    pub(super) fn has_links(&self) -> bool {
+        self.find(Field::Url).is_some() && !self.names.is_empty()
     }
 
     /// How many columns are imported.

@@ -4,19 +4,21 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use indexmap::IndexMap;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::MAX_RESTORED_CLICKS;
 
-use super::cells::{Unclear, count, flag, is_any, is_placeholder, list};
-use super::columns::{Column, Field, Mapping, Product, chosen, plain};
+use super::campaign;
+use super::cells::{Unclear, count, flag, is_any, is_placeholder};
+use super::columns::{Column, Field, Mapping, chosen, plain};
 use super::dates::{Dates, is_never};
 use super::domains::{Group, Names, Placed};
 use super::doubts::{Doubt, short_host};
+use super::draft::{Draft, unknown};
 use super::formula::unquote;
-use super::labels::{fit_tags, fit_title, one_line};
 use super::names::NameReader;
 use super::options::Options;
+use super::products::Product;
 use super::record::Record;
 use super::row::{Note, Origin, Refusal, Remedy, Row, quote};
 use super::seconds::Seconds;
@@ -26,22 +28,6 @@ use super::xlsx::UNCALCULATED;
 const MAX_COLUMNS: usize = 500;
 /// What a password adds to the size of a request. The server hashes them one after the other, which takes time.
 const PASSWORD_SIZE: usize = 8 << 10;
-const WORKING: [&str; 9] = ["active", "enabled", "live", "ok", "published", "public", "visible", "online", "valid"];
-const DELETED: [&str; 4] = ["deleted", "removed", "trash", "trashed"];
-const STOPPED: [&str; 12] = [
-    "disabled",
-    "inactive",
-    "deactivated",
-    "archived",
-    "hidden",
-    "banned",
-    "blocked",
-    "suspended",
-    "paused",
-    "expired",
-    "draft",
-    "private",
-];
 
 /// Converts rows, and remembers what they have shown about the input.
 #[derive(Debug)]
@@ -63,21 +49,6 @@ struct Seen {
     field: Field,
     is_filled: bool,
     doubt: Doubt,
-}
-
-/// A link while its cells are read.
-#[derive(Default)]
-struct Draft {
-    link: Record,
-    restore: Map<String, Value>,
-    notes: Vec<Note>,
-    is_deleted: bool,
-    clicks: Option<u64>,
-    visits: Option<u64>,
-    /// Why the clicks or visits can't be read.
-    bad_count: Option<Refusal>,
-    /// Why a cell doesn't give the link its password. Another one still can.
-    lost_password: Option<Refusal>,
 }
 
 impl Converter {
@@ -111,16 +82,16 @@ impl Converter {
             return;
         }
         self.product = self.product.or(mapping.product);
-        let place = |Column { name, field }: &Column| {
+        let place = |(Column { name, field }, is_decided): (&Column, &bool)| {
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
-                let is_settled = *field != Field::Ignore || chosen(&self.options.columns, name).is_some();
-                let seen = Seen { field: *field, is_filled: false, doubt: Doubt::new(name, is_settled) };
+                let seen = Seen { field: *field, is_filled: false, doubt: Doubt::new(name, *is_decided) };
                 self.columns.insert(key.clone(), seen);
             }
             self.columns.get_index_of(&key)
         };
-        self.current = Some((Arc::clone(mapping), mapping.columns.iter().map(place).collect()));
+        self.current =
+            Some((Arc::clone(mapping), mapping.columns.iter().zip(&mapping.is_decided).map(place).collect()));
     }
 
     /// Converts the row with the number `line`.
@@ -144,17 +115,19 @@ impl Converter {
                 refused = Some(refusal.in_column(&column.name));
             }
         }
+        draft.complete(mapping.implied);
+        self.count_visits(&mut draft, mapping, cells);
         let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
         let refused = refused.or(draft.lost_password.take().filter(|_| !has_password));
         let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
         let names = placed.as_ref().ok().and_then(|placed| placed.groups.first()).map(|group| &group.names);
         let columns = names.and_then(|names| Some((names.first()?.0, names.last()?.0)));
         let size = if draft.link.get("password").is_some() { PASSWORD_SIZE } else { 0 };
-        let mut routes = Vec::new();
+        let (mut routes, mut printed) = (Vec::new(), Vec::new());
         let mut links = placed.and_then(|placed| match refused {
             Some(refusal) if !draft.is_deleted => Err(refusal),
             _ => {
-                routes = placed.routes;
+                (routes, printed) = (placed.routes, placed.printed);
                 self.finish(&mut draft, mapping, placed.groups)
             }
         });
@@ -163,8 +136,22 @@ impl Converter {
         let size = size + siblings.iter().map(|link| size + link.to_string().len()).sum::<usize>();
         draft.notes.sort_unstable();
         draft.notes.dedup();
-        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url };
+        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
         Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
+    }
+
+    /// Shlink's database counts visits in other tables than that of the links.
+    fn count_visits(&self, draft: &mut Draft, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+        if mapping.product != Some(Product::Shlink) || draft.clicks.or(draft.visits).is_some() {
+            return;
+        }
+        let Some(id) = mapping.find_named("id").and_then(|at| cells.get(at)) else { return };
+        draft.clicks = self.options.related.visits(id.trim());
+        if draft.clicks.is_none() && draft.link.get("max_visits").is_some() {
+            let cause = "the link would get back the visits that it has used, because the file doesn't count them; \
+                         dump the table `visits` too, or add a column `visits`";
+            draft.bad_count.get_or_insert_with(|| Refusal::invalid(cause));
+        }
     }
 
     fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], names: Option<&Names>) {
@@ -182,7 +169,7 @@ impl Converter {
             seen.is_filled = true;
             if let Some(names) = names {
                 seen.doubt.compare(line, cell.trim(), host);
-                seen.doubt.examine(line, cell.trim(), names);
+                seen.doubt.examine(line, cell.trim(), names, &self.options);
             }
         }
     }
@@ -198,7 +185,8 @@ impl Converter {
         if field == Field::Password && is_any(cell, &["none", "-", "--", "?", "TBD"]) {
             draft.notes.push(Note::NoPassword);
         }
-        let is_label = matches!(field, Field::Title | Field::Tags);
+        let is_label =
+            matches!(field, Field::Title | Field::Tags) || field == Field::Notes && product == Some(Product::Stint);
         if cell.is_empty()
             || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
         {
@@ -206,7 +194,11 @@ impl Converter {
         }
         let yes = || flag(cell).ok_or_else(|| unknown(cell, "yes or no", column));
         match field {
-            Field::Url => draft.link.set("url", cell),
+            Field::Url => draft.target(cell, product)?,
+            Field::IosUrl => draft.device_target("ios", cell),
+            Field::AndroidUrl => draft.device_target("android", cell),
+            Field::Utm => draft.campaign.push((campaign::parameter(&column.name), cell.to_owned())),
+            Field::Notes => draft.link_notes(text, product),
             Field::Title => draft.title(text, product),
             Field::Tags => draft.tags(cell, product),
             Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
@@ -226,9 +218,7 @@ impl Converter {
                     .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
                 draft.link.set("rules", rules);
             }
-            Field::Ignore if flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" => {
-                draft.notes.push(Note::RedirectRules);
-            }
+            Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
             Field::HasOptions if flag(cell) != Some(false) => {
                 return Err(Refusal::invalid(
                     "the link would lose its password or other options; use `stint links export`",
@@ -256,7 +246,8 @@ impl Converter {
         if is_never(cell) {
             return Ok(());
         }
-        match self.dates.read(cell, &self.options) {
+        let read = if field == Field::ExpiresAt { Dates::read_end } else { Dates::read };
+        match read(&mut self.dates, cell, &self.options) {
             Ok(moment) => {
                 draft.notes.extend(moment.lacks_zone.then_some(Note::NoTimeZone));
                 if field == Field::CreatedAt {
@@ -349,6 +340,11 @@ impl Converter {
     }
 }
 
+/// Shlink says whether a link has rules. Sink and Dub have a target for each country, as in `geo.DE`.
+fn tells_of_rule(column: &Column, cell: &str) -> bool {
+    flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" || column.name.starts_with("geo.")
+}
+
 /// Gives a link its domain and its names there.
 fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mapping: &Mapping) -> Record {
     let Group { domain, mut names } = group;
@@ -373,79 +369,4 @@ fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mappin
         link.set("restore", restore);
     }
     link
-}
-
-impl Draft {
-    fn title(&mut self, text: &str, product: Option<Product>) {
-        let mut title = match product {
-            Some(Product::Stint) if !text.contains(char::is_control) => unquote(text),
-            // YOURLS stores titles as HTML.
-            Some(Product::Yourls) => one_line(&html_escape::decode_html_entities(text)),
-            _ => one_line(text),
-        };
-        fit_title(&mut title, &mut self.notes);
-        if !title.is_empty() {
-            self.link.set("title", title);
-        }
-    }
-
-    fn tags(&mut self, cell: &str, product: Option<Product>) {
-        let mut tags = if product == Some(Product::Stint) {
-            unquote(cell).split(',').map(|tag| tag.trim().to_owned()).collect()
-        } else {
-            list(cell, &[',', '|', ';'])
-        };
-        fit_tags(&mut tags, &mut self.notes);
-        if !tags.is_empty() {
-            self.link.set("tags", tags);
-        }
-    }
-
-    fn disable(&mut self, status: u16, reason: Option<&str>) {
-        if self.link.get("disabled").is_none() {
-            self.link.set("disabled", json!({ "status": status, "reason": reason }));
-        }
-        self.notes.push(Note::Disabled);
-    }
-
-    fn status(&mut self, cell: &str, column: &Column) -> Result<(), Refusal> {
-        if is_any(cell, &DELETED) {
-            self.is_deleted = true;
-        } else if is_any(cell, &STOPPED) || flag(cell) == Some(false) {
-            self.disable(410, None);
-        } else if !(is_any(cell, &WORKING) || flag(cell).is_some() || matches!(cell.parse::<u16>(), Ok(200..400))) {
-            return Err(unknown(cell, "a status such as active, disabled or deleted", column));
-        }
-        Ok(())
-    }
-
-    /// No message shows the cell.
-    fn password(&mut self, cell: &str, column: &str) {
-        let heading = column.to_lowercase();
-        let is_hash = heading.contains("hash")
-            || cell.starts_with('$') && cell.matches('$').count() > 2
-            || cell.len() >= 32 && cell.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let is_hidden = flag(cell).is_some()
-            || heading.starts_with("has") && !is_hash
-            || heading.contains("protected")
-            || cell.chars().all(|c| "*•".contains(c));
-        match () {
-            () if flag(cell) == Some(false) => {}
-            () if cell.starts_with("$argon2id$") => drop(self.restore.insert("password_hash".to_owned(), cell.into())),
-            () if is_hash || is_hidden => {
-                let has = if is_hidden { "doesn't have it" } else { "has only a hash that Stint can't check" };
-                let cause = format!(
-                    "the link would lose its password, because the file {has}; put the password itself into a column \
-                     `password`, in place of what that has"
-                );
-                self.lost_password = Some(Refusal::invalid(cause).in_column(column));
-            }
-            () => self.link.set("password", cell),
-        }
-    }
-}
-
-/// A cell that doesn't fit its column. The column may be about something else.
-fn unknown(cell: &str, expected: &str, column: &Column) -> Refusal {
-    Refusal::invalid(format!("{} is not {expected}", quote(cell))).with(Remedy::Column(column.name.clone()))
 }

@@ -63,14 +63,27 @@ impl Dates {
 
     /// Reads a cell. A date without a time means the beginning of that day.
     pub(super) fn read(&mut self, cell: &str, options: &Options) -> Result<Moment, Unclear> {
+        self.read_with(cell, Time::midnight(), options)
+    }
+
+    /// Reads a cell. A date without a time includes that day, as in the form for a link.
+    pub(super) fn read_end(&mut self, cell: &str, options: &Options) -> Result<Moment, Unclear> {
+        self.read_with(cell, Time::constant(23, 59, 59, 999_000_000), options)
+    }
+
+    fn read_with(&mut self, cell: &str, usual: Time, options: &Options) -> Result<Moment, Unclear> {
         if cell.parse::<UnixMs>().is_ok() {
             return Ok(Moment { text: cell.to_owned(), lacks_zone: false });
         }
         let (local, zone) = if let Ok(number) = cell.replace(',', ".").parse() {
-            from_number(cell, number).ok_or(Unclear::Unreadable)?
+            match from_number(cell, number).ok_or(Unclear::Unreadable)? {
+                (day, None) if day.time() == Time::midnight() => (day.date().to_datetime(usual), None),
+                moment => moment,
+            }
         } else {
             let (date, time) = split(cell);
-            let (time, zone) = time_of(time).ok_or(Unclear::Unreadable)?;
+            let (time, zone) =
+                if time.is_empty() { (usual, None) } else { time_of(time).ok_or(Unclear::Unreadable)? };
             (self.date(date, options.dates)?.to_datetime(time), zone)
         };
         let zone = zone.or_else(|| options.time_zone.clone());
@@ -154,9 +167,6 @@ fn split(cell: &str) -> (&str, &str) {
 
 /// Reads `23:59`, `11:59:00.5 PM` or `23:59:00 GMT+0100 (CET)`.
 fn time_of(text: &str) -> Option<(Time, Option<TimeZone>)> {
-    if text.is_empty() {
-        return Some((Time::midnight(), None));
-    }
     let (clock, rest) =
         text.split_at(text.find(|c: char| !c.is_ascii_digit() && !":.,".contains(c)).unwrap_or(text.len()));
     let time: Time = format!("{}{clock}", if clock.find(':') == Some(1) { "0" } else { "" }).parse().ok()?;

@@ -3,11 +3,14 @@
 //! **A name works where it was printed.** A link has one domain, so a row with names on several gets a link on each.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use stint_model::domain::hosts::MAX_HOST_LENGTH;
 use stint_model::domain::short_domain;
+use stint_model::domain::target_url::TargetUrl;
 
+use super::names::decode;
 use super::row::{Refusal, Remedy, Route};
 
 /// The names of a link, each with its column. The first one is its alias.
@@ -18,6 +21,9 @@ pub(super) type Names = Vec<(usize, String)>;
 pub struct Domains {
     /// That of the public URL.
     pub first: Option<String>,
+    /// The public URL. An earlier server doesn't tell it.
+    #[serde(default)]
+    pub public_url: Option<String>,
     /// The further ones on which the team can create links.
     pub open: BTreeSet<String>,
     /// Those on which it can't.
@@ -48,6 +54,8 @@ pub(super) struct Placed {
     /// There is at least one. The first has the row's alias.
     pub(super) groups: Vec<Group>,
     pub(super) routes: Vec<Route>,
+    /// The host and the path of each short URL in the row.
+    pub(super) printed: Vec<(String, String)>,
 }
 
 /// The host in a text such as `Go.Example:8443` or `https://bücher.example/sale`, as the server spells it.
@@ -60,6 +68,20 @@ impl Domains {
     /// Whether the host is that of a domain, as far as is known.
     pub fn has(&self, host: &str) -> bool {
         self.first.as_deref() == Some(host) || self.open.contains(host) || self.closed.contains(host)
+    }
+
+    /// The domain and the name in a URL that leads back to the server. The first domain is `None`.
+    pub(super) fn name_in(&self, url: &TargetUrl) -> Option<(Option<String>, String)> {
+        let (host, port) = url.authority().filter(|(host, _)| self.has(host))?;
+        let public: TargetUrl = self.public_url.as_ref()?.parse().ok()?;
+        let is_web = matches!(port, 80 | 443) && host != "localhost" && host.parse::<IpAddr>().is_err();
+        if !is_web && port != public.authority()?.1 {
+            return None;
+        }
+        let (domain, path) = (Some(host).filter(|host| self.first.as_ref() != Some(host)), url.path());
+        let base = if domain.is_some() { String::new() } else { public.path() };
+        let name = path.strip_prefix(base.trim_end_matches('/')).filter(|it| it.is_empty() || it.starts_with('/'))?;
+        Some((domain, decode(name.trim_matches('/')).into_owned()))
     }
 
     /// Refuses a host that must be a domain, and isn't.
@@ -76,7 +98,7 @@ impl Domains {
         let of_row = candidates().find(|host| self.has(host)).or_else(|| candidates().next_back());
         // Somebody has chosen a domain for short URLs of another host.
         let chosen = stated.filter(|stated| self.has(stated) && printed.iter().all(|host| host != stated));
-        let mut placed = Placed { groups: Vec::new(), routes: Vec::new() };
+        let mut placed = Placed { groups: Vec::new(), routes: Vec::new(), printed: Vec::new() };
         for Found { column, name, host, may_repeat } in found {
             let names = placed.names_of(self, host.as_deref().or(of_row), chosen)?;
             if may_repeat || names.iter().all(|(_, known)| *known != name) {

@@ -4,38 +4,47 @@ use std::collections::HashSet;
 
 use stint_model::domain::alias::is_well_formed;
 use stint_model::domain::hosts::is_shortener;
+use stint_model::domain::timestamp::UnixMs;
 
-use super::cells::{flag, is_placeholder};
+use super::cells::{Unclear, count, flag, is_placeholder};
 use super::columns::plain;
-use super::dates::is_never;
+use super::dates::{Dates, is_never};
 use super::domains::Names;
-use super::headings::{OPENING, PROTECTING, PROTECTING_WORDS, is_among};
+use super::headings::{Sign, has_part, is_among, protection};
 use super::names::{decode, host_and_path};
+use super::options::Options;
 use super::row::{Refusal, Remedy, quote};
 
-/// How many cells of a column decide.
+/// How many cells of a column decide whether it has names.
 const SAMPLE: usize = 200;
-/// Parts of headings of columns that have neither, whatever their cells look like.
-const HARMLESS: &str = "note comment descr campaign categor owner author user customer utm qr zip postal country \
+/// Whole headings that say what else their column has. `name` or `id` can follow.
+const OTHER: &str = "campaign category topic owner author creator createdby user customer country countrycode language \
+                     languagecode folder group channel medium team referrer referer uuid";
+/// Parts of headings that hint at something else than names.
+const UNLIKELY: &str = "note comment descr campaign categor owner author user customer utm qr zip postal country \
                         language status promo coupon product sku image thumb icon refer uuid domain folder group byid \
-                        expiredurl contact hasoptions channel medium team";
+                        expiredurl contact channel medium team";
 /// Parts of headings of columns with names.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
-/// The longest text that is taken for a code without such a heading. Longer ones are the IDs of databases.
+/// The longest random text that is taken for a code without such a heading. Longer ones are the IDs of databases.
 const LONGEST_CODE: usize = 23;
 
 /// What a column's cells have shown so far.
 #[derive(Debug)]
 pub(super) struct Doubt {
     kind: Kind,
-    /// The first cell that would be lost, and its row.
+    sign: Option<Sign>,
+    /// The first row that would lose its protection.
+    protected: Option<u64>,
+    /// The first name that would be lost, and its row.
     first: Option<(u64, String)>,
+    /// The different cells that could be names, and how many cells were compared.
     names: HashSet<String>,
-    /// Whether a cell is more than a plain word or number.
-    has_code: bool,
+    cells: usize,
+    /// Whether one of them is more than a number or a host.
+    has_word: bool,
+    /// Whether a cell is a short URL of a well-known shortener.
     is_certain: bool,
-    /// The answer that leaves a link open.
-    open: bool,
     rival: Rival,
 }
 
@@ -55,29 +64,48 @@ pub(super) fn short_host<'a>(target: &'a str, kept: &Names) -> Option<&'a str> {
     host.filter(|_| is_name && kept.iter().all(|(_, name)| name == path))
 }
 
+/// What the heading says about names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Harmless,
-    Protecting,
+    Other,
+    Unlikely,
     Naming,
     Unknown,
 }
 
+/// Whether the cell is one of those that protect a link.
+fn protects(sign: Sign, cell: &str, options: &Options) -> bool {
+    match sign {
+        Sign::Anything => flag(cell) != Some(false) && !is_never(cell),
+        Sign::AnythingButYes => flag(cell) != Some(true),
+        Sign::Yes => flag(cell) == Some(true),
+        Sign::Number => !matches!(count(cell, None), Ok(0) | Err(Unclear::Unreadable)),
+        Sign::Date | Sign::FutureDate => match Dates::default().read(cell, options) {
+            Ok(moment) => sign == Sign::Date || moment.text.parse::<UnixMs>().ok() > options.now,
+            Err(unclear) => unclear == Unclear::Ambiguous,
+        },
+    }
+}
+
+fn is_id(text: &str) -> bool {
+    let is_uuid = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    text.len() > LONGEST_CODE && (is_uuid || !text.contains(['-', '/']) && text.contains(char::is_numeric))
+}
+
 impl Doubt {
-    /// `is_settled` is for a column that is imported, or that the user has dropped.
-    pub(super) fn new(heading: &str, is_settled: bool) -> Self {
-        let heading = plain(heading);
-        let has = |parts: &str| parts.split_ascii_whitespace().any(|part| heading.contains(part));
+    /// `is_decided` is for a column that is imported, or that the user or the product's schema has dropped.
+    pub(super) fn new(heading: &str, is_decided: bool) -> Self {
+        let (sign, heading) = (protection(heading).filter(|_| !is_decided).map(|(sign, _)| sign), plain(heading));
+        let is_other = |end: &&str| heading.strip_suffix(*end).is_some_and(|start| is_among(start, OTHER));
         let kind = match () {
-            () if is_settled || has(HARMLESS) => Kind::Harmless,
-            () if has(PROTECTING) => Kind::Protecting,
-            () if PROTECTING_WORDS.iter().any(|(words, _)| is_among(&heading, words)) => Kind::Protecting,
-            () if has(NAMING) => Kind::Naming,
+            () if is_decided || ["", "name", "id"].iter().any(is_other) => Kind::Other,
+            () if has_part(&heading, UNLIKELY) => Kind::Unlikely,
+            () if has_part(&heading, NAMING) => Kind::Naming,
             () => Kind::Unknown,
         };
-        let (open, rival) =
-            (is_among(&heading, OPENING), if kind == Kind::Harmless { Rival::No } else { Rival::Unseen });
-        Self { kind, first: None, names: HashSet::new(), has_code: false, is_certain: false, open, rival }
+        let rival = if matches!(kind, Kind::Other | Kind::Unlikely) { Rival::No } else { Rival::Unseen };
+        let names = HashSet::new();
+        Self { kind, sign, protected: None, first: None, names, cells: 0, has_word: false, is_certain: false, rival }
     }
 
     /// Compares a cell with the [`short_host`] of its row's target.
@@ -96,17 +124,22 @@ impl Doubt {
     }
 
     /// Looks at a cell of a row whose link keeps the names `kept`.
-    pub(super) fn examine(&mut self, line: u64, cell: &str, kept: &Names) {
-        let is_done = self.kind == Kind::Harmless || self.is_certain || self.names.len() >= SAMPLE;
-        if is_done || is_placeholder(cell) || flag(cell) == Some(self.open) {
+    pub(super) fn examine(&mut self, line: u64, cell: &str, kept: &Names, options: &Options) {
+        if self.protected.is_some() || is_placeholder(cell) {
             return;
         }
-        if self.kind == Kind::Protecting {
-            self.is_certain = self.open || !is_never(cell);
-            self.first = Some((line, String::new()));
-            return;
+        if self.sign.is_some_and(|sign| protects(sign, cell, options)) {
+            self.protected = Some(line);
         }
-        let (host, path) = host_and_path(cell);
+        let is_done = self.kind == Kind::Other || self.is_certain || self.cells >= SAMPLE;
+        if !is_done && flag(cell).is_none() && !is_never(cell) {
+            self.examine_name(line, cell, kept, options);
+        }
+    }
+
+    fn examine_name(&mut self, line: u64, cell: &str, kept: &Names, options: &Options) {
+        // `guide.html` looks like a host.
+        let (host, path) = Some(host_and_path(cell)).filter(|(host, _)| *host != Some(cell)).unwrap_or((None, cell));
         let name = decode(path);
         if kept.iter().any(|(_, kept)| *kept == name) {
             return;
@@ -115,17 +148,23 @@ impl Doubt {
             (self.is_certain, self.first) = (true, Some((line, cell.to_owned())));
             return;
         }
-        let could_be_code = kept.is_empty() && name.len() <= LONGEST_CODE && !name.contains('.');
-        let fits = is_well_formed(&name) && (self.kind == Kind::Naming || could_be_code);
-        self.has_code |= name.contains(char::is_alphabetic)
-            && (host.is_some() || cell.starts_with('/') || name.chars().skip(1).any(|c| !c.is_lowercase()))
-            && !name.chars().all(char::is_uppercase);
-        // No two links have the same name.
-        if fits && self.names.insert(name.into_owned()) {
+        self.cells += 1;
+        let is_other_address = host.is_some() && (self.kind == Kind::Unlikely || name.contains('.'));
+        let fits = self.kind == Kind::Naming
+            || kept.is_empty() && !is_other_address && !is_id(&name) && !protects(Sign::Date, cell, options);
+        if fits && is_well_formed(&name) {
+            let is_page = name.rsplit_once('.').is_some_and(|(_, end)| is_among(end, "html htm php"));
+            let is_host = host_and_path(cell).0 == Some(cell) && !is_page;
+            self.has_word |= !is_host && (self.kind == Kind::Naming || name.contains(char::is_alphabetic));
             self.first.get_or_insert_with(|| (line, cell.to_owned()));
-        } else if self.names.len() < SAMPLE / 10 {
-            self.kind = Kind::Harmless;
+            self.names.insert(name.into_owned());
         }
+    }
+
+    /// No two links have the same name. But real lists have some that repeat, or that Stint doesn't allow.
+    fn has_names(&self) -> bool {
+        let quarters = if self.names.len() >= SAMPLE / 10 { 2 } else { 3 };
+        self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
     }
 
     /// The first row that would lose something, if the column seems to have names or protection.
@@ -136,17 +175,12 @@ impl Doubt {
                 format!("it may have the real targets, because those of all links look like short URLs of {host}");
             return Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)));
         }
-        let (line, cell) = self.first.as_ref()?;
-        let has_names = self.is_certain || self.kind == Kind::Naming || self.has_code && self.names.len() > 1;
-        let cause = match self.kind {
-            Kind::Protecting if self.is_certain => {
-                "it seems to protect the link, which would be open to all".to_owned()
-            }
-            Kind::Naming | Kind::Unknown if has_names => {
-                format!("{} seems to be a name of the link, which would be lost", quote(cell))
-            }
-            _ => return None,
+        let (line, cause) = if let Some(line) = self.protected {
+            (line, "it seems to protect the link, which would be open to all".to_owned())
+        } else {
+            let (line, cell) = self.first.as_ref().filter(|_| self.has_names())?;
+            (*line, format!("{} seems to be a name of the link, which would be lost", quote(cell)))
         };
-        Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)))
+        Some((line, Refusal::invalid(cause).in_column(heading).with(remedy)))
     }
 }

@@ -1,11 +1,16 @@
-//! Finds the links in a JSON document while it is read: in an array, or in the pages of an API, one after the other.
-//! Only one link is in memory at a time. serde can't do that for a caller who asks for each link.
+//! Finds the links in a JSON document while it is read: in an array, in the pages of an API, one after the other, in a
+//! map from names to targets, or in the tables that phpMyAdmin exports. Only a few links are in memory at a time.
+//! serde can't do that for a caller who asks for each link.
 
-use serde_json::Value;
+use std::collections::VecDeque;
 
-use super::columns::Field;
+use serde_json::{Map, Value};
+
+use super::columns::{Field, Mapping};
+use super::database::{COLUMNS, OtherTables};
+use super::name_map::{self, is_map};
 use super::row::ReadError;
-use super::text::{Input, Scanner, push_bounded};
+use super::text::{Input, Scanner, first_line, push_bounded};
 
 /// The fields in which APIs have their lists of links.
 const LISTS: [&str; 9] = ["links", "data", "shortUrls", "short_urls", "urls", "items", "results", "records", "rows"];
@@ -15,11 +20,19 @@ const TOTALS: [&str; 4] = ["/total", "/pagination/total", "/pagination/totalItem
 const NEXT: [&str; 3] = ["/pagination/next", "/pagination/search_after", "/next_cursor"];
 /// How deep a list of links can be.
 const MAX_DEPTH: usize = 16;
+/// How many bytes of a table's name are kept.
+const MAX_TABLE_NAME: usize = 256;
 
 /// A document that is being read.
 pub(super) struct Document {
-    pub(super) scanner: Scanner,
+    scanner: Scanner,
+    choices: Vec<(String, Field)>,
     open: Vec<Open>,
+    /// The links that were found and not yet taken, each with the offset of its end.
+    ready: VecDeque<(Vec<u8>, u64)>,
+    /// The table of phpMyAdmin whose rows come next, and whether it has links, once a row has shown that.
+    table: Option<(String, Option<bool>)>,
+    pub(super) others: OtherTables,
     /// How many links were found.
     pub(super) count: u64,
     /// How many links the pages say that there are.
@@ -40,10 +53,26 @@ struct Object {
     /// Whether it has a list of links. Then it is no link itself.
     is_page: bool,
     has_target: bool,
+    keys: Keys,
 }
 
-/// Whether an input with this first line is a document, and not one link per line.
-pub(super) fn is_document(first_line: &[u8]) -> bool {
+/// What the keys of an object are.
+#[derive(Default)]
+enum Keys {
+    #[default]
+    Fields,
+    Names,
+    /// Not known yet. It has the links that it would have as a map.
+    Undecided(Vec<(Vec<u8>, u64)>),
+}
+
+/// Whether an input with this beginning is a document, and not one link per line.
+pub(super) fn is_document(head: &[u8]) -> bool {
+    let (first_line, _) = first_line(head);
+    let objects = head.split(|byte| b"\r\n".contains(byte)).filter(|line| line.trim_ascii_start().starts_with(b"{"));
+    if first_line.strip_prefix(b"{").is_some_and(is_map) && objects.count() <= 1 {
+        return true;
+    }
     let line = String::from_utf8_lossy(first_line);
     if let Some(rest) = line.strip_prefix('[') {
         return rest.trim_start().chars().next().is_none_or(|first| "{[]\"".contains(first));
@@ -55,18 +84,37 @@ pub(super) fn is_document(first_line: &[u8]) -> bool {
     line.starts_with('{') && (line.ends_with(['{', '[', ',']) || LISTS.iter().any(has_list))
 }
 
+/// Whether an object with these fields is one of those that phpMyAdmin writes before its tables.
+fn is_about_export(fields: &[u8]) -> bool {
+    fields.starts_with(br#""type":"header","version":"#) || fields.starts_with(br#""type":"database","name":"#)
+}
+
+/// The name of phpMyAdmin's table that has these fields before its rows.
+fn table_name(fields: &[u8]) -> Option<String> {
+    let name = fields.strip_prefix(br#""type":"table","name":""#)?.split(|byte| *byte == b'"').next()?;
+    Some(String::from_utf8_lossy(&name[..name.len().min(MAX_TABLE_NAME)]).to_lowercase())
+}
+
 impl Document {
-    pub(super) fn new(input: Input) -> Result<Self, ReadError> {
-        Ok(Self { scanner: Scanner::new(input)?, open: Vec::new(), count: 0, total: 0, has_next_page: false })
+    pub(super) fn new(input: Input, choices: &[(String, Field)]) -> Result<Self, ReadError> {
+        Ok(Self {
+            scanner: Scanner::new(input)?,
+            choices: choices.to_vec(),
+            open: Vec::new(),
+            ready: VecDeque::new(),
+            table: None,
+            others: OtherTables::default(),
+            count: 0,
+            total: 0,
+            has_next_page: false,
+        })
     }
 
-    /// The text of the next link.
-    pub(super) fn next(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
-        loop {
+    /// The text of the next link, and the offset of its end.
+    pub(super) fn next(&mut self) -> Result<Option<(Vec<u8>, u64)>, ReadError> {
+        while self.ready.is_empty() {
             self.scanner.skip_while(|byte| byte.is_ascii_whitespace() || byte == b',')?;
-            let Some(byte) = self.scanner.peek()? else {
-                return if self.open.is_empty() { Ok(None) } else { Err(self.scanner.cut_short()) };
-            };
+            let Some(byte) = self.scanner.peek()? else { return self.end().map(|()| None) };
             let link = match (self.open.last(), byte) {
                 (Some(Open::Array), b']') | (Some(Open::Object(_)), b'}') => self.close()?,
                 (Some(Open::Object(_)), b'"') => self.field().map(|()| None)?,
@@ -80,11 +128,39 @@ impl Document {
                 (None, b'#' | b'/' | b'`') => self.scanner.skip_while(|byte| byte != b'\n').map(|()| None)?,
                 _ => return Err(self.invalid()),
             };
-            if link.is_some() {
-                self.count += 1;
-                return Ok(link);
+            if let Some(link) = link.filter(|link| self.is_link(link)) {
+                self.ready.push_back((link, self.scanner.offset));
             }
         }
+        self.count += 1;
+        Ok(self.ready.pop_front())
+    }
+
+    fn end(&self) -> Result<(), ReadError> {
+        if !self.open.is_empty() {
+            return Err(self.scanner.cut_short());
+        }
+        match self.others.remark().filter(|_| self.count == 0) {
+            Some(tables) => Err(ReadError::unreadable(format!("no table has both targets and names; {tables}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether an object is a link, and not a row of another table.
+    fn is_link(&mut self, text: &[u8]) -> bool {
+        let Some((name, has_links @ (None | Some(false)))) = &mut self.table else { return true };
+        let Ok(row) = serde_json::from_slice::<Map<String, Value>>(text) else { return has_links.is_none() };
+        let columns: Vec<&String> = row.keys().collect();
+        if *has_links.get_or_insert_with(|| Mapping::new(&columns, &self.choices).has_links()) {
+            return true;
+        }
+        let cell =
+            |column: &str| row.get(column).map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
+        match self.others.announce(name, |column| row.contains_key(column)) {
+            Some(kind) => self.others.add(kind, COLUMNS.map(cell)),
+            None => self.others.skip(name),
+        }
+        false
     }
 
     /// Says so if the input is only a part of what the API has.
@@ -105,18 +181,35 @@ impl Document {
             return Err(self.scanner.error(&format!("the links are more than {MAX_DEPTH} levels deep")));
         }
         let is_array = self.scanner.take()? == b'[';
-        self.open.push(if is_array { Open::Array } else { Open::Object(Object::default()) });
+        let may_be_map = self.count == 0
+            && !self.open.iter().any(|open| matches!(open, Open::Array))
+            && self.choices.iter().all(|(name, field)| *field != Field::Url || name == "url");
+        let keys = if may_be_map { Keys::Undecided(Vec::new()) } else { Keys::Fields };
+        self.open.push(if is_array { Open::Array } else { Open::Object(Object { keys, ..Object::default() }) });
         Ok(())
     }
 
     /// Ends an array or object. Returns it if it is a link.
     fn close(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
         self.scanner.take()?;
-        let Some(Open::Object(Object { fields, is_page, .. })) = self.open.pop() else { return Ok(None) };
+        let Some(Open::Object(Object { fields, is_page, keys, .. })) = self.open.pop() else { return Ok(None) };
+        match keys {
+            Keys::Names => return Ok(None),
+            Keys::Undecided(links) if !is_page && is_map(&fields) => {
+                // Several such objects are links with unknown fields.
+                self.scanner.skip_while(|byte| byte.is_ascii_whitespace())?;
+                if self.scanner.peek()? != Some(b'{') {
+                    self.ready.extend(links);
+                    return Ok(None);
+                }
+            }
+            _ => {}
+        }
         let text = [&b"{"[..], fields.strip_suffix(b",").unwrap_or(&fields), b"}"].concat();
         if !is_page {
-            return Ok(Some(text));
+            return Ok(Some(text).filter(|_| self.open.len() != 1 || !is_about_export(&fields)));
         }
+        self.table = None;
         let page: Value = serde_json::from_slice(&text).unwrap_or_default();
         let number = |value: &Value| value.as_u64().or_else(|| value.as_str()?.parse().ok());
         self.total = self.total.max(TOTALS.iter().find_map(|path| number(page.pointer(path)?)).unwrap_or(0));
@@ -139,20 +232,26 @@ impl Document {
         if (LISTS.contains(&name) || is_numbered)
             && matches!(next, Some(b'[' | b'{'))
             && let Some(Open::Object(object @ Object { has_target: false, .. })) = self.open.last_mut()
+            && !matches!(object.keys, Keys::Names)
         {
-            object.is_page = true;
+            (object.is_page, object.keys) = (true, Keys::Fields);
+            self.table = table_name(&object.fields).map(|name| (name, None));
             return self.begin();
         }
         let value = self.value()?;
-        if let Some(Open::Object(object)) = self.open.last_mut() {
-            object.has_target =
-                object.has_target || value.starts_with(b"\"http") && Field::named(name) == Some(Field::Url);
-            quoted
-                .iter()
-                .chain(b":")
-                .chain(&value)
-                .chain(b",")
-                .for_each(|byte| push_bounded(&mut object.fields, *byte));
+        let Some(Open::Object(object)) = self.open.last_mut() else { return Ok(()) };
+        object.has_target = object.has_target || value.starts_with(b"\"http") && Field::named(name) == Some(Field::Url);
+        quoted.iter().chain(b":").chain(&value).chain(b",").for_each(|byte| push_bounded(&mut object.fields, *byte));
+        let entry = || (name_map::link(&quoted, &value), self.scanner.offset);
+        match &mut object.keys {
+            Keys::Fields => {}
+            Keys::Names => self.ready.push_back(entry()),
+            Keys::Undecided(links) if links.len() < name_map::SAMPLE => links.push(entry()),
+            Keys::Undecided(links) if is_map(&object.fields) => {
+                self.ready.extend(links.drain(..).chain([entry()]));
+                object.keys = Keys::Names;
+            }
+            Keys::Undecided(_) => object.keys = Keys::Fields,
         }
         Ok(())
     }

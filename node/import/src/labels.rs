@@ -1,6 +1,6 @@
-//! Makes titles and tags fit, so that they never cost a link.
+//! Makes titles, notes and tags fit, so that they never cost a link.
 
-use stint_model::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
+use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH, Notes};
 
 use super::row::Note;
 
@@ -15,6 +15,17 @@ pub(super) fn fit_title(title: &mut String, notes: &mut Vec<Note>) {
     if cut(title, MAX_TITLE_LENGTH) {
         notes.push(Note::TitleCut);
     }
+}
+
+/// The notes of a link, without the control characters that they can't have, and cut if they are too long.
+pub(super) fn fit_notes(text: &str, notes: &mut Vec<Note>) -> Option<String> {
+    let mut text = Notes::unify_line_breaks(text).replace(|c: char| c.is_control() && c != '\n' && c != '\t', " ");
+    if text.len() > MAX_NOTES_BYTES {
+        let end = (0..=MAX_NOTES_BYTES).rfind(|end| text.is_char_boundary(*end));
+        text.truncate(end.unwrap_or(0));
+        notes.push(Note::NotesCut);
+    }
+    Some(text).filter(|text| !text.trim().is_empty())
 }
 
 /// Cuts tags that are too long or too many, and removes their commas.

@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
-use stint_model::domain::alias::Alias;
+use stint_model::domain::alias::{Alias, AliasError, compose};
 use stint_model::domain::hosts::is_shortener;
 
 use super::cells::{is_placeholder, list};
-use super::columns::{Field, Mapping, Product};
+use super::columns::{Field, Mapping, plain};
 use super::domains::{Found, Placed, host_in};
 use super::options::{Folder, Options};
+use super::products::Product;
 use super::row::{Note, Refusal, Remedy, quote};
 
 /// Reads names, and remembers whether all short URLs had the same folder.
@@ -49,7 +50,7 @@ impl NameReader {
         options: &Options,
         notes: &mut Vec<Note>,
     ) -> Result<Placed, Refusal> {
-        let mut names: Vec<Found> = Vec::new();
+        let (mut names, mut printed) = (Vec::<Found>::new(), Vec::new());
         for &at in &mapping.names {
             let (column, cell) = (&mapping.columns[at], cells.get(at).map_or("", |cell| cell.trim()));
             // Stint puts a quote before a name such as `-sale`.
@@ -68,6 +69,7 @@ impl NameReader {
             for text in several.iter().map(String::as_str).chain(one) {
                 let found = self.names_in(text, column.field, mapping.product, &names, options, notes);
                 let host = host_and_path(text).0.filter(|_| is_url(text, column.field)).and_then(host_in);
+                printed.extend(host.clone().map(|host| (host, decode(host_and_path(text).1).into_owned())));
                 for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
                     if names.iter().all(|known| known.name != name || known.host != host) || is_drawn {
                         names.push(Found { column: at, name, host: host.clone(), may_repeat: is_drawn });
@@ -75,7 +77,11 @@ impl NameReader {
                 }
             }
         }
+        add_secret_key(mapping, cells, &mut names, notes)?;
         let placed = options.domains.place(stated_host(mapping, cells, options)?.as_deref(), names)?;
+        for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
+            check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
+        }
         let second = placed.groups.iter().find_map(|group| group.names.get(1));
         if let Some((at, name)) = second.filter(|_| !options.may_restore) {
             let column = &mapping.columns[*at].name;
@@ -84,7 +90,7 @@ impl NameReader {
                 format!("without an API key that may restore links, the second name {} would be lost", quote(name));
             return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
         }
-        Ok(placed)
+        Ok(Placed { printed, ..placed })
     }
 
     fn names_in(
@@ -133,7 +139,7 @@ impl NameReader {
         match choice {
             Folder::Both if !folder.is_empty() => {
                 notes.push(Note::BothFolders);
-                Ok([check(last)?].into_iter().chain(check(&path).ok()).collect())
+                Ok([check(last)?].into_iter().chain(check_on(None, &path).ok()).collect())
             }
             Folder::Keep | Folder::Both => Ok(vec![check(&path)?]),
             Folder::Drop => Ok(vec![check(last)?]),
@@ -146,18 +152,65 @@ fn is_url(text: &str, field: Field) -> bool {
     field == Field::ShortUrl || text.contains("://") || host.is_some_and(is_shortener) && !path.is_empty()
 }
 
+/// Polr's secret links work only as `name/secret`.
+fn add_secret_key(
+    mapping: &Mapping,
+    cells: &[Cow<'_, str>],
+    names: &mut [Found],
+    notes: &mut Vec<Note>,
+) -> Result<(), Refusal> {
+    let Some(at) = mapping.find(Field::SecretKey) else { return Ok(()) };
+    let secret = cells.get(at).map(|cell| cell.trim()).filter(|cell| !cell.is_empty() && !is_placeholder(cell));
+    let Some(secret) = secret else { return Ok(()) };
+    for Found { name, .. } in names {
+        *name = check(&format!("{name}/{secret}")).map_err(|refusal| refusal.in_column(&mapping.columns[at].name))?;
+        notes.push(Note::SecretKey);
+    }
+    Ok(())
+}
+
 /// The host in the row's column `domain`. In Stint's own table, it must be a domain here too.
 fn stated_host(mapping: &Mapping, cells: &[Cow<'_, str>], options: &Options) -> Result<Option<String>, Refusal> {
     let Some(at) = mapping.find(Field::Domain) else { return Ok(None) };
     // Shlink's tables can have `DEFAULT` for its first domain.
     let cell = cells.get(at).map(|cell| cell.trim()).filter(|cell| !is_placeholder(cell) && *cell != "DEFAULT");
-    let host = cell.and_then(host_in);
+    let column = &mapping.columns[at].name;
+    let host = match cell.filter(|cell| is_id(cell) && plain(column) == "domainid") {
+        Some(id) => Some(options.related.host(id).ok_or_else(|| unknown_domain(id, column))?),
+        None => cell.and_then(host_in),
+    };
     if let Some(host) = host.as_ref().filter(|_| mapping.product == Some(Product::Stint)) {
-        options.domains.require(host).map_err(|refusal| refusal.in_column(&mapping.columns[at].name))?;
+        options.domains.require(host).map_err(|refusal| refusal.in_column(column))?;
     }
     Ok(host)
 }
 
+/// Whether a cell isn't a host. pandas writes the numbers of a column with gaps as `1.0`.
+fn is_id(cell: &str) -> bool {
+    !cell.is_empty() && !cell.trim_end_matches(".0").contains('.')
+}
+
+fn unknown_domain(id: &str, column: &str) -> Refusal {
+    let cause = format!(
+        "the link is on the domain {}, whose host the file doesn't have; dump the table `domains` too, or write the \
+         hosts into this column",
+        quote(id)
+    );
+    Refusal::invalid(cause).in_column(column).with(Remedy::Drop(column.to_owned()))
+}
+
+/// Checks a name whose domain isn't known yet.
 fn check(name: &str) -> Result<String, Refusal> {
-    name.parse::<Alias>().map(|alias| alias.as_str().to_owned()).map_err(|error| Refusal::of_name(name, error))
+    match name.parse::<Alias>() {
+        Ok(_) | Err(AliasError::Reserved) => Ok(compose(name).into_owned()),
+        Err(error) => Err(Refusal::of_name(name, error)),
+    }
+}
+
+/// Checks a name. Only the server knows which names are reserved on a further domain.
+pub(super) fn check_on(domain: Option<&str>, name: &str) -> Result<String, Refusal> {
+    if domain.is_none() {
+        name.parse::<Alias>().map_err(|error| Refusal::of_name(name, error))?;
+    }
+    check(name)
 }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
-use super::columns::{Field, Mapping, Product, chosen};
+use super::columns::{Field, Mapping, chosen};
 use super::convert::Converter;
 use super::domains::host_in;
-use super::labels::fit_title;
+use super::labels::{fit_notes, fit_title};
 use super::options::{Format, Options};
+use super::products::Product;
 use super::record::Record;
 use super::row::{Note, Refusal, Remedy, Route, Row};
 use super::summary::Layout;
@@ -132,6 +133,11 @@ impl Objects {
         if let Some(mut title) = record.get("title").and_then(Value::as_str).map(str::to_owned) {
             fit_title(&mut title, notes);
             record.set("title", title);
+        }
+        match record.text("notes").map(|text| fit_notes(text, notes)) {
+            Some(Some(text)) => record.set("notes", text),
+            Some(None) => drop(record.take("notes")),
+            None => {}
         }
         let code = record.take("code");
         let team = code.as_ref().and_then(|_| record.take("team"));

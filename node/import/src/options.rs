@@ -1,9 +1,14 @@
 //! What a user can choose about the reading of a file.
 
+use std::sync::Arc;
+
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
+use stint_model::domain::timestamp::UnixMs;
 
+use super::chains::Chains;
 use super::columns::Field;
+use super::database::Related;
 use super::domains::Domains;
 
 /// How to read an input. What is `None` is detected, or gets a message if it can't be.
@@ -38,6 +43,12 @@ pub struct Options {
     pub finds_duplicates: bool,
     /// The short domains to which links can go.
     pub domains: Domains,
+    /// The time of the import. Without it, all dates count as future ones.
+    pub now: Option<UnixMs>,
+    /// What the other tables of a dump say about its links. A preview sets it.
+    pub related: Arc<Related>,
+    /// What becomes of the rows that point at other rows. A preview sets it.
+    pub chains: Arc<Chains>,
 }
 
 /// The format of an input. The comments are the help of `--format`.
@@ -56,7 +67,7 @@ pub enum Format {
     Json,
     /// An Excel workbook.
     Xlsx,
-    /// A dump of MySQL or MariaDB with the table of YOURLS or Kutt.
+    /// A dump of MySQL or MariaDB with the tables of Kutt, Polr, Shlink or YOURLS.
     Sql,
 }
 

@@ -3,18 +3,21 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::io::Read;
+use std::sync::Arc;
 
 use stint_model::domain::target_url::TargetUrl;
 
 use super::columns::{Mapping, plain};
 use super::convert::Converter;
+use super::database::OtherTables;
 use super::hint::{Hint, Message};
 use super::json::{Document, is_document};
 use super::lines::{Line, LineReader};
 use super::objects::Objects;
 use super::options::{Format, Options};
-use super::row::{ReadError, Refusal, Row, Stop};
+use super::row::{ReadError, Refusal, Remedy, Row, Stop};
 use super::shape::{Shape, holds_two_urls};
+use super::spaced::may_have_name;
 use super::sql::{Dump, Values, is_dump};
 use super::summary::Layout;
 use super::text::{self, Charset, Opened, first_line};
@@ -58,7 +61,7 @@ impl Reader {
         };
         let mut objects = Objects::new(options);
         let source = match format {
-            Format::Json => Source::Json(Document::new(input)?),
+            Format::Json => Source::Json(Document::new(input, &options.columns)?),
             Format::Sql => Source::Sql(Dump::new(input, &options.columns)?),
             _ => {
                 let mut lines = LineReader::new(input, &head);
@@ -95,15 +98,17 @@ impl Reader {
                 };
                 (Format::Csv, format!("CSV separated by {separators}"), "line")
             }
+            (Source::Lines(_, Shape::Spaced(spaced)), _) => {
+                let kind = if spaced.is_redirects { "a _redirects file" } else { "a list of names and URLs" };
+                (Format::Csv, kind.to_owned(), "line")
+            }
             (Source::Json(document), _) => {
                 remarks.extend(document.remark().map(Message::from));
                 (Format::Json, "JSON".to_owned(), "link")
             }
-            (Source::Sql(dump), _) => {
-                remarks.extend(dump.remark().map(Message::from));
-                (Format::Sql, "SQL dump".to_owned(), "link")
-            }
+            (Source::Sql(_), _) => (Format::Sql, "SQL dump".to_owned(), "link"),
         };
+        remarks.extend(self.other_tables().and_then(OtherTables::remark).map(Message::from));
         if let Source::Lines(_, Shape::Table(_, Some(header))) = &self.source {
             remarks.push(format!("the text above the header row in {unit} {header} is not imported").into());
         }
@@ -122,7 +127,16 @@ impl Reader {
             folder: options.folder.or_else(|| names.settled()),
             encoding: options.encoding.or_else(|| self.charset.settled()),
             columns: options.columns.iter().cloned().chain(seconds.dropped()).collect(),
+            related: self.other_tables().map(|tables| Arc::new(tables.related.clone())).unwrap_or_default(),
             ..options.clone()
+        }
+    }
+
+    const fn other_tables(&self) -> Option<&OtherTables> {
+        match &self.source {
+            Source::Lines(..) => None,
+            Source::Json(document) => Some(&document.others),
+            Source::Sql(dump) => Some(&dump.others),
         }
     }
 
@@ -144,13 +158,15 @@ impl Reader {
         let refused = |refusal| Row::new(Err(refusal));
         Ok(match source {
             Source::Lines(lines, shape) => next_line(lines, shape)?.map(|Line { number, end, bytes }| {
-                let row = decode(charset, &bytes).and_then(|text| read_line(objects, shape, number, &text));
+                let text = decode(charset, &bytes)
+                    .map(|text| if sheets.is_some() { Cow::Owned(text.replace(xlsx::LINE_BREAK, "\n")) } else { text });
+                let row = text.and_then(|text| read_line(objects, shape, number, &text));
                 let row = if sheets.is_some() { row.map(explain_hyperlink) } else { row };
                 row.unwrap_or_else(refused).at(number, end, bytes.len())
             }),
-            Source::Json(document) => document.next()?.map(|bytes| {
+            Source::Json(document) => document.next()?.map(|(bytes, end)| {
                 let row = decode(charset, &bytes).map(|text| objects.read(document.count, &text, Format::Json));
-                row.unwrap_or_else(refused).at(document.count, document.scanner.offset, bytes.len())
+                row.unwrap_or_else(refused).at(document.count, end, bytes.len())
             }),
             Source::Sql(dump) => dump.next()?.map(|values| {
                 let row = read_values(&mut objects.converter, charset, dump.count, &values);
@@ -169,7 +185,7 @@ impl Iterator for Reader {
         }
         let row = self.read();
         self.has_failed = row.is_err();
-        row.transpose()
+        Some(row.transpose()?.map(|row| self.objects.converter.options.chains.apply(row)))
     }
 }
 
@@ -187,7 +203,7 @@ fn detect(head: &[u8]) -> Result<Format, ReadError> {
         return Err(ReadError::unreadable("the input is XML or a web page; export the links as CSV".to_owned()));
     }
     Ok(match () {
-        () if is_document(first_line) => Format::Json,
+        () if is_document(head) => Format::Json,
         () if is_dump(head) => Format::Sql,
         () => Format::Auto,
     })
@@ -209,7 +225,7 @@ fn next_line(lines: &mut LineReader, shape: &Shape) -> Result<Option<Line>, Read
         return Ok(table.next_row(lines)?);
     }
     while let Some(line) = lines.next()? {
-        if *shape == Shape::Ndjson || !line.bytes.starts_with(b"#") {
+        if *shape == Shape::Ndjson || !line.bytes.trim_ascii_start().starts_with(b"#") {
             return Ok(Some(line));
         }
     }
@@ -226,6 +242,10 @@ fn read_line(objects: &mut Objects, shape: &Shape, number: u64, text: &str) -> R
             let cause = Hint::CellsOrOneUrl.after("the line has two URLs");
             Err(Refusal::new(422, "invalid-url", cause))
         }
+        Shape::Urls { named: false } if may_have_name(text) => {
+            Err(Refusal::invalid("this can be a URL with a space, or a URL and its name").with(Remedy::Format))
+        }
+        Shape::Spaced(spaced) => spaced.row(&mut objects.converter, number, text),
         Shape::Urls { .. } => Ok(objects.of_url(text)),
         Shape::Ndjson => Ok(objects.read(number, text, Format::Ndjson)),
         Shape::Table(table, _) => Ok(match table.read(text)? {
@@ -238,8 +258,9 @@ fn read_line(objects: &mut Objects, shape: &Shape, number: u64, text: &str) -> R
 /// Refuses a row of a workbook whose target is a text such as "Our shop", which may have a hyperlink.
 fn explain_hyperlink(mut row: Row) -> Row {
     let url = row.link.iter().flatten().find_map(|link| link.get("url")?.as_str());
-    if let Some(error) =
-        url.filter(|url| !url.is_empty() && !url.contains("://")).and_then(|url| url.parse::<TargetUrl>().err())
+    if let Some(error) = url
+        .filter(|url| !url.is_empty() && !url.starts_with('/') && !url.contains("://"))
+        .and_then(|url| url.parse::<TargetUrl>().err())
     {
         let cause = format!("{error}; a cell's hyperlink isn't read, so write the address as its text");
         row.link = Err(Refusal { column: row.column_of("url"), ..Refusal::new(422, "invalid-url", cause) });

@@ -8,13 +8,34 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 /// The fields of an object, in their order. Duplicate fields are refused, as by the server.
-#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Record(IndexMap<String, Value>);
 
 impl Record {
     /// A field's value.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.0.get(name)
+    }
+
+    pub(super) fn text(&self, name: &str) -> Option<&str> {
+        self.get(name)?.as_str()
+    }
+
+    /// A field of a create request's `restore`.
+    pub(super) fn restored(&self, name: &str) -> Option<&Value> {
+        self.get("restore")?.get(name)
+    }
+
+    /// Whether a create request only reserves the names of a deleted link.
+    pub(super) fn is_deleted(&self) -> bool {
+        self.restored("deleted") == Some(&Value::Bool(true))
+    }
+
+    /// The names that a create request gives its link. The alias comes first.
+    pub fn link_names(&self) -> impl Iterator<Item = &str> {
+        let lists = [self.get("other_names"), self.restored("former_codes")];
+        let further = lists.into_iter().flatten().filter_map(Value::as_array).flatten();
+        self.get("alias").into_iter().chain(self.restored("drawn_code")).chain(further).filter_map(Value::as_str)
     }
 
     /// Removes a field.

@@ -6,7 +6,7 @@ use std::{fmt, io};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stint_model::domain::alias::AliasError;
-use stint_model::domain::label::{MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
+use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH};
 
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
@@ -35,6 +35,10 @@ pub struct Row {
     /// What the link doesn't keep as it was.
     pub notes: Vec<Note>,
     pub(super) origin: Option<Origin>,
+    /// What it was before it became a further name of another row's link.
+    pub(super) pointer: Option<Record>,
+    /// Whether an earlier row of the input has the same link, because one points at the other.
+    pub(super) shares_link: bool,
 }
 
 /// Where the names of a host go.
@@ -54,6 +58,8 @@ pub(super) struct Origin {
     pub(super) names: Option<(usize, usize)>,
     /// The target of a row that is refused.
     pub(super) url: Option<String>,
+    /// The host and the path of each short URL in the row.
+    pub(super) printed: Vec<(String, String)>,
 }
 
 /// The result of a row.
@@ -102,6 +108,8 @@ pub enum Remedy {
     Format,
     /// What the column with this name contains.
     Column(String),
+    /// Doing without the column with this name.
+    Drop(String),
     /// Which column has the targets. It is probably the one with this name.
     Target(Option<String>),
     /// Another API key, or doing without the column with this name.
@@ -165,10 +173,26 @@ pub enum Note {
     WholeNumber,
     /// The cell for its password has a placeholder.
     NoPassword,
-    /// It had rules in Shlink.
+    /// It had rules that aren't kept.
     RedirectRules,
     /// It has names on several domains.
     SeveralDomains,
+    /// Its notes were cut.
+    NotesCut,
+    /// Its name ends with a secret.
+    SecretKey,
+    /// It passes on the query, although no column says so.
+    ForwardsQuery,
+    /// The same for a longer path.
+    ForwardsPath,
+    /// It was for longer paths too, which all had one target.
+    Wildcard,
+    /// A UTM column differs from the target.
+    OtherCampaign,
+    /// It points at another row, and becomes a name of that link.
+    FurtherName,
+    /// It points at another row, and gets its target.
+    FinalTarget,
 }
 
 impl Row {
@@ -182,12 +206,23 @@ impl Row {
             routes: Vec::new(),
             notes: Vec::new(),
             origin: None,
+            pointer: None,
+            shares_link: false,
         }
     }
 
     /// Sets where the row is in the input.
     pub(super) fn at(self, line: u64, end: u64, size: usize) -> Self {
         Self { line, end, size: self.size + size, ..self }
+    }
+
+    /// The outcome if the server has a link for the row. A further name is shown in place of the link's first one.
+    pub fn made(&self, status: u16, code: String, short_url: String) -> Outcome {
+        let own = self.pointer.as_ref().and_then(|pointer| pointer.text("alias"));
+        match own.zip(short_url.strip_suffix(&code)) {
+            Some((name, base)) => Outcome::Made { status, code: name.to_owned(), short_url: format!("{base}{name}") },
+            None => Outcome::Made { status, code, short_url },
+        }
     }
 
     /// The outcome if the server refuses the link because of `field`. It names the field's column.
@@ -255,7 +290,7 @@ impl Row {
 
     /// The row's entry in the results file.
     pub fn entry(&self, outcome: &Outcome) -> Record {
-        let url = self.field("url").cloned();
+        let url = self.pointer.as_ref().map_or_else(|| self.field("url"), |pointer| pointer.get("url")).cloned();
         let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
         let line = Value::from(self.line);
         let mut entry = match outcome {
@@ -365,6 +400,7 @@ impl fmt::Display for Remedy {
                  '{name}=ignore'",
                 fitting_fields(name)
             ),
+            Self::Drop(name) => write!(f, "to do without it, use --column '{name}=ignore'"),
             Self::Target(name) => {
                 let name = name.as_deref().unwrap_or("NAME");
                 write!(f, "name that column `url`, or use for example --column '{name}=url'")
@@ -418,6 +454,19 @@ impl fmt::Display for Note {
             Self::RedirectRules => f.write_str("the link loses its redirect rules, and keeps its default target"),
             Self::SeveralDomains => f.write_str(
                 "the names are on several domains, so each gets a link of its own, and the first has the clicks",
+            ),
+            Self::NotesCut => write!(f, "the notes are cut to {MAX_NOTES_BYTES} bytes"),
+            Self::SecretKey => f.write_str("the link is secret, so it works only with its key, as in `name/key`"),
+            Self::ForwardsQuery => f.write_str("the link passes on the visitor's query, as by default in its product"),
+            Self::ForwardsPath => f.write_str("the link passes on a longer path, as by default in its product"),
+            Self::Wildcard => f.write_str("without `:splat` in the target, only the name before `/*` redirects"),
+            Self::OtherCampaign => f.write_str("the target has another value than a UTM column, and keeps it"),
+            Self::FurtherName => f.write_str(
+                "the row points at another row's short URL, so it becomes a further name of that link, without a \
+                 title, tags, notes or clicks of its own",
+            ),
+            Self::FinalTarget => f.write_str(
+                "the row points at another row's short URL, but needs a link of its own, so it gets the final target",
             ),
             Self::BothFolders => {
                 f.write_str("all short URLs have the same folder, so each name works with and without it")

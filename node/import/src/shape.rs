@@ -2,15 +2,18 @@
 //! refused.
 
 use std::borrow::Cow;
+use std::io;
 use std::sync::Arc;
 
 use stint_model::domain::hosts::is_shortener;
 
 use super::columns::{Field, Mapping};
+use super::domains::{Domains, host_in};
 use super::hint::Hint;
 use super::lines::{Line, LineReader};
 use super::options::{Format, Options};
 use super::row::{ReadError, Refusal, Remedy, Stop, quote};
+use super::spaced::{Spaced, is_redirect, may_have_name, pair};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
 
@@ -31,6 +34,8 @@ pub(super) enum Shape {
     Ndjson,
     /// CSV, and the line of its header row if there is text above it.
     Table(Table, Option<u64>),
+    /// Cells that are separated by spaces.
+    Spaced(Spaced),
 }
 
 /// A line's number and text.
@@ -53,11 +58,11 @@ impl Shape {
             && size < SAMPLE
             && let Some(line) = lines.next()?
         {
-            let text = Charset::new(options.encoding).decode(&line.bytes);
-            let text = text.unwrap_or_else(|_| String::from_utf8_lossy(&line.bytes)).trim_matches(' ').to_owned();
+            let text = text_of(&line, options);
             if (!has_urls || sample.len() <= TITLE_LINES)
                 && Table::named_by(&text, &named).is_some_and(|table| !has_urls || table.mapping.known() > 1)
                 && let Some(table) = Table::named_by(&text, &options.columns)
+                && !is_title(&text, lines, options)?
             {
                 let has_title = sample.iter().any(|(_, text)| text.contains(char::is_alphanumeric) && !is_hint(text));
                 return Ok(Self::Table(table, has_title.then_some(line.number)));
@@ -79,13 +84,70 @@ impl Shape {
             has_urls |= text.split(is_delimiter).any(|cell| is_one_url(cell.trim_matches(['"', ' '])));
             sample.push((line, text));
         }
-        let rows = sample.iter().filter(|(_, text)| !text.starts_with('#'));
+        let rows = sample.iter().filter(|(_, text)| !text.trim_start().starts_with('#'));
         let rows: Vec<Sampled<'_>> = rows.map(|(line, text)| (line.number, &**text)).collect();
-        let shape = found.map_or_else(|| without_names(&rows, is_table, &numbered), Ok);
+        let shape = found.map_or_else(|| without_names(&rows, is_table, &numbered, options), Ok);
         lines.put_back(sample.into_iter().map(|(line, _)| line));
         let unit = if format == Format::Xlsx { "row" } else { "line" };
         shape.map_err(|(line, refusal)| ReadError::Unclear(Box::new(Stop { place: format!("{unit} {line}"), refusal })))
     }
+}
+
+fn text_of(line: &Line, options: &Options) -> String {
+    let text = Charset::new(options.encoding).decode(&line.bytes);
+    text.unwrap_or_else(|_| String::from_utf8_lossy(&line.bytes)).trim_matches(' ').to_owned()
+}
+
+fn filled_cells(row: &str) -> usize {
+    cells(row, widest_delimiter(row)).iter().filter(|cell| !cell.trim().is_empty()).count()
+}
+
+/// Whether a line that is just a word such as `Link` stands above the real header row. It consumes no lines.
+fn is_title(text: &str, lines: &mut LineReader, options: &Options) -> io::Result<bool> {
+    let (mut read, mut is_title, mut has_headings) = (Vec::new(), false, false);
+    while !is_title
+        && read.len() < TITLE_LINES
+        && filled_cells(text) == 1
+        && let Some(line) = lines.next()?
+    {
+        let next = text_of(&line, options);
+        read.push(line);
+        let is_wide = filled_cells(&next) > 1;
+        if next.contains("://") {
+            is_title = has_headings && is_wide;
+            break;
+        }
+        is_title = (is_wide || read.len() == 1) && Table::named_by(&next, &options.columns).is_some();
+        has_headings = is_wide;
+    }
+    lines.put_back(read.into_iter());
+    Ok(is_title)
+}
+
+/// Whether a line with a URL is one of YAML, such as `fair: https://example.com/` or `- url: https://example.com/`.
+fn is_yaml(line: &str) -> bool {
+    line.trim_start().trim_start_matches("- ").split_once(": ").is_some_and(|(key, value)| {
+        !key.contains(|c: char| c == ' ' || is_delimiter(c)) && is_one_url(value.trim_matches([' ', '"', '\'']))
+    })
+}
+
+/// The shape of lines with spaces between their cells, if they are such.
+fn with_spaces(rows: &[Sampled<'_>], is_table: bool, options: &Options) -> Option<Result<Shape, (u64, Refusal)>> {
+    let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, &options.columns))));
+    if is_redirect(rows.first()?.1) {
+        return spaced(true);
+    }
+    let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
+    let (line, first) = with_urls.clone().next()?;
+    if with_urls.clone().all(|(_, row)| is_yaml(row)) {
+        let cause = "the input is YAML; convert it to JSON, for example with `yq -o json`";
+        return Some(Err((*line, Refusal::invalid(cause))));
+    }
+    // A name after a URL can be the rest of that URL, so that needs the user's word.
+    let is_named = |row: &str| may_have_name(row) && !row.contains(is_delimiter);
+    let is_spaced =
+        pair(first).is_some_and(|(_, url)| first.ends_with(url)) || is_table && with_urls.any(|(_, row)| is_named(row));
+    if is_spaced { spaced(false) } else { None }
 }
 
 /// Whether the line tells Excel the separator.
@@ -94,12 +156,20 @@ fn is_hint(line: &str) -> bool {
 }
 
 /// The format of rows without a known header row.
-fn without_names(rows: &[Sampled<'_>], is_table: bool, numbered: &[(String, Field)]) -> Result<Shape, (u64, Refusal)> {
+fn without_names(
+    rows: &[Sampled<'_>],
+    is_table: bool,
+    numbered: &[(String, Field)],
+    options: &Options,
+) -> Result<Shape, (u64, Refusal)> {
+    if let Some(shape) = with_spaces(rows, is_table, options).filter(|_| numbered.is_empty()) {
+        return shape;
+    }
     let (above, rows) = rows.split_at(rows.iter().position(|(_, row)| row.contains("://")).unwrap_or(rows.len()));
     let has_headings = |(_, row): &&Sampled<'_>| is_table || row.contains(is_delimiter);
     let header = if rows.is_empty() { above.iter().find(has_headings) } else { above.iter().rfind(has_headings) };
     if let Some((line, header)) = header {
-        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row))));
+        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row), &options.domains)));
     }
     let Some((line, first)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
     if numbered.iter().any(|(_, field)| *field == Field::Url) {
@@ -130,12 +200,15 @@ fn widest_delimiter(row: &str) -> u8 {
 }
 
 /// Why a header row isn't enough. `first` is the row below it.
-fn unknown_header(header: &str, first: &str) -> Refusal {
+fn unknown_header(header: &str, first: &str, domains: &Domains) -> Refusal {
     let delimiter = widest_delimiter(header);
     let names = cells(header, delimiter);
-    let is_target =
-        |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| is_one_url(cell.trim()) && Field::named(name).is_none();
-    let guess = names.iter().zip(cells(first, delimiter)).find(is_target).map(|(name, _)| name.trim().to_owned());
+    let is_target = |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| {
+        let is_short = is_short_url(cell.trim()) || host_in(cell.trim()).is_some_and(|host| domains.has(&host));
+        is_one_url(cell.trim()) && !is_short && Field::named(name).is_none()
+    };
+    // Tables of redirects have the old address before the new one.
+    let guess = names.iter().zip(cells(first, delimiter)).rfind(is_target).map(|(name, _)| name.trim().to_owned());
     let cause = format!("none of the columns {} is known as the target", quote(&names.join(", ")));
     Refusal::invalid(cause).with(Remedy::Target(guess))
 }
@@ -186,7 +259,7 @@ fn is_delimiter(character: char) -> bool {
 }
 
 /// Whether the whole text may be one URL.
-fn is_one_url(text: &str) -> bool {
+pub(super) fn is_one_url(text: &str) -> bool {
     let scheme = text.split_once("://").map(|(scheme, _)| scheme);
     scheme.is_some_and(|scheme| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))
         && !text.contains(char::is_whitespace)

@@ -1,11 +1,12 @@
 //! Finds the links in a dump of MySQL or MariaDB while it is read. It understands `CREATE TABLE` and `INSERT`, as
 //! mysqldump, phpMyAdmin and Adminer write them, and skips all other statements. Nothing is executed.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::MAX_ROW;
 use super::columns::{Field, Mapping};
+use super::database::{COLUMNS, Kind, MAX_TABLES, OtherTables};
 use super::row::ReadError;
 use super::text::{Input, Scanner, first_line, push_bounded};
 
@@ -27,8 +28,8 @@ const BEGINNINGS: [&str; 11] = [
 const YOURLS: [&str; 6] = ["keyword", "url", "title", "timestamp", "ip", "clicks"];
 /// Words that begin a part of `CREATE TABLE` that is no column.
 const CONSTRAINTS: [&str; 8] = ["primary", "key", "unique", "index", "constraint", "foreign", "fulltext", "check"];
-/// How many tables are remembered, and how many columns each can have.
-const MAX_NAMES: usize = 1000;
+/// How many columns a table can have.
+const MAX_COLUMNS: usize = 1000;
 /// The longest name of a table or column, in bytes.
 const MAX_NAME: usize = 256;
 
@@ -60,7 +61,7 @@ pub(super) struct Dump {
     /// Whether the rows of that statement come next.
     in_values: bool,
     has_links: bool,
-    skipped: BTreeSet<String>,
+    pub(super) others: OtherTables,
     /// How many links were found.
     pub(super) count: u64,
 }
@@ -97,7 +98,7 @@ impl Dump {
             last: None,
             in_values: false,
             has_links: false,
-            skipped: BTreeSet::new(),
+            others: OtherTables::default(),
             count: 0,
         })
     }
@@ -108,7 +109,8 @@ impl Dump {
             match (self.token()?, self.last.as_ref().filter(|_| self.in_values)) {
                 (Token::Mark(b'('), Some((_, mapping))) => {
                     let mapping = Arc::clone(mapping);
-                    return self.values(mapping).map(Some);
+                    self.count += 1;
+                    return self.values().map(|(cells, size)| Some(Values { mapping, cells, size }));
                 }
                 (Token::Mark(b','), Some(_)) => {}
                 (Token::End, Some(_)) => return Err(self.scanner.cut_short()),
@@ -123,11 +125,6 @@ impl Dump {
                 (token, _) => self.skip_statement(token)?,
             }
         }
-    }
-
-    pub(super) fn remark(&self) -> Option<String> {
-        let names: Vec<_> = self.skipped.iter().map(String::as_str).collect();
-        (!names.is_empty()).then(|| format!("tables not imported: {}", names.join(", ")))
     }
 
     fn skip_statement(&mut self, mut token: Token) -> Result<(), ReadError> {
@@ -160,7 +157,7 @@ impl Dump {
                 Token::Mark(b'(') => depth += 1,
                 Token::Mark(b')') => depth -= 1,
                 Token::End => return Err(self.scanner.cut_short()),
-                token if was_first && names.len() < MAX_NAMES && !CONSTRAINTS.iter().any(|word| token.is(word)) => {
+                token if was_first && names.len() < MAX_COLUMNS && !CONSTRAINTS.iter().any(|word| token.is(word)) => {
                     names.extend(token.into_name());
                 }
                 _ => {}
@@ -177,7 +174,8 @@ impl Dump {
         let (name, token) = self.table_name()?;
         if token == Token::Mark(b'(') {
             let columns = self.column_names()?;
-            if self.tables.len() < MAX_NAMES {
+            self.others.announce(&name, |column| columns.iter().any(|own| own == column));
+            if self.tables.len() < MAX_TABLES {
                 self.tables.insert(name, columns);
             }
         }
@@ -194,24 +192,41 @@ impl Dump {
             let yourls = || YOURLS.iter().filter(|_| name.ends_with("url")).map(ToString::to_string).collect();
             self.tables.get(&name).cloned().unwrap_or_else(yourls)
         };
+        let kind = self.others.announce(&name, |column| columns.iter().any(|own| own == column));
+        if let Some(kind) = kind.filter(|_| token.is("values")) {
+            return self.related_rows(kind, &columns);
+        }
         if self.last.as_ref().is_none_or(|(last, _)| *last != columns) {
             let mapping = Arc::new(Mapping::new(&columns, &self.choices));
             self.last = Some((columns, mapping));
         }
-        let has_links = |mapping: &Mapping| mapping.find(Field::Url).is_some() && !mapping.names.is_empty();
-        self.in_values = token.is("values") && self.last.as_ref().is_some_and(|(_, mapping)| has_links(mapping));
+        self.in_values = token.is("values") && self.last.as_ref().is_some_and(|(_, mapping)| mapping.has_links());
         self.has_links |= self.in_values;
         if self.in_values {
             return Ok(());
         }
-        if self.skipped.len() < MAX_NAMES {
-            self.skipped.insert(name);
-        }
+        self.others.skip(&name);
         self.skip_statement(token)
     }
 
-    /// Reads a row after its opening parenthesis.
-    fn values(&mut self, mapping: Arc<Mapping>) -> Result<Values, ReadError> {
+    /// Reads the rest of an `INSERT` into a table that tells something about the links.
+    fn related_rows(&mut self, kind: Kind, columns: &[String]) -> Result<(), ReadError> {
+        let places = COLUMNS.map(|name| columns.iter().position(|column| column == name));
+        loop {
+            match self.token()? {
+                Token::Mark(b'(') => {
+                    let (cells, _) = self.values()?;
+                    self.others.add(kind, places.map(|at| String::from_utf8(cells.get(at?)?.clone()).ok()));
+                }
+                Token::Mark(b',') => {}
+                Token::End => return Err(self.scanner.cut_short()),
+                token => return self.skip_statement(token),
+            }
+        }
+    }
+
+    /// Reads a row after its opening parenthesis. Returns its cells and their size.
+    fn values(&mut self) -> Result<(Vec<Vec<u8>>, usize), ReadError> {
         let (mut cells, mut cell, mut size, mut depth) = (Vec::new(), Vec::new(), 0, 1_u64);
         while depth > 0 {
             let token = self.token()?;
@@ -231,8 +246,7 @@ impl Dump {
                 _ => {}
             }
         }
-        self.count += 1;
-        Ok(Values { mapping, cells, size })
+        Ok((cells, size))
     }
 
     fn token(&mut self) -> Result<Token, ReadError> {

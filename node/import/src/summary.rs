@@ -39,6 +39,9 @@ pub struct Summary {
     pub created: u64,
     /// Rows whose link existed.
     pub reused: u64,
+    /// Those of them that share the link of an earlier row, because one points at the other.
+    #[serde(default)]
+    pub further_names: u64,
     /// Rows that failed.
     pub refused: u64,
     /// Those of them whose link exists, but lacks a name.
@@ -62,7 +65,10 @@ impl Summary {
     pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
         match outcome {
             None => {}
-            Some(Outcome::Made { status: 200, .. }) => self.reused += 1,
+            Some(Outcome::Made { status: 200, .. }) => {
+                self.reused += 1;
+                self.further_names += u64::from(row.shares_link);
+            }
             Some(Outcome::Made { .. }) => self.created += 1,
             Some(Outcome::Refused(refusal)) => {
                 self.refused += 1;
@@ -117,6 +123,11 @@ impl Summary {
         self.routes.iter().map(describe).chain(more).collect()
     }
 
+    /// How many links the rows have. A further name is no link of its own.
+    pub const fn links(&self) -> u64 {
+        self.created + self.reused - self.further_names
+    }
+
     /// Whether a row has this note.
     pub fn has(&self, note: Note) -> bool {
         self.notes.contains_key(&note)
@@ -157,11 +168,14 @@ impl Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { created, reused, refused, incomplete, .. } = self;
+        let Self { created, reused, further_names, refused, incomplete, .. } = self;
         let total = created + reused + refused;
         let lines = if total == 1 { "line" } else { "lines" };
-        let refused = refused.saturating_sub(*incomplete);
+        let (reused, refused) = (reused.saturating_sub(*further_names), refused.saturating_sub(*incomplete));
         write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")?;
+        if *further_names > 0 {
+            write!(f, ", {further_names} as {}", if *further_names == 1 { "a further name" } else { "further names" })?;
+        }
         if *incomplete > 0 {
             write!(f, ", {incomplete} with a link that lacks a name")?;
         }

@@ -11,6 +11,8 @@ use super::row::Refusal;
 
 /// Possible separators for cells.
 pub(super) const DELIMITERS: [u8; 4] = [b'\t', b'|', b';', b','];
+/// How many line breaks in a row a cell keeps.
+const MAX_BREAKS: u64 = 100;
 
 /// How to read the rows of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,11 +48,13 @@ impl Table {
     }
 
     fn whole_row(&self, first: Line, lines: &mut LineReader) -> io::Result<Line> {
-        let (mut row, mut read) = (first.clone(), Vec::new());
+        let (mut row, mut read) = (first.clone(), Vec::<Line>::new());
         loop {
             match lines.next()? {
                 Some(next) if row.bytes.len() + next.bytes.len() < MAX_ROW && !self.opens_cell(&next.bytes) => {
-                    row.bytes.push(b'\n');
+                    // The reader has skipped the blank lines in between.
+                    let breaks = next.number - read.last().unwrap_or(&first).number;
+                    row.bytes.extend((0..breaks.min(MAX_BREAKS)).map(|_| b'\n'));
                     row.bytes.extend_from_slice(&next.bytes);
                     row.end = next.end;
                     if !self.goes_on(true, &next.bytes) {

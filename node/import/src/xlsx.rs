@@ -22,6 +22,8 @@ const MAX_COLUMNS: u32 = 1 << 14;
 const MAX_SHEETS: usize = 16;
 /// Stands for a formula whose result isn't in the workbook, as when a script has written it.
 pub(super) const UNCALCULATED: &str = "#UNCALCULATED!";
+/// Stands for a line break in a cell, so that each row is one line.
+pub(super) const LINE_BREAK: &str = "\u{2028}";
 
 type Workbook = Xlsx<BufReader<File>>;
 
@@ -122,7 +124,7 @@ fn write_sheet(workbook: &mut Workbook, name: &str, file: &File, budget: &mut u6
         }
         let skipped = if at_row == row { at_column - column } else { at_column };
         let gap = "\n".repeat((at_row - row) as usize) + &"\t".repeat(skipped as usize);
-        let quoted = value.replace('"', "\"\"").replace(['\n', '\r'], " ");
+        let quoted = value.replace('"', "\"\"").replace("\r\n", "\n").replace(['\n', '\r'], LINE_BREAK);
         *budget = budget.checked_sub((gap.len() + quoted.len()) as u64).ok_or(None)?;
         write!(text, "{gap}\"{quoted}\"").map_err(ReadError::Io)?;
         (row, column) = (at_row, at_column);
@@ -143,9 +145,12 @@ fn text_of(value: &DataRef<'_>) -> String {
         DataRef::Error(error) => error.to_string(),
         // The last day that Excel has is 31 December 9999.
         DataRef::DateTime(time) if !(0.0..2_958_466.0).contains(&time.as_f64()) => "#NUM!".to_owned(),
-        DataRef::DateTime(time) => {
-            let (year, month, day, hour, minute, second, milli) = time.to_ymd_hms_milli();
-            format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{milli:03}")
-        }
+        DataRef::DateTime(time) => match time.to_ymd_hms_milli() {
+            // A workbook stores a date alone as its midnight.
+            (year, month, day, 0, 0, 0, 0) => format!("{year:04}-{month:02}-{day:02}"),
+            (year, month, day, hour, minute, second, milli) => {
+                format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{milli:03}")
+            }
+        },
     }
 }

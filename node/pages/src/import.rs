@@ -28,6 +28,7 @@ use stint_api::http::state::{Api, RequestId};
 use stint_import::Domains;
 use stint_model::domain::access::Caller;
 use stint_model::domain::permit::WriteLinks;
+use stint_model::domain::timestamp::UnixMs;
 
 use self::form::{MAX_INPUT, Upload};
 use self::preview::PreviewPage;
@@ -82,7 +83,8 @@ fn domains(api: &Api, caller: Caller) -> Domains {
     let open: BTreeSet<String> = open_hosts(api, caller).into_iter().collect();
     let all = api.short_domains.all();
     let closed = all.iter().map(|domain| domain.host.clone()).filter(|host| !open.contains(host)).collect();
-    Domains { first: Some(api.short_domains.public_host().to_owned()), open, closed, default: None }
+    let (first, public_url) = (api.short_domains.public_host().to_owned(), api.settings.public_url.clone());
+    Domains { first: Some(first), public_url: Some(public_url), open, closed, default: None }
 }
 
 /// Shows the preview, or imports the links if the visitor has seen it.
@@ -103,8 +105,8 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     }
     let (input, choices) = (upload.input.clone(), upload.choices.clone());
     let domains = domains(api, session.identity.caller);
-    let known = domains.clone();
-    let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known)).await? {
+    let (known, now) = (domains.clone(), UnixMs::from_clock(api.clock.unix_ms()));
+    let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
         Err(Obstacle::TooLarge) => return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large()),
         Err(Obstacle::Unreadable { cause, names_setting: false }) if upload.choices.fields().is_empty() => {
             return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, cause);

@@ -216,3 +216,20 @@ async fn the_preview_says_where_each_host_goes_and_every_name_works_there() {
         assert_eq!(visit.header("location"), "https://example.com/menu");
     }
 }
+
+#[tokio::test]
+async fn a_row_that_points_at_another_one_is_shown_and_imported_as_its_name() {
+    let node = TestNode::start().await;
+    let person = Person::of(&node.client(), &LINKS).await;
+    let base = &node.node.public_url;
+    let file = format!("alias,url\nwhen,{base}/hours\nhours,https://example.com/open\nloop,{base}/loop\n");
+    let preview = person.submit(&[("file", &file)]).await;
+    for text in ["1 link can be imported", ">when<", "becomes a further name", "1 row will be left out", "circle"] {
+        says(&preview, 200, text);
+    }
+    let done = person.confirm(&preview, &[]).await;
+    says(&done, 200, "<dt>already here</dt><dd>0</dd>");
+    says(&done, 200, "<dt>further names</dt><dd>1</dd>");
+    assert!(results(&done).contains(&format!(r#""2","{base}/when""#)), "{}", results(&done));
+    assert_eq!((person.links().await, &*person.client.location("when").await), (1, "https://example.com/open"));
+}

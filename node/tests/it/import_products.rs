@@ -17,7 +17,12 @@ const TABLE: &str = "Link,Custom Link,Date created,Destination URL,Engagements,S
     bit.ly/4kQz4Ow,,,https://example.net/f,0,Active,$2b$12$notarealhash,,\n";
 
 /// The exit code, stdout and stderr of an import. `key` is empty for none.
-async fn import(node: &TestNode, key: &str, content: impl AsRef<[u8]>, flags: &[&str]) -> (i32, String, String) {
+pub(crate) async fn import(
+    node: &TestNode,
+    key: &str,
+    content: impl AsRef<[u8]>,
+    flags: &[&str],
+) -> (i32, String, String) {
     let file = node.dir.path().join("input");
     fs::write(&file, content).unwrap();
     let server = format!("http://{}", node.node.address);
@@ -81,7 +86,7 @@ async fn nothing_is_created_if_a_name_would_be_lost_or_a_date_misread() {
     assert_eq!(import(&node, &node.key, "", &["--keep-codes"]).await.0, 0, "an empty export has nothing to lose");
     assert!(links(&node, "").await.is_empty());
     assert_eq!(import(&node, &node.key, dates, &["--dates", "day-first"]).await.0, 0);
-    assert!(links(&node, "").await.iter().any(|link| link["expires_at"] == "2041-04-03T00:00:00.000Z"));
+    assert!(links(&node, "").await.iter().any(|link| link["expires_at"] == "2041-04-03T23:59:59.999Z"));
 }
 
 #[tokio::test]
@@ -91,8 +96,8 @@ async fn links_saved_as_csv_come_back_as_they_were() {
     for mut body in [
         json!({ "title": "+49  hotline;=1", "tags": ["-x", "y"], "disabled": { "reason": "Over;-)" } }),
         json!({ "alias": "-a/b", "title": "'=1 stays quoted", "tags": ["a|b"], "max_visits": 9, "restore": { "visits": 4 } }),
-        json!({ "alias": "straße", "title": "N/A", "expires_at": "2041-01-01T00:00:00Z", "forward_query": true }),
-        json!({ "alias": "first", "valid_from": "2040-01-01T00:00:00Z", "forward_path": true, "rules": rules }),
+        json!({ "alias": "straße", "title": "N/A", "notes": "=1;-2\n\n\"b\"", "expires_at": "2041-01-01T00:00:00Z", "forward_query": true }),
+        json!({ "alias": "first", "notes": "N/A", "valid_from": "2040-01-01T00:00:00Z", "forward_path": true, "rules": rules }),
     ] {
         body["url"] = "https://example.net/?a=1,2".into();
         old.client().create(&body).await;
@@ -110,6 +115,16 @@ async fn links_saved_as_csv_come_back_as_they_were() {
             assert_eq!(&copy[field], value, "{field} of {link}");
         }
     }
+}
+
+#[tokio::test]
+async fn an_export_keeps_its_notes() {
+    let (old, new) = (TestNode::start().await, TestNode::start().await);
+    old.client().create(&json!({ "url": "https://example.net/", "alias": "a", "notes": " One\n\n\ttwo" })).await;
+    let server = format!("http://{}", old.node.address);
+    let export = run(&["links", "export"], &[("STINT_SERVER", &*server), ("STINT_KEY", &*old.key)]).await.stdout;
+    assert_eq!(import(&new, &new.key, export, &["--keep-codes"]).await.0, 0);
+    assert_eq!(links(&new, "").await[0]["notes"], " One\n\n\ttwo");
 }
 
 #[tokio::test]

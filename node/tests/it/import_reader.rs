@@ -1,8 +1,11 @@
 //! The reader of imports, without a server: which create requests a file becomes, or why it doesn't.
 
 mod cells;
+mod chains;
+mod databases;
 mod domains;
 mod files;
+mod lists;
 mod products;
 mod tables;
 

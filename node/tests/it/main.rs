@@ -30,6 +30,7 @@ mod id_clients;
 mod id_commands;
 mod id_faults;
 mod ids;
+mod import_chains;
 mod import_csv;
 mod import_from;
 mod import_page;

@@ -25,6 +25,8 @@ pub(super) const TOO_OLD: &str = "the server has only one short domain, because 
 #[derive(Debug, Deserialize)]
 pub(super) struct Listed {
     pub(super) first_host: String,
+    /// An earlier release doesn't tell it.
+    pub(super) public_url: Option<String>,
     pub(super) domains: Vec<Record>,
 }
 
@@ -62,7 +64,7 @@ pub(super) async fn run(
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
     let client = connection.client(BRIEF)?;
-    let Listed { first_host, domains } = list(&client).await?.context(TOO_OLD)?;
+    let Listed { first_host, domains, .. } = list(&client).await?.context(TOO_OLD)?;
     let find = |host: &str| domains.iter().find(|domain| domain.text("host") == host);
     let (args, before) = match command {
         DomainsCommand::List(args) if args.json => return console.print_lines(&domains),

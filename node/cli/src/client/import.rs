@@ -171,7 +171,7 @@ impl Import {
             }
             let mut left = &request[..];
             while !left.is_empty() {
-                left = &left[self.create(left).await?..];
+                left = &left[self.create(&left[..request::independent(left)]).await?..];
                 self.save()?;
             }
         }

@@ -74,7 +74,8 @@ impl PreviewPage {
             Err(Obstacle::Unreadable { cause, .. }) => (Some(cause.clone()), None),
             Err(Obstacle::TooLarge) => (Some(super::Start::too_large()), None),
         };
-        let is_about_column = stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(_))));
+        let is_about_column =
+            stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(_) | Remedy::Drop(_))));
         let found = reading.ok().map(|reading| Found::new(&reading, &upload));
         Self { layout, upload, domains, obstacle, is_about_column, found }
     }
@@ -101,9 +102,9 @@ impl Found {
         Self {
             source: shown(&in_own_words(&layout.source)),
             unit: heading(layout.unit),
-            links: summary.created + summary.reused,
+            links: summary.links(),
             refused: summary.refused,
-            examples: accepted.filter_map(Example::new).take(EXAMPLES).collect(),
+            examples: examples(accepted),
             columns: columns.collect(),
             notes,
             refusals: refusals.iter().take(LISTED).map(|(line, refusal)| (*line, reason(refusal))).collect(),
@@ -115,6 +116,22 @@ impl Found {
         let dropped = self.columns.iter().filter(|column| column.field == Field::Ignore);
         dropped.map(|column| format!("“{}”", column.shown)).collect::<Vec<_>>().join(", ")
     }
+}
+
+/// The first links, each with the names of all its rows.
+fn examples<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<Example> {
+    let mut examples: Vec<Example> = Vec::new();
+    for example in rows.filter_map(Example::new) {
+        let is_same = |known: &Example| example.names.first().is_some_and(|name| known.names.first() == Some(name));
+        if let Some(at) = examples.iter().position(is_same) {
+            let known = &mut examples[at].names;
+            let new: Vec<String> = example.names.into_iter().filter(|name| !known.contains(name)).collect();
+            known.extend(new);
+        } else if examples.len() < EXAMPLES {
+            examples.push(example);
+        }
+    }
+    examples
 }
 
 impl Example {
@@ -142,12 +159,8 @@ impl Example {
 
 /// The names in a request. Those on a further domain begin with its host.
 fn names(link: &Record) -> Vec<String> {
-    let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field));
-    let former =
-        [link.get("other_names"), restored("former_codes")].into_iter().flatten().filter_map(Value::as_array).flatten();
-    let names = link.get("alias").into_iter().chain(restored("drawn_code")).chain(former).filter_map(Value::as_str);
     let host = link.get("domain").and_then(Value::as_str).map(|host| readable(host) + "/").unwrap_or_default();
-    names.map(|name| shown(&format!("{host}{name}"))).collect()
+    link.link_names().map(|name| shown(&format!("{host}{name}"))).collect()
 }
 
 impl Column {
@@ -177,8 +190,10 @@ const fn label(field: Field) -> &'static str {
         Field::ShortUrl => "Name, from a short link",
         Field::FormerCodes => "Further names",
         Field::DrawnCode => "Generated code",
+        Field::SecretKey => "Secret after the name",
         Field::Domain => "Short domain",
         Field::Title => "Title",
+        Field::Notes => "Notes",
         Field::Tags => "Tags",
         Field::CreatedAt => "Creation date",
         Field::Clicks => "Clicks",
@@ -194,6 +209,9 @@ const fn label(field: Field) -> &'static str {
         Field::ForwardQuery => "Pass on the query",
         Field::ForwardPath => "Pass on a longer path",
         Field::Rules => "Rules",
+        Field::IosUrl => "Long link for iPhones",
+        Field::AndroidUrl => "Long link for Android",
+        Field::Utm => "Campaign (UTM)",
         Field::HasOptions => "Whether it has options",
         Field::Ignore => "Not imported",
     }

@@ -6,8 +6,9 @@ use std::io::Cursor;
 use axum::body::Bytes;
 use stint_api::http::html::format::sentence;
 use stint_import::{
-    Domains, Hint, Layout, Message, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary,
+    Domains, Hint, Layout, Message, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary, preview,
 };
+use stint_model::domain::timestamp::UnixMs;
 
 use super::form::Choices;
 
@@ -45,12 +46,13 @@ pub(super) enum Obstacle {
 }
 
 impl Reading {
-    pub(super) fn of(input: &Bytes, choices: &Choices, domains: Domains) -> Result<Self, Obstacle> {
+    pub(super) fn of(input: &Bytes, choices: &Choices, domains: Domains, now: UnixMs) -> Result<Self, Obstacle> {
         let open = || Cursor::new(input.clone());
         let options = choices.options(domains).map_err(|cause| Obstacle::Unreadable { cause, names_setting: true })?;
+        let options = Options { now: Some(now), ..options };
         // Only this has limits, so it comes first.
         drop(rows(input, &options)?);
-        let options = Preview::of(open(), &options, |_, _| {})?.options;
+        let options = preview(|| Ok(open()), &options)?.options;
         let mut refusals = BTreeMap::new();
         let keep = |line, refusal: &Refusal| drop(refusals.insert(line, refusal.clone()));
         let Preview { layout, summary, stop, .. } = Preview::of(open(), &options, keep)?;
@@ -108,7 +110,9 @@ pub(super) fn advice(remedy: &Remedy) -> String {
         Remedy::DecimalMark => "Choose below how numbers are written.".to_owned(),
         Remedy::Folder => "Choose below whether folders are a part of the names.".to_owned(),
         Remedy::Format => "Choose below whether this is a list or a table.".to_owned(),
-        Remedy::Column(name) | Remedy::Key(name) => format!("Choose below what the column “{}” becomes.", shown(name)),
+        Remedy::Column(name) | Remedy::Key(name) | Remedy::Drop(name) => {
+            format!("Choose below what the column “{}” becomes.", shown(name))
+        }
         Remedy::Target(None) => "Enter the column with the long links below.".to_owned(),
         Remedy::Target(Some(name)) => {
             format!("Enter the column with the long links below. It may be “{}”.", shown(name))

@@ -110,7 +110,11 @@ async fn create_siblings(
 
 impl ResultsPage {
     const fn imported(&self) -> u64 {
-        self.summary.created + self.summary.reused
+        self.summary.links()
+    }
+
+    const fn existed(&self) -> u64 {
+        self.summary.reused - self.summary.further_names
     }
 
     /// How many rows are refused for good.
@@ -119,9 +123,9 @@ impl ResultsPage {
     }
 }
 
-/// The create request of a row, unless it is skipped or refused.
+/// The create request of a row, unless it is skipped or gets no link.
 fn request<'a>(reading: &Reading, row: &'a Row) -> Option<&'a Record> {
-    row.link.as_ref().ok()?.as_ref().filter(|_| !reading.refusals.contains_key(&row.line))
+    row.link.as_ref().ok()?.as_ref().filter(|_| reading.refusals.get(&row.line).is_none_or(|it| it.link_exists))
 }
 
 const fn is_temporary(status: u16) -> bool {
@@ -130,9 +134,7 @@ const fn is_temporary(status: u16) -> bool {
 
 fn outcome(row: &Row, result: Result<Made, Arc<Problem>>) -> Outcome {
     match result {
-        Ok(Made { code, short_url, created }) => {
-            Outcome::Made { status: if created { 201 } else { 200 }, short_url, code }
-        }
+        Ok(Made { code, short_url, created }) => row.made(if created { 201 } else { 200 }, code, short_url),
         Err(problem) => {
             let detail = match problem.kind() {
                 ProblemKind::IdempotencyKeyReused => "it was imported before with other settings, and stays as it is",

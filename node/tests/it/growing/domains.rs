@@ -19,7 +19,7 @@ async fn domains_move_with_their_names_and_keep_older_nodes_out() {
     admin.create(&link(None, Some("sale"), "first")).await;
     admin.create(&link(Some("go.example"), Some("sale"), "go")).await;
     assert_eq!(admin.delete("/api/v1/short-domains/typo.example").await.status, 204);
-    let before = admin.get("/api/v1/short-domains").await.json();
+    let before = admin.get("/api/v1/short-domains").await.json()["domains"].take();
     assert_eq!(dev.terminate().await, Some(0));
 
     let source = [("STINT_IDS__SOURCE", "postgres")];
@@ -28,7 +28,7 @@ async fn domains_move_with_their_names_and_keep_older_nodes_out() {
     let node = site.serve(&source).await;
     ready(&node).await;
     let admin = node.client().with_key(Some(&site.read("admin.key")));
-    assert_eq!(admin.get("/api/v1/short-domains").await.json(), before);
+    assert_eq!(admin.get("/api/v1/short-domains").await.json()["domains"], before);
     assert_eq!(admin.get_with("/static/logo", &[("host", "go.example")]).await.text(), "GIF89a\0\\\n");
     register(&admin, "new.example", &json!({})).await;
     for (host, name, expected) in

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use stint_import::{DateOrder, DecimalMark, Options};
 use stint_model::domain::timestamp::UnixMs;
 
-use super::{assert_has, options, read, read_with, report, stop};
+use super::{assert_has, options, read, read_with, report, stop, workbook};
 
 /// A table with a row for each cell.
 fn table(column: &str, cells: &[&str]) -> String {
@@ -32,8 +32,10 @@ fn every_spelling_of_a_time_gives_the_same_one() {
         assert_eq!(expiry(&link("Expires", cell)), "2033-11-25T18:30:00.000Z", "{cell}");
     }
     for cell in ["2033-11-05", "5.11.2033", "05-Nov-33", "November 5th, 2033", "20331105", "48888"] {
-        assert_eq!(expiry(&link("Expires", cell)), "2033-11-05T00:00:00.000Z", "{cell}");
+        assert_eq!(expiry(&link("Expires", cell)), "2033-11-05T23:59:59.999Z", "{cell}");
+        assert_eq!(link("Start date", cell)["valid_from"], "2033-11-05T00:00:00.000Z", "{cell}");
     }
+    assert_eq!(expiry(&link("Expires", "2033-11-05 00:00")), "2033-11-05T00:00:00.000Z");
     for cell in ["never", "NULL", "NaT", "0000-00-00 00:00:00"] {
         assert_eq!(link("Expires", cell), json!({ "url": "https://example.net/" }), "{cell}");
     }
@@ -41,7 +43,8 @@ fn every_spelling_of_a_time_gives_the_same_one() {
         assert_has(link("Expires", cell), &["column \"Expires\"", cell]);
     }
     let berlin = Options { time_zone: TimeZone::get("Europe/Berlin").ok(), ..options() };
-    let links = read_with(table("Expires", &["2033-07-01 12:00", "9999-12-31 23:59:59"]), &berlin).unwrap();
+    let links = read_with(table("Expires", &["2033-07-01 12:00", "9999-12-31 23:59:59", "1.7.2033"]), &berlin).unwrap();
+    assert_eq!(expiry(&links[2]), "2033-07-01T21:59:59.999Z");
     assert_eq!([expiry(&links[0]), expiry(&links[1])], ["2033-07-01T10:00:00.000Z", "9999-12-31T23:59:59.000Z"]);
 }
 
@@ -119,9 +122,36 @@ fn protection_is_kept_or_the_row_is_refused() {
     }
     assert_eq!(link("disabled", "451 By order")["disabled"], json!({ "status": 451, "reason": "By order" }));
     assert_eq!(link("Password", "open sesame")["password"], "open sesame");
-    for cell in ["yes", "*****", "5ebe2294ecd0e0f08eab7690d2a6ee69"] {
+    for cell in ["yes", "*****", "5ebe2294ecd0e0f08eab7690d2a6ee69", "pbkdf2_sha256$9$c2FsdA$bm8gcmVhbCBoYXNo"] {
         assert_has(link("Password", cell), &["would lose its password"]);
     }
     assert_has(stop(table("Status", &["in review"])), &["line 2: column \"Status\": `in review`", "--column"]);
     assert_has(report(table("deleted", &["true"])), &["skipped: line 2"]);
+}
+
+#[test]
+fn notes_keep_their_line_breaks_and_never_cost_the_link() {
+    for column in ["Notes", "comment", "Description"] {
+        assert_eq!(link(column, "\"Ask Kim\r\n\r\nfirst\0\"")["notes"], "Ask Kim\n\nfirst ", "{column}");
+    }
+    let file = table("Notes", &[&format!("a{}", "ü".repeat(1000))]);
+    assert_eq!(read(&file)[0]["notes"], format!("a{}", "ü".repeat(999)));
+    assert_has(report(&file), &["notes are cut to 2000 bytes: line 2"]);
+    let row = r#"<row><c t="inlineStr"><is><t>https://example.net/</t></is></c><c t="s"><v>0</v></c></row>"#;
+    let header = ["url", "notes"].map(|name| format!(r#"<c t="inlineStr"><is><t>{name}</t></is></c>"#)).concat();
+    assert_eq!(read(workbook(&[("A", &format!("<row>{header}</row>{row}"))], "a\n\nb"))[0]["notes"], "a\n\nb");
+}
+
+#[test]
+fn utm_columns_are_added_to_the_target_unless_it_has_them() {
+    let file = "URL,UTM Source,utm_campaign\nhttps://example.net/?a=1#top,Früh & spät,may\n\
+                https://example.net/?utm_source=a+b,a b,\nhttps://example.net/?utm_campaign=old,N/A,new\n";
+    let urls: Vec<_> = read(file).iter().map(|link| link["url"].clone()).collect();
+    let expected = [
+        "https://example.net/?a=1&utm_source=Fr%C3%BCh%20%26%20sp%C3%A4t&utm_campaign=may#top",
+        "https://example.net/?utm_source=a+b",
+        "https://example.net/?utm_campaign=old",
+    ];
+    assert_eq!(urls, expected);
+    assert_has(report(file), &["than a UTM column, and keeps it: line 4"]);
 }

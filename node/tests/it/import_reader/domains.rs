@@ -5,9 +5,10 @@ use stint_import::{Domains, Field, Options, Reader};
 
 use super::{assert_has, look, options, read, read_with};
 
-fn with_domains(default: Option<&str>) -> Options {
+pub(super) fn with_domains(default: Option<&str>) -> Options {
     let domains = Domains {
         first: Some("sho.rt".into()),
+        public_url: Some("https://sho.rt".into()),
         open: ["go.test".into(), "xn--bcher-kva.test".into()].into(),
         closed: ["theirs.test".into()].into(),
         default: default.map(Into::into),
@@ -95,4 +96,11 @@ fn an_export_of_stint_does_not_begin_unless_its_domains_are_registered() {
         let dropped = Options { columns: vec![("domain".into(), Field::Ignore)], ..with_domains(None) };
         assert_eq!(domains(file, &dropped), json!(["go.test", null]));
     }
+}
+
+#[test]
+fn only_the_server_decides_which_names_a_further_domain_reserves() {
+    let file = "short_url,url\ngo.test/docs,http://a/\nsho.rt/docs,http://a/\ngo.test/R&D,http://a/\n";
+    let summary = look(file, &with_domains(None)).unwrap().summary;
+    assert_eq!(summary.first_refusals.iter().map(|(line, _)| *line).collect::<Vec<_>>(), [3, 4]);
 }

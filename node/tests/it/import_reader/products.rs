@@ -1,6 +1,6 @@
 //! Files in the shapes of other shorteners keep their names, their protection and their history.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use stint_import::{Field, Folder, Options};
 
 use super::{assert_has, look, options, read, read_with, report, stop};
@@ -87,7 +87,7 @@ fn a_column_that_seems_to_have_names_or_protection_stops_the_import() {
     assert_eq!(read_with(file("url,Poster", "x7Kp2", "b"), &named).unwrap()[0]["alias"], "x7Kp2");
     assert_has(read_with(file("url,Flyer", "a", "b"), &named).unwrap_err(), &["no column \"poster\""]);
     for (column, a, b) in
-        [("id", "1", "2"), ("source", "mail", "web"), ("Topic", "Shoes", "Hats"), ("Day", "1.2.2031", "")]
+        [("id", "1", "2"), ("source", "mail", "mail"), ("Topic", "Shoes", "Hats"), ("Day", "1.2.2031", "")]
     {
         assert_has(report(file(&format!("url,{column}"), a, b)), &[&format!("columns not imported: {column}")]);
         assert_eq!(read(file(&format!("url,{column}"), a, b)).len(), 2);
@@ -167,4 +167,58 @@ fn yourls_gives_the_same_link_as_a_table_a_dump_and_from_its_api() {
     assert_has(stop(&mysqldump[..mysqldump.find("::1").unwrap()]), &["line 8", "cut short"]);
     let plugin = read("source,target,hits\r\n/faq/,https://example.net/faq,3\r\n");
     assert_eq!(plugin, [json!({ "url": "https://example.net/faq", "alias": "faq", "restore": { "clicks": 3 } })]);
+}
+
+#[test]
+fn sink_keeps_its_options_and_its_hash_is_no_password() {
+    let link = |more: Value| {
+        let mut link =
+            json!({ "id": "q7w8e9r2t3", "url": "https://example.net/", "slug": "a", "createdAt": 0, "updatedAt": 0 });
+        link.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        link
+    };
+    let links = [
+        json!({ "comment": "Flyer", "redirectWithQuery": true, "expiration": 2_016_556_200, "google": "https://example.net/g" }),
+        json!({ "password": "sink-pwd:v1:1000:c2FsdA:bm8gcmVhbCBoYXNo:YWJj" }),
+        json!({ "password": "__SINK_MASKED__••abc" }),
+        json!({ "unsafe": true, "geo": { "FR": "https://example.net/fr" } }),
+    ];
+    let file = json!({ "version": "1.0", "links": links.map(link) }).to_string();
+    let links = read(&file);
+    let expected = json!({ "url": "https://example.net/", "alias": "a", "notes": "Flyer", "forward_query": true,
+        "expires_at": "2033-11-25T18:30:00.000Z", "restore": {},
+        "rules": [{ "url": "https://example.net/g", "devices": ["android"] }] });
+    assert_eq!(links[0], expected);
+    links[1..3].iter().for_each(|link| assert_has(link, &["would lose its password"]));
+    assert_eq!(links[3]["disabled"]["status"], 410);
+    assert_has(report(&file), &["source: Sink", "loses its redirect rules, and keeps its default target: link 4"]);
+}
+
+#[test]
+fn golink_passes_on_paths_and_its_templates_are_refused() {
+    let line =
+        |short: &str, long: &str| json!({ "Short": short, "Long": long, "LastEdit": "", "Owner": "a@example.net" });
+    let lines = [
+        line("On-Call", "https://example.net/rota"),
+        line("q", "https://example.net/{{.Path}}"),
+        line("oc", "http://go/oncall"),
+    ];
+    let links = read(lines.map(|line| line.to_string()).join("\n"));
+    let mut expected = json!({ "url": "https://example.net/rota", "alias": "On-Call", "forward_query": true,
+        "forward_path": true, "restore": {} });
+    assert_eq!(links[0], expected);
+    assert_has(&links[1], &["column \"Long\": the target is a template"]);
+    expected["restore"] = json!({ "former_codes": ["oc"] });
+    assert_eq!(links[2], expected);
+}
+
+#[test]
+fn shlinks_links_pass_on_the_query_unless_the_file_says_otherwise() {
+    let file = "createdAt,shortCode,shortUrl,longUrl\n,a,https://s.test/a,https://example.net/\n";
+    assert_eq!(read(file)[0]["forward_query"], true);
+    assert_has(report(file), &["passes on the visitor's query"]);
+    let closed = file.replace("longUrl", "longUrl,forwardQuery").replace("net/", "net/,false");
+    for file in [&closed, "Short code,Long URL\na,https://example.net/\n"] {
+        assert_eq!(read(file)[0]["forward_query"], Value::Null, "{file}");
+    }
 }

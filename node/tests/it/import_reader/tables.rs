@@ -109,3 +109,77 @@ fn a_password_is_taken_from_any_column_and_what_is_left_out_gets_a_note() {
     let file = format!("url,password,hasRedirectRules\n{URL},-,false\n{URL},,true\n");
     assert_has(report(file), &["link is open: line 2", "default target: line 3"]);
 }
+
+#[test]
+fn a_harmless_word_in_a_heading_does_not_hide_protection() {
+    let file = |column: &str, cell: &str| format!("url,alias,{column}\n{URL},a,{cell}\n");
+    let options = Options { now: "2030-01-01T00:00:00Z".parse().ok(), ..options() };
+    for (column, cell, field) in [
+        ("Team password", "red-kite", "password"),
+        ("Coupon expires", "2021-02-03", "expires_at"),
+        ("promoEnd", "2021-02-03", "expires_at"),
+        ("Campaign start", "2031-02-03", "valid_from"),
+        ("Customer PIN", "8642", "password"),
+        ("secret_key", "9f2b", "password"),
+        ("Max uses", "3", "max_visits"),
+        ("User locked", "yes", "disabled"),
+    ] {
+        let stop = read_with(file(column, cell), &options).unwrap_err();
+        assert_has(stop, &["line 2", &format!("'{column}=FIELD' (such as {field})")]);
+    }
+    for (column, cell) in
+        [("Campaign start", "2021-02-03"), ("Front end", "web"), ("Pin title", "Hats"), ("Max fee", "3")]
+    {
+        assert_eq!(read_with(file(column, cell), &options).unwrap().len(), 1, "{column}");
+    }
+}
+
+#[test]
+fn without_a_column_of_names_one_that_could_have_them_is_not_dropped_unasked() {
+    let file = |column: &str, cells: &str| {
+        let rows: Vec<_> = cells.split('|').map(|cell| format!("{URL},{cell}\n")).collect();
+        format!("url,{column}\n{}", rows.concat())
+    };
+    for (column, cells) in [
+        ("Name", "desk|rota|help"),
+        ("from", "desk"),
+        ("source", "/terms.html|/desk|/rota"),
+        ("Page", "terms.html|desk"),
+        ("Promo code", "may|june"),
+        ("Name", "R&D|desk|rota|help"),
+        ("Name", "how-to-book-a-desk-in-the-year-2031"),
+    ] {
+        assert_has(stop(file(column, cells)), &["seems to be a name", &format!("--column '{column}=ignore'")]);
+    }
+    for (column, cells) in [
+        ("Name", "Our desk|The rota"),
+        ("Kind", "shop|shop|blog"),
+        ("Campaign name", "may|june"),
+        ("Site", "a.example|b.example"),
+        ("Checked", "yes|no"),
+        ("Seen", "05-Nov-33|06-Nov-33"),
+        ("Ref", "0b9e5c1e-7a44-4d0c-9c1a-5f3e2d1c0b9a"),
+    ] {
+        assert_eq!(read(file(column, cells))[0], json!({ "url": URL }), "{column}");
+    }
+}
+
+#[test]
+fn a_title_that_looks_like_a_heading_is_not_the_header_row() {
+    for title in ["Link\n", "Link,,\n", "URL\nas of May\n"] {
+        let file = format!("{title}Slug,Target\na,{URL}\n");
+        assert_eq!(read(file), [json!({ "url": URL, "alias": "a", "restore": {} })], "{title}");
+    }
+    assert_has(stop(format!("Link\nTitel;Ziel\nDer Hof;{URL}\n")), &["--column 'Ziel=url'"]);
+    assert_eq!(
+        read(format!("Link\nexample.net/b\n{URL}\n")),
+        [json!({ "url": "example.net/b" }), json!({ "url": URL })]
+    );
+}
+
+#[test]
+fn a_table_of_redirects_leads_from_the_old_address_to_the_new_one() {
+    let file = format!("From,To\nhttps://s.test/a,{URL}\n");
+    assert_eq!(read(&file), [json!({ "url": URL, "alias": "a", "restore": {} })]);
+    assert_has(stop(file.replace("From,To", "Old,New")), &["--column 'New=url'"]);
+}

@@ -79,6 +79,9 @@ pub(crate) struct ListShortDomainsResponse {
     /// The host of the first domain, which is that of the public URL. Everybody can use it.
     #[schema(example = "sho.rt")]
     first_host: String,
+    /// The public URL, with which the short URLs of the first domain begin.
+    #[schema(example = "https://sho.rt")]
+    public_url: String,
     /// The further domains, sorted by host.
     domains: Vec<ShortDomainResponse>,
 }
@@ -148,6 +151,7 @@ pub(crate) async fn list_short_domains(
     let domains = api.manage_short_domains.list(sender).await?;
     Ok(Json(ListShortDomainsResponse {
         first_host: api.short_domains.public_host().to_owned(),
+        public_url: api.settings.public_url.clone(),
         domains: domains.iter().map(|domain| ShortDomainResponse::new(domain, is_operator)).collect(),
     }))
 }

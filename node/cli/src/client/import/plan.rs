@@ -6,6 +6,8 @@ use anyhow::{Context, bail, ensure};
 use stint_import::{
     Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, Summary, preview,
 };
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::clock::{Clock as _, SystemClock};
 
 use super::domains::Hosts;
 use super::input::{Input, on_thread};
@@ -106,8 +108,8 @@ impl Plan {
         }
         let Summary { created, reused, refused, .. } = summary;
         console.print(format_args!(
-            "dry run: {} would be imported, {refused} refused; the server may also refuse taken names and blocked \
-             targets",
+            "dry run: {} would be imported, {refused} refused; the server may also refuse taken or reserved names \
+             and blocked targets",
             created + reused
         ))?;
         Ok(if refused == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -177,9 +179,10 @@ fn options(args: &ImportArgs, domains: Domains) -> Options {
         folder: *folder,
         columns: column.clone(),
         sheet: sheet.clone(),
-        max_unpacked: None,
         finds_duplicates: args.dry_run,
         domains,
+        now: Some(UnixMs::from_clock(SystemClock.unix_ms())),
+        ..Options::default()
     }
 }
 

@@ -1,7 +1,9 @@
 //! Creates many links with one request.
 
+use std::collections::HashSet;
+
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use stint_import::{Outcome, Record, Row};
 
 use crate::client::error::{ApiProblem, ClientError};
@@ -25,7 +27,7 @@ pub(super) enum RowResult {
 impl RowResult {
     pub(super) fn into_outcome(self, row: &Row) -> Outcome {
         match self {
-            Self::Made { status, code, short_url } => Outcome::Made { status, code, short_url },
+            Self::Made { status, code, short_url } => row.made(status, code, short_url),
             Self::Failed { problem: ApiProblem { status, kind, field, detail, .. } } => {
                 row.refused(status, &kind, field.as_deref(), &detail)
             }
@@ -62,6 +64,25 @@ pub(super) async fn create(
             result => return result,
         }
     }
+}
+
+/// How many of these rows can share a request. Names on other domains are created after it, so a later row that wants
+/// one of them has to wait: the first row gets a name.
+pub(super) fn independent(rows: &[Row]) -> usize {
+    let mut waiting: HashSet<(Option<&str>, &str)> = HashSet::new();
+    for (at, row) in rows.iter().enumerate() {
+        if row.link.iter().flatten().flat_map(names).any(|name| waiting.contains(&name)) {
+            return at;
+        }
+        waiting.extend(row.siblings.iter().flat_map(names));
+    }
+    rows.len()
+}
+
+/// The names in a request, each with its domain.
+fn names(link: &Record) -> impl Iterator<Item = (Option<&str>, &str)> {
+    let domain = link.get("domain").and_then(Value::as_str);
+    link.link_names().map(move |name| (domain, name))
 }
 
 /// Gives the rows that have a link their names on other domains, and corrects the outcomes of those that lack one.

@@ -56,7 +56,7 @@ fn sorted(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
 fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_with() {
     let exported: Map<_, _> = fields_of("LinkResponse").into_iter().map(|field| (field, true.into())).collect();
     let sent: Map<_, _> = serde_json::from_str(&json(&Value::from(exported).to_string(), true)).unwrap();
-    let not_exported = ["password", "reuse"];
+    let not_exported = ["other_names", "password", "reuse"];
     assert_eq!(sorted(sent.keys().map(String::as_str).chain(not_exported)), fields_of("CreateLinkRequest"));
     // The team needs a flag of its own.
     assert_eq!(

@@ -1,0 +1,40 @@
+//! Adds the cells of columns such as `utm_source` to a target.
+
+use std::collections::HashMap;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use stint_model::domain::target_url::around_query;
+
+use super::headings::words;
+use super::names::decode;
+use super::row::Note;
+
+/// What is encoded in a value. Advertising platforms fill in placeholders in braces.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'{').remove(b'}').remove(b'-').remove(b'_').remove(b'.');
+
+/// The parameter of a column: `utm_source` for `UTM Source`, and also for `Source`.
+pub(super) fn parameter(heading: &str) -> String {
+    let words = words(heading).join("_");
+    format!("utm_{}", utf8_percent_encode(words.trim_start_matches("utm").trim_start_matches('_'), ENCODED))
+}
+
+/// The URL with more of a query, before its fragment.
+pub(super) fn with_query(url: &str, more: &str) -> String {
+    let (path, query, fragment) = around_query(url);
+    let between = if query.is_empty() || query.ends_with('&') { "" } else { "&" };
+    if more.is_empty() { url.to_owned() } else { format!("{path}?{query}{between}{more}{fragment}") }
+}
+
+/// The target with these parameters. One that it has already keeps its value.
+pub(super) fn add(url: &str, parameters: &[(String, String)], notes: &mut Vec<Note>) -> String {
+    let readable = |value: &str| decode(&value.replace('+', " ")).into_owned();
+    let own: HashMap<&str, &str> = around_query(url).1.split('&').filter_map(|part| part.split_once('=')).collect();
+    let mut added = Vec::new();
+    for (name, value) in parameters {
+        match own.get(name.as_str()) {
+            Some(own) => notes.extend((readable(own) != readable(value)).then_some(Note::OtherCampaign)),
+            None => added.push(format!("{name}={}", utf8_percent_encode(&decode(value), ENCODED))),
+        }
+    }
+    with_query(url, &added.join("&"))
+}

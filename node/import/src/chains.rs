@@ -1,0 +1,229 @@
+//! Rows that point at the short URLs of other rows. The server refuses a target on its own domains, and one on the old
+//! shortener stops working with it. So such a row becomes a further name of the link at which its visitors arrive.
+//!
+//! Its request is that of this link, with its own names as further ones. Whichever row comes first creates the link, so
+//! each row has a result of its own, and an import can be continued at any row.
+//!
+//! **No row loses its protection, or gets around that of another.** A row with protection or a query of its own gets
+//! its own link to the final target, but only if the link at which it points is open to all.
+
+mod search;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+use stint_model::domain::link::max_former_codes;
+use stint_model::domain::target_url::around_query;
+
+pub(super) use self::search::Search;
+use self::search::{Budget, Link, Pointer};
+use super::campaign::with_query;
+use super::options::Options;
+use super::reader::Reader;
+use super::record::Record;
+use super::row::{Note, ReadError, Refusal, Row};
+
+/// The fields that keep some visitors from a link's target.
+const PROTECTION: [&str; 6] = ["password", "valid_from", "expires_at", "max_visits", "disabled", "rules"];
+
+/// What becomes of the rows that point at other rows.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Chains {
+    /// By the numbers of these rows.
+    verdicts: HashMap<u64, Verdict>,
+    /// For each row whose link gets further names, the first row that asks for this link.
+    first_rows: HashMap<u64, u64>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    NameOf(Arc<Link>),
+    /// It gets a link of its own to this URL.
+    Target(String),
+    Refused(Refusal),
+}
+
+/// Where the visitors of a row arrive.
+#[derive(Clone)]
+enum End {
+    Link(Arc<Link>),
+    Circle,
+    /// The row that they need has no link.
+    Nowhere,
+}
+
+/// Follows each pointer to its end, once.
+struct Resolver<'a> {
+    pointers: &'a BTreeMap<u64, Pointer>,
+    may_add_names: bool,
+    budget: Budget,
+    ends: HashMap<u64, End>,
+    /// How many names each link has got.
+    added: HashMap<u64, usize>,
+    chains: Chains,
+}
+
+fn is_protected(link: &Record) -> bool {
+    let is_set = |value: &Value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty());
+    PROTECTION.iter().filter_map(|field| link.get(field)).chain(link.restored("password_hash")).any(is_set)
+}
+
+impl Chains {
+    /// Reads the input that `open` returns, up to twice.
+    pub(super) fn find(
+        search: &Search,
+        open: impl Fn() -> Result<Reader, ReadError>,
+        options: &Options,
+    ) -> Result<Self, ReadError> {
+        let mut budget = Budget::new(options);
+        let pointers = search.pointers(open, &options.domains, &mut budget)?;
+        let mut resolver = Resolver {
+            pointers: &pointers,
+            may_add_names: options.may_restore,
+            budget,
+            ends: HashMap::new(),
+            added: HashMap::new(),
+            chains: Self::default(),
+        };
+        pointers.values().for_each(|pointer| resolver.follow(pointer));
+        Ok(resolver.chains)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.verdicts.is_empty()
+    }
+
+    /// Changes a row that points at another one.
+    pub(super) fn apply(&self, mut row: Row) -> Row {
+        let is_later = |link: u64| self.first_rows.get(&link).is_some_and(|first| *first < row.line);
+        row.shares_link = is_later(row.line);
+        let Ok(Some(request)) = &mut row.link else { return row };
+        match self.verdicts.get(&row.line) {
+            None => {}
+            Some(Verdict::NameOf(link)) => {
+                let joined = with_names(&link.request, request);
+                row.pointer = Some(std::mem::replace(request, joined));
+                row.shares_link = is_later(link.line);
+                row.size += link.size;
+                row.notes = vec![Note::FurtherName];
+            }
+            Some(Verdict::Target(url)) => {
+                for request in [request].into_iter().chain(&mut row.siblings) {
+                    request.set("url", url.as_str());
+                    row.size += url.len();
+                }
+                row.notes.push(Note::FinalTarget);
+            }
+            Some(Verdict::Refused(refusal)) => {
+                row.pointer = Some(request.clone());
+                row.link = Err(Refusal { column: row.column_of("url"), ..refusal.clone() });
+            }
+        }
+        row
+    }
+}
+
+/// The request for `link`, with the names of `pointer` in place of its further ones, which its own row asks for.
+fn with_names(link: &Record, pointer: &Record) -> Record {
+    let mut request = link.clone();
+    let mut restore = if let Some(Value::Object(restore)) = request.take("restore") { restore } else { Map::new() };
+    let names = pointer.link_names().filter(|name| Some(*name) != link.text("alias"));
+    if restore.insert("former_codes".to_owned(), names.collect()).is_some() {
+        restore.remove("drawn_code");
+    }
+    request.set("restore", restore);
+    request
+}
+
+impl Resolver<'_> {
+    fn follow(&mut self, start: &Pointer) {
+        let (pointers, mut path, mut passed) = (self.pointers, Vec::new(), HashSet::new());
+        let mut at = start;
+        let mut end = loop {
+            if let Some(end) = self.ends.get(&at.own.line) {
+                break end.clone();
+            }
+            if !passed.insert(at.own.line) {
+                break End::Circle;
+            }
+            path.push(at);
+            let Some(to) = at.to.as_ref().filter(|to| !to.request.is_deleted()) else { break End::Nowhere };
+            match pointers.get(&to.line) {
+                Some(next) => at = next,
+                None => break End::Link(Arc::clone(to)),
+            }
+        };
+        for pointer in path.into_iter().rev() {
+            // A row has a link on each of its domains, and they all lead to the same target.
+            if let (End::Link(link), Some(to)) = (&mut end, &pointer.to)
+                && link.line == to.line
+                && link.request.text("domain") != to.request.text("domain")
+            {
+                *link = to.with_target(link.request.text("url").unwrap_or_default());
+            }
+            end = self.decide(pointer, end);
+            self.ends.insert(pointer.own.line, end.clone());
+        }
+    }
+
+    /// Decides about a row whose target leads to `end`. Returns where the row's own names then lead.
+    fn decide(&mut self, pointer: &Pointer, end: End) -> End {
+        let (line, url) = (pointer.own.line, pointer.own.request.text("url").unwrap_or_default());
+        let is_circle = matches!(end, End::Circle);
+        let (problem, cause) = match end {
+            End::Link(link) if self.add_names(pointer, &link) => {
+                let first = self.chains.first_rows.entry(link.line).or_insert(link.line);
+                *first = line.min(*first);
+                self.chains.verdicts.insert(line, Verdict::NameOf(Arc::clone(&link)));
+                return End::Link(link);
+            }
+            End::Link(link) if !is_protected(&link.request) => {
+                let (_, query, fragment) = around_query(url);
+                let mut target = with_query(link.request.text("url").unwrap_or_default(), query);
+                // A browser keeps the fragment, unless the next URL has one.
+                target.push_str(if target.contains('#') { "" } else { fragment });
+                if !self.budget.take(2 * target.len() + pointer.own.size) {
+                    return End::Nowhere;
+                }
+                let own = pointer.own.with_target(&target);
+                self.chains.verdicts.insert(line, Verdict::Target(target));
+                return End::Link(own);
+            }
+            End::Circle => ("link-loop", "the row leads into a circle of short URLs, and never to a final target"),
+            // The old shortener still has the link.
+            _ if !pointer.is_internal => return End::Link(Arc::clone(&pointer.own)),
+            End::Link(_) => (
+                "link-loop",
+                "the row can't be a further name of the link at which it points, and a link of its own would lack \
+                 that link's protection; give it the final target",
+            ),
+            End::Nowhere if pointer.to.is_some() => ("link-loop", "the row at which it points is deleted or refused"),
+            End::Nowhere if url.starts_with('/') => {
+                ("invalid-url", "the target is only a path, and no row gives it a link; write the whole URL")
+            }
+            // The server knows whether it has such a link.
+            End::Nowhere => return End::Nowhere,
+        };
+        self.chains.verdicts.insert(line, Verdict::Refused(Refusal::new(422, problem, cause)));
+        if is_circle { End::Circle } else { End::Nowhere }
+    }
+
+    /// Counts the row's names as those of `link`, if they can be.
+    fn add_names(&mut self, pointer: &Pointer, link: &Link) -> bool {
+        let (own, other) = (&pointer.own.request, &link.request);
+        let (added, names) = (self.added.entry(link.line).or_default(), own.link_names().count());
+        let fits = self.may_add_names
+            && names > 0
+            && other.link_names().count().saturating_sub(1) + *added + names <= max_former_codes(false)
+            && !pointer.has_siblings
+            && !is_protected(own)
+            && !own.text("url").is_some_and(|url| url.contains(['?', '#']))
+            && own.text("domain") == other.text("domain")
+            && own.restored("team") == other.restored("team")
+            && other.get("alias").is_some()
+            && other.get("reuse") != Some(&Value::Bool(false));
+        *added += if fits { names } else { 0 };
+        fits
+    }
+}

@@ -1,0 +1,77 @@
+//! Lists of names and targets without a header row: `_redirects` files, maps in JSON, and lines with spaces.
+
+use std::io::Cursor;
+
+use serde_json::{Map, Value, json};
+use stint_import::{Format, Options, Reader};
+
+use super::{assert_has, options, read, read_with, report, stop};
+
+fn link(name: &str) -> Value {
+    json!({ "url": format!("https://example.net/{name}"), "alias": name, "restore": {} })
+}
+
+#[test]
+fn a_redirects_file_keeps_what_a_link_can_do_and_refuses_the_rest() {
+    let file = "# Ours\n/a https://example.net/a\n  # More\n/b/\thttps://example.net/b\t302!  # new\n\
+                /c/* https://example.net/c/:splat 301\n/d/* https://example.net/d\n/e /a\n\
+                /f https://example.net/f 200\n/g https://example.net/g 302 Role=admin\n\
+                /h/:year https://example.net/:year\n/i /nowhere\n";
+    let mut expected = ["a", "b", "c", "d", "a"].map(link);
+    expected.iter_mut().for_each(|link| link["forward_query"] = true.into());
+    expected[2]["forward_path"] = true.into();
+    expected[4]["restore"] = json!({ "former_codes": ["e"] });
+    let links = read(file);
+    assert_eq!(links[..5], expected);
+    for (link, cause) in links[5..].iter().zip(["`200` is no redirect", "conditions", "placeholder", "only a path"]) {
+        assert_has(link, &[cause]);
+    }
+    assert_has(report(file), &["a _redirects file", "before `/*` redirects: line 6", "line 11: "]);
+}
+
+#[test]
+fn a_map_in_json_gives_a_link_for_each_name() {
+    for count in [1, 2, 16, 17, 40] {
+        let names: Vec<_> =
+            (0..count).map(|at| if at == 20 { "url".to_owned() } else { format!("n{at:02}") }).collect();
+        let map = |value: fn(Value) -> Value| -> Map<_, _> {
+            names.iter().map(|name| (format!("/{name}"), value(link(name)["url"].take()))).collect()
+        };
+        let (plain, nested) = (json!(map(|url| url)), json!(map(|url| json!({ "url": url }))));
+        for file in [plain.to_string(), format!("{plain:#}"), nested.to_string(), json!({ "links": plain }).to_string()]
+        {
+            let mut links = read(&file);
+            links.sort_by_key(|link| names.iter().position(|name| link["alias"] == **name));
+            assert_eq!(links, names.iter().map(|name| link(name)).collect::<Vec<_>>(), "{file}");
+            let rows = Reader::open(Cursor::new(file), &options()).unwrap();
+            assert!(rows.map(|row| row.unwrap().end).is_sorted_by(|a, b| a < b), "an import can continue at each");
+        }
+    }
+    let one = json!({ "url": "https://example.net/a", "alias": "a" });
+    assert_eq!(read(format!("{one:#}")), [link("a")]);
+    let unknown = json!({ "Ziel": "https://example.net/a" });
+    assert_has(stop(format!("{unknown:#}\n{unknown:#}")), &["--column 'Ziel=url'"]);
+}
+
+#[test]
+fn yaml_is_named() {
+    for file in ["a: https://example.net/a\n", "links:\n  - name: a\n    url: \"https://example.net/a\"\n"] {
+        assert_has(stop(file), &["is YAML", "JSON"]);
+    }
+}
+
+#[test]
+fn a_word_after_a_url_is_its_name_only_if_the_user_says_so() {
+    let with = |format| Options { format, ..options() };
+    let file = "https://example.net/plain\nhttps://example.net/a a\n";
+    assert_has(stop(file), &["line 2", "a URL and its name", "--format text or --format csv"]);
+    assert_eq!(
+        read_with(file, &with(Format::Csv)).unwrap(),
+        [json!({ "url": "https://example.net/plain" }), link("a")]
+    );
+    assert_eq!(read_with(file, &with(Format::Text)).unwrap()[1]["url"], "https://example.net/a a");
+    assert_eq!(read("a   https://example.net/a\nb https://example.net/b\n"), [link("a"), link("b")]);
+    for url in ["https://example.net/annual report.pdf", "https://example.net/?q=red hats"] {
+        assert_eq!(read(url), [json!({ "url": url })]);
+    }
+}
