@@ -25,7 +25,7 @@ pub use client::{ClientArgs, CreateKeyArgs, KeysCommand, RevokeKeyArgs, RotateKe
 pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RemoveArgs, StatusArgs, TransferArgs};
 pub use dev::DevArgs;
 pub use doctor::DoctorArgs;
-pub use domains::{DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs};
+pub use domains::{AddHostArgs, CheckHostArgs, DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs};
 pub use ids::{CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
 pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, ShowLinkArgs, StdioPath,

@@ -1,6 +1,8 @@
-//! `/ui/domains`: operators list and add short domains. `/ui/domains/{host}` changes or removes one.
+//! `/ui/domains`: operators list and add short domains. `/ui/domains/{host}` changes or removes one, and its other
+//! hosts.
 
 mod form;
+mod preview;
 
 use std::sync::Arc;
 
@@ -14,16 +16,19 @@ use axum::routing::get;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use stint_api::http::error::{Problem, ProblemKind};
+use stint_api::http::extract::parse_field;
 use stint_api::http::html::format::{sentence, without_scheme};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{Session, refuse_other_sites};
 use stint_api::http::routes::short_domains::{in_path, parse_logo};
 use stint_api::http::state::Api;
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::domain::short_domain::{MAX_LOGO_BYTES, ShortDomain};
+use stint_model::domain::short_domain::{DomainName, MAX_LOGO_BYTES, ShortDomain};
+use stint_service::manage_short_domains::PutDomain;
 use stint_service::short_domains::DomainError;
 
-use self::form::DomainForm;
+use self::form::{Conflict, DomainForm};
+use self::preview::Preview;
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -44,6 +49,17 @@ struct DomainsPage {
     teams: Vec<(i64, String, bool)>,
     /// Why the form was refused.
     problem: Option<Problem>,
+    conflict: Option<Conflict>,
+    /// What adding the form's host would do.
+    preview: Option<Preview>,
+}
+
+/// What follows a form that wasn't refused.
+enum Next {
+    /// The page whose path has this end.
+    Page(String),
+    /// The form again, with the preview of its host.
+    Preview(Box<Preview>),
 }
 
 struct DomainRow {
@@ -97,28 +113,74 @@ async fn submit(
 ) -> Result<Response, Problem> {
     refuse_other_sites(api, request.headers())?;
     let operator = session.permit()?;
-    let form = DomainForm::read(api, request, session).await?;
-    match apply(api, &operator, shown.as_deref(), &form).await {
-        Ok(next) => Ok(Redirect::to(&format!("{}/ui/domains{next}#done", api.settings.base_path())).into_response()),
-        Err(problem) if problem.kind().status().is_server_error() => Err(problem),
-        Err(problem) => {
-            let (status, again) = (problem.kind().status(), DomainsPage::load(api, session, shown, form).await?);
-            Ok(page(status, &DomainsPage { problem: Some(problem), ..again }))
-        }
+    let mut form = DomainForm::read(api, request, session).await?;
+    if let Some(conflict) = shown.as_deref().filter(|_| form.remove.is_empty()).and_then(|domain| form.rebase(domain)) {
+        let again = DomainsPage::load(api, session, shown, form).await?;
+        return Ok(page(StatusCode::CONFLICT, &DomainsPage { conflict: Some(conflict), ..again }));
     }
+    let (problem, preview) = match Box::pin(apply(api, &operator, shown.as_deref(), &form)).await {
+        Ok(Next::Page(next)) => {
+            return Ok(Redirect::to(&format!("{}/ui/domains{next}#done", api.settings.base_path())).into_response());
+        }
+        Ok(Next::Preview(preview)) => (None, Some(*preview)),
+        Err(problem) if problem.kind().status().is_server_error() => return Err(problem),
+        Err(problem) => match form.new_host().ok().filter(|host| host.as_str() == form.previewed) {
+            // The choice stays on the page.
+            Some(host) => {
+                let names = if problem.invalid_field() == Some("names") { "" } else { &form.names };
+                (Some(problem), Preview::load(api, &operator, host, shown.as_deref(), names).await.ok())
+            }
+            None => (Some(problem), None),
+        },
+    };
+    if preview.as_ref().is_some_and(|preview| preview.host.as_str() != form.previewed) {
+        form.inherits.clear();
+    }
+    // The form for hosts has none of the settings.
+    if let Some(domain) = shown.as_deref().filter(|_| form.other_host.is_some() || !form.remove_host.is_empty()) {
+        form = form.with_settings_of(domain);
+    }
+    let status = problem.as_ref().map_or(StatusCode::OK, |problem| problem.kind().status());
+    Ok(page(status, &DomainsPage { problem, preview, ..DomainsPage::load(api, session, shown, form).await? }))
 }
 
-/// Does what the form says. Returns the end of the next page's path.
+/// Does what the form says.
 async fn apply(
     api: &Api,
     operator: &Permit<Administer>,
     shown: Option<&ShortDomain>,
     form: &DomainForm,
-) -> Result<String, Problem> {
+) -> Result<Next, Problem> {
     let manage = &api.manage_short_domains;
-    if let Some(domain) = shown.filter(|_| !form.remove.is_empty()) {
-        return Ok(manage.remove(operator, &domain.host).await.map(|()| String::new())?);
+    let Some(domain) = shown else { return save(api, operator, None, form).await };
+    if !form.remove.is_empty() {
+        manage.remove(operator, &domain.host).await?;
+        return Ok(Next::Page(String::new()));
     }
+    if !form.remove_host.is_empty() {
+        manage.remove_other_host(operator, &domain.host, &parse_field("host", &form.remove_host)?).await?;
+    } else if form.other_host.is_some() {
+        let host = form.new_host()?;
+        if domain.other_host(host.as_str()).is_none()
+            && let Some(preview) = ask_first(api, operator, &host, shown, form).await?
+        {
+            return Ok(preview);
+        }
+        manage.add_other_host(operator, &domain.host, &host, form.choice_for(&host)).await?;
+    } else {
+        return save(api, operator, shown, form).await;
+    }
+    Ok(Next::Page(format!("/{}", domain.host)))
+}
+
+/// Adds a domain, or changes the settings of the one that is shown.
+async fn save(
+    api: &Api,
+    operator: &Permit<Administer>,
+    shown: Option<&ShortDomain>,
+    form: &DomainForm,
+) -> Result<Next, Problem> {
+    let manage = &api.manage_short_domains;
     let (host, settings) = form.validate()?;
     let logo = (!form.logo.is_empty()).then(|| parse_logo(&form.logo)).transpose()?;
     let refuse = |advice: &str| Err(Problem::field(ProblemKind::InvalidField, "host", advice));
@@ -129,15 +191,36 @@ async fn apply(
         Some(_) => {}
         None => match manage.find(operator, host.as_str()).await {
             Ok(existing) if existing.is_ready => return refuse("this domain is in the list already; change it there"),
-            Ok(_) | Err(DomainError::Missing) => {}
+            Ok(_) => {}
+            Err(DomainError::Missing) => {
+                if let Some(preview) = ask_first(api, operator, &host, None, form).await? {
+                    return Ok(preview);
+                }
+            }
             Err(error) => return Err(error.into()),
         },
     }
-    manage.put(operator, &host, settings).await?;
+    let expected = shown.map(|domain| domain.settings.clone());
+    manage.put(operator, &host, PutDomain { settings, inherits_names: form.choice_for(&host), expected }).await?;
     if logo.is_some() || !form.remove_logo.is_empty() {
         manage.set_logo(operator, host.as_str(), logo.as_ref()).await?;
     }
-    Ok(format!("/{}", host.as_str()))
+    Ok(Next::Page(format!("/{}", host.as_str())))
+}
+
+/// The preview of a new host, unless the operator has chosen after it, or there is nothing to choose.
+async fn ask_first(
+    api: &Api,
+    operator: &Permit<Administer>,
+    host: &DomainName,
+    of: Option<&ShortDomain>,
+    form: &DomainForm,
+) -> Result<Option<Next>, Problem> {
+    if form.choice_for(host).is_some() {
+        return Ok(None);
+    }
+    let preview = Preview::load(api, operator, host.clone(), of, &form.names).await?;
+    Ok((!preview.is_empty() || !form.check.is_empty()).then(|| Next::Preview(Box::new(preview))))
 }
 
 impl DomainsPage {
@@ -170,6 +253,8 @@ impl DomainsPage {
                 .collect(),
             form,
             problem: None,
+            conflict: None,
+            preview: None,
         })
     }
 
@@ -182,7 +267,8 @@ impl DomainsPage {
                 "unknown_url",
                 "From unknown codes",
                 &form.unknown_url,
-                "If this is empty, they read that there is no such link.",
+                "If this is empty, they read that there is no such link. To fall back to an old shortener, write \
+                 https://old.example.com/{path}",
             ),
             (
                 "expired_url",
@@ -201,14 +287,33 @@ impl DomainsPage {
     }
 
     fn logo_hint(&self) -> String {
-        let again = if self.form.logo.is_empty() { "" } else { "Not saved. Choose the file again. " };
+        let again = match (self.form.logo.is_empty(), self.form.logo_to_keep().is_empty()) {
+            (true, _) => "",
+            (false, true) => "Not saved. Choose another file. ",
+            (false, false) => "The file that you chose is saved with the form. ",
+        };
         format!("{again}SVG, PNG, JPEG, WebP or GIF, at most {} KiB.", MAX_LOGO_BYTES >> 10)
+    }
+
+    /// What the field for another host begins with: what was typed, or else the domain with or without `www.`.
+    fn other_host(&self) -> String {
+        let offer = |domain: &Arc<ShortDomain>| {
+            let host = match domain.host.strip_prefix("www.") {
+                Some(bare) => bare.to_owned(),
+                None => format!("www.{}", domain.host),
+            };
+            let is_free = domain.other_host(&host).is_none() && self.rows.iter().all(|row| row.domain.host != host);
+            is_free.then(|| idna::domain_to_unicode(&host).0)
+        };
+        self.form.other_host.clone().or_else(|| self.shown.as_ref().and_then(offer)).unwrap_or_default()
     }
 
     /// What to change in a field. The empty name stands for the form as a whole.
     fn error_in(&self, field: &str) -> Option<String> {
         let is_about = |problem: &&Problem| match problem.invalid_field().unwrap_or_default() {
+            "host" if self.form.other_host.is_some() => field == "other_host",
             "port" => field == "host",
+            "domain" | "inherits_names" => field.is_empty(),
             invalid => field == invalid,
         };
         self.problem.as_ref().filter(is_about).map(|problem| sentence(problem.detail()))

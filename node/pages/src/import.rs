@@ -79,9 +79,11 @@ async fn submit(State(api): State<Arc<Api>>, request: Request) -> Response {
 
 /// The short domains, and on which of them the team can create links.
 fn domains(api: &Api, caller: Caller) -> Domains {
-    let open: BTreeSet<String> = open_hosts(api, caller).into_iter().collect();
-    let all = api.short_domains.all();
-    let closed = all.iter().map(|domain| domain.host.clone()).filter(|host| !open.contains(host)).collect();
+    let (usable, mut open, mut closed) = (open_hosts(api, caller), BTreeSet::new(), BTreeSet::new());
+    for domain in api.short_domains.all() {
+        let hosts = if usable.contains(&domain.host) { &mut open } else { &mut closed };
+        hosts.extend(domain.other_hosts.iter().map(|other| &other.host).chain([&domain.host]).cloned());
+    }
     Domains { first: Some(api.short_domains.public_host().to_owned()), open, closed, default: None }
 }
 

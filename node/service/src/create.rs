@@ -1,6 +1,7 @@
 //! Creates links: checks the request, draws a key, and sends the link to the store, together with all others that wait.
 //! The store also decides whether an existing link is returned instead.
 
+mod admission;
 mod authors;
 mod names;
 mod restoring;
@@ -371,12 +372,13 @@ impl CreateLinks {
             None if request.takes_spare_key() => self.spare_keys.next(),
             None => self.draw().await?,
         };
+        let names = self.domains.names_on(request.domain);
         // This comes last, so that little time passes until the link is stored.
         let place = self.domains.place(request.domain).await?;
         Ok(NewLink {
             key,
             place,
-            codes: request.domain.map(|_| Box::new(Codes { own: self.code(key), key_of_alias })),
+            codes: request.domain.map(|_| Box::new(Codes { own: self.code(key), key_of_alias, names })),
             nonce: request.alias.as_ref().map(|_| self.nonce()),
             forms,
             parents,

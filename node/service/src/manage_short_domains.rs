@@ -1,15 +1,23 @@
 //! Operators register, change and remove further domains. Repeating a request finishes one that was cut off.
 
+mod other_hosts;
+mod preview;
+
 use std::sync::Arc;
 
 use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::identity::Identity;
 use stint_model::domain::permit::{Administer, Denied, Permit};
-use stint_model::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
+use stint_model::domain::short_domain::{
+    DomainId, DomainName, DomainSettings, Logo, REQUESTED_PATH, ShortDomain, host_in,
+};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::short_domain_store::DomainFeature;
 
+pub use self::preview::{HostPreview, LeadingLink, MAX_CHECKED_NAMES, PreviewError, TakenName};
 use super::audit::AuditLog;
+use super::lists::ReadLists;
 use super::short_domains::{DomainError, MAX_DOMAINS, ShortDomains};
 use super::targets::TargetPolicy;
 
@@ -24,7 +32,19 @@ pub struct ManageShortDomains {
     domains: Arc<ShortDomains>,
     people: Arc<dyn PeopleStore>,
     targets: Arc<TargetPolicy>,
+    lists: ReadLists,
     audit: AuditLog,
+}
+
+/// A request to register a domain, or to replace its settings.
+#[derive(Debug)]
+pub struct PutDomain {
+    /// The new settings.
+    pub settings: DomainSettings,
+    /// Whether the names that the first domain has now answer on a new host. They do unless this is `Some(false)`.
+    pub inherits_names: Option<bool>,
+    /// The settings that the sender has seen. If the domain has others, nothing is changed.
+    pub expected: Option<DomainSettings>,
 }
 
 /// A domain that was registered or changed.
@@ -42,9 +62,10 @@ impl ManageShortDomains {
         domains: Arc<ShortDomains>,
         targets: Arc<TargetPolicy>,
         people: Arc<dyn PeopleStore>,
+        lists: ReadLists,
         audit: AuditLog,
     ) -> Self {
-        Self { domains, people, targets, audit }
+        Self { domains, people, targets, lists, audit }
     }
 
     /// The further domains on which the sender can create links, or all for an operator. While there is no primary,
@@ -67,32 +88,67 @@ impl ManageShortDomains {
         &self,
         by: &Permit<Administer>,
         host: &DomainName,
-        mut settings: DomainSettings,
+        mut request: PutDomain,
     ) -> Result<SavedDomain, DomainError> {
         self.domains.read_again().await?;
-        self.check(host, &mut settings).await?;
-        let created = self.domains.by_host(host.as_str()).is_none();
-        if created && self.domains.all().len() >= MAX_DOMAINS {
-            return Err(DomainError::TooMany);
-        }
-        let action = if created { "short-domain.add" } else { "short-domain.change" };
-        let domain = self.audit.record(by, action, host.as_str().to_owned(), self.save(host, &settings)).await?;
-        Ok(SavedDomain { domain, created })
+        self.check(host, &mut request.settings).await?;
+        let before = self.domains.by_host(host.as_str());
+        let inherits_names = match &before {
+            Some(domain) if domain.host != host.as_str() => {
+                return Err(DomainError::HostTaken(host.as_str().to_owned(), domain.readable_host()));
+            }
+            Some(domain) => keep_choice(domain.inherits_names, request.inherits_names)?,
+            None if request.expected.is_some() => return Err(DomainError::Missing),
+            None if self.domains.all().len() >= MAX_DOMAINS => return Err(DomainError::TooMany),
+            None => self.choose(by, host, request.inherits_names).await?,
+        };
+        let (action, details) = match before {
+            Some(_) => ("short-domain.change", host.as_str().to_owned()),
+            None => ("short-domain.add", describe(host, inherits_names)),
+        };
+        let saving = self.save(host, before.as_deref(), &request, inherits_names);
+        Ok(SavedDomain { domain: self.audit.record(by, action, details, saving).await?, created: before.is_none() })
     }
 
-    async fn save(&self, host: &DomainName, settings: &DomainSettings) -> Result<Arc<ShortDomain>, DomainError> {
-        if self.domains.newest().is_none() {
-            self.refuse_older_nodes().await?;
+    async fn save(
+        &self,
+        host: &DomainName,
+        before: Option<&ShortDomain>,
+        request: &PutDomain,
+        inherits_names: bool,
+    ) -> Result<Arc<ShortDomain>, DomainError> {
+        let (PutDomain { settings, expected, .. }, store) = (request, &self.domains.store);
+        let feature = if inherits_names { DomainFeature::Domains } else { DomainFeature::HostOptions };
+        let begins_to_pass_path = passes_path(settings) && !before.is_some_and(|before| passes_path(&before.settings));
+        if begins_to_pass_path || (before.is_none() && !inherits_names) {
+            self.domains.refuse_nodes_without(DomainFeature::HostOptions).await?;
+        } else if self.domains.newest().is_none() {
+            self.domains.refuse_nodes_without(feature).await?;
         }
-        let id = self.domains.store.put_short_domain(host, settings).await?;
+        if before.is_none() {
+            store.add_host(host, None, inherits_names).await?;
+            // Somebody else may have added the host at the same time, in another way.
+            self.domains.read_again().await?;
+            let added = self.own(host.as_str()).ok_or(DomainError::Stale)?;
+            keep_choice(added.inherits_names, Some(inherits_names))?;
+        }
+        let id = match expected.as_ref().zip(before) {
+            Some((expected, before)) => {
+                let is_changed = store.change_short_domain(host, expected, settings).await?;
+                // After a double click, the domain has all that the sender wants.
+                if !is_changed && self.read(before.id).await?.settings != *settings {
+                    return Err(DomainError::Stale);
+                }
+                before.id
+            }
+            None => store.put_short_domain(host, settings).await?,
+        };
         let domain = self.read(id).await?;
         if domain.is_ready {
             return Ok(domain);
         }
-        // An older node may have started just before the domain was stored. Later ones refuse to start.
-        let (checked, ()) = tokio::join!(self.refuse_older_nodes(), self.domains.wait_for_other_nodes());
-        checked?;
-        self.domains.store.set_domain_ready(id, true).await?;
+        self.domains.reach_all_nodes(feature).await?;
+        store.set_domain_ready(id, true).await?;
         self.read(id).await
     }
 
@@ -104,32 +160,45 @@ impl ManageShortDomains {
         Ok(self.domains.read_again().await?)
     }
 
-    /// Removes a domain on which no link was ever created. Its host then serves the first domain again.
+    /// Removes a domain on which no link was ever created. Its hosts then serve the first domain again.
     pub async fn remove(&self, by: &Permit<Administer>, host: &str) -> Result<(), DomainError> {
-        let (domain, store) = (self.find(by, host).await?, &self.domains.store);
-        let removing = async {
-            if store.domain_has_names(domain.id).await? {
-                return Err(DomainError::HasNames(domain.readable_host()));
-            }
-            store.set_domain_ready(domain.id, false).await?;
-            self.domains.read_again().await?;
-            self.domains.wait_for_other_nodes().await;
-            let is_removed = store.remove_short_domain(domain.id).await?;
-            if !is_removed {
-                store.set_domain_ready(domain.id, true).await?;
-            }
-            self.domains.read_again().await?;
-            if is_removed { Ok(()) } else { Err(DomainError::HasNames(domain.readable_host())) }
-        };
+        let domain = self.find(by, host).await?;
+        let removing = self.remove_host(domain.id, domain.id, DomainError::HasNames(domain.readable_host()));
         self.audit.record(by, "short-domain.remove", domain.host.clone(), removing).await
+    }
+
+    /// Removes the host with this `number`. Fails with `has_names` if its domain has any.
+    async fn remove_host(&self, domain: DomainId, number: DomainId, has_names: DomainError) -> Result<(), DomainError> {
+        let store = &self.domains.store;
+        if store.domain_has_names(domain).await? {
+            return Err(has_names);
+        }
+        store.set_domain_ready(number, false).await?;
+        self.domains.read_again().await?;
+        self.domains.wait_for_other_nodes().await;
+        let is_removed = store.remove_host(domain, number).await?;
+        if !is_removed {
+            store.set_domain_ready(number, true).await?;
+        }
+        self.domains.read_again().await?;
+        if is_removed { Ok(()) } else { Err(has_names) }
+    }
+
+    fn refuse_public(&self, host: &DomainName) -> Result<(), DomainError> {
+        if host.as_str() == self.domains.public_host() {
+            return Err(DomainError::Public(host.as_str().to_owned()));
+        }
+        Ok(())
     }
 
     /// Checks the settings, and sorts the teams.
     async fn check(&self, host: &DomainName, settings: &mut DomainSettings) -> Result<(), DomainError> {
         let DomainSettings { is_http: _, port, name, teams, is_closed: _, home_url, unknown_url, expired_url } =
             settings;
-        if host.as_str() == self.domains.public_host() {
-            return Err(DomainError::Public(host.as_str().to_owned()));
+        self.refuse_public(host)?;
+        if unknown_url.as_ref().is_some_and(misplaces_path) {
+            let advice = format!("use {REQUESTED_PATH} once, after the host: https://old.example.com/{REQUESTED_PATH}");
+            return Err(DomainError::Setting("unknown_url", advice));
         }
         if *port == Some(0) {
             return Err(DomainError::Setting("port", "use a number from 1 to 65535".to_owned()));
@@ -167,18 +236,45 @@ impl ManageShortDomains {
         }
     }
 
-    async fn refuse_older_nodes(&self) -> Result<(), DomainError> {
-        if self.domains.store.has_older_nodes().await? { Err(DomainError::OlderNodes) } else { Ok(()) }
-    }
-
     /// The domain with this host, with its latest settings.
     pub async fn find(&self, _: &Permit<Administer>, host: &str) -> Result<Arc<ShortDomain>, DomainError> {
         self.domains.read_again().await?;
-        self.domains.by_host(host).ok_or(DomainError::Missing)
+        self.own(host).ok_or(DomainError::Missing)
+    }
+
+    /// The domain whose own host this is.
+    fn own(&self, host: &str) -> Option<Arc<ShortDomain>> {
+        let host = host_in(host)?;
+        self.domains.by_host(&host).filter(|domain| domain.host == host)
     }
 
     async fn read(&self, id: DomainId) -> Result<Arc<ShortDomain>, DomainError> {
         self.domains.read_again().await?;
         self.domains.by_id(id).ok_or(DomainError::Missing)
     }
+}
+
+/// What a host inherits can't change, because its URLs would lead to other links.
+fn keep_choice(inherits_names: bool, wanted: Option<bool>) -> Result<bool, DomainError> {
+    if wanted.is_none_or(|wanted| wanted == inherits_names) {
+        return Ok(inherits_names);
+    }
+    let advice =
+        "whether a host inherits names is decided when it is added; to change that, remove it and add it again";
+    Err(DomainError::Setting("inherits_names", advice.to_owned()))
+}
+
+/// A new host in the audit log.
+fn describe(host: &DomainName, inherits_names: bool) -> String {
+    format!("{}{}", host.as_str(), if inherits_names { "" } else { " (inherits no names)" })
+}
+
+fn passes_path(settings: &DomainSettings) -> bool {
+    settings.unknown_url.as_ref().is_some_and(|url| url.as_str().contains(REQUESTED_PATH))
+}
+
+/// Whether the URL has a placeholder that wouldn't be replaced.
+fn misplaces_path(url: &TargetUrl) -> bool {
+    let (before_host, _, after_host) = url.around_host();
+    before_host.contains(REQUESTED_PATH) || after_host.matches(REQUESTED_PATH).count() > 1
 }

@@ -8,6 +8,7 @@
 //! known one, the link is read again. Tested by `tests` here and by `node/tests/it/follow.rs`.
 
 mod domains;
+mod inherited;
 mod paths;
 #[cfg(test)]
 mod tests;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 use quick_cache::sync::Cache;
 use stint_idgen::{Key, KeyCodec};
-use stint_model::domain::alias::{Alias, compose, is_reserved, is_well_formed};
+use stint_model::domain::alias::{Alias, OwnWords, compose, is_reserved, is_well_formed};
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::short_domain::{DomainId, Place};
@@ -26,6 +27,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{LinkStore, StoreError, VisitOutcome};
 use stint_process::batch::{BatchError, Batcher};
 
+use super::short_domains::KnownDomains;
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
 
@@ -33,6 +35,8 @@ use super::tiers::{Tier, Tiers};
 const ATTEMPTS: usize = 8;
 /// For how many codes the key is remembered. They take about 1 MB.
 const POPULAR_CODES: usize = 16_384;
+/// For how many names it is remembered that a host hasn't inherited them. They take at most 5 MB.
+const POPULAR_NAMES: usize = 16_384;
 
 /// What happens when a visitor follows a link.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +95,9 @@ pub struct ResolveLinks {
     codec: Arc<KeyCodec>,
     /// The keys of popular codes. Looking one up is much cheaper than decrypting it again.
     decrypted: Cache<Box<str>, Key>,
+    domains: Arc<KnownDomains>,
+    /// The names that the host with this number hasn't inherited. That never changes.
+    not_inherited: Cache<(DomainId, Alias), ()>,
     visits: Batcher<Key, VisitOutcome>,
     flights: SingleFlight,
     /// Whether an alias is also found in another case.
@@ -104,6 +111,7 @@ impl ResolveLinks {
         store: Arc<dyn LinkStore>,
         tiers: Tiers,
         codec: Arc<KeyCodec>,
+        domains: Arc<KnownDomains>,
         visits: Batcher<Key, VisitOutcome>,
         ignore_case: bool,
         clock: Arc<dyn Clock>,
@@ -113,6 +121,8 @@ impl ResolveLinks {
             tiers,
             codec,
             decrypted: Cache::new(POPULAR_CODES),
+            domains,
+            not_inherited: Cache::new(POPULAR_NAMES),
             visits,
             flights: SingleFlight::default(),
             ignore_case,
@@ -151,7 +161,7 @@ impl ResolveLinks {
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
     pub async fn find(&self, name: &str) -> Result<Option<(Arc<Link>, Tier)>, StoreError> {
-        let Some(name) = possible_name(name) else { return Ok(None) };
+        let Some(name) = possible_name(None, name) else { return Ok(None) };
         Ok(self.find_named(&name).await?.map(|named| (named.link, named.tier)))
     }
 
@@ -259,7 +269,7 @@ impl ResolveLinks {
 
     /// The key of the link or pointer with this code or alias. `None` if no link can have this name.
     async fn key(&self, domain: Option<DomainId>, name: &str) -> Result<Option<Key>, StoreError> {
-        let Some(name) = possible_name(name) else { return Ok(None) };
+        let Some(name) = possible_name(domain, name) else { return Ok(None) };
         self.look_up(&name.on(domain)).await
     }
 
@@ -322,8 +332,9 @@ where
     Err(StoreError::Corrupt { what: "a link that was changed during every attempt to read it" }.into())
 }
 
-/// The name as it would be stored. `None` if no link can have it.
-fn possible_name(name: &str) -> Option<Alias> {
+/// The name as it would be stored. `None` if no link can have it on this domain.
+fn possible_name(domain: Option<DomainId>, name: &str) -> Option<Alias> {
     let name = compose(name);
-    (is_well_formed(&name) && !is_reserved(&name)).then(|| Alias::from_stored(name.into_owned()))
+    let is_free = !is_reserved(&name) || (domain.is_some() && !OwnWords::of(&name).is_empty());
+    (is_well_formed(&name) && is_free).then(|| Alias::from_stored(name.into_owned()))
 }

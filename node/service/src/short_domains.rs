@@ -13,11 +13,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use stint_model::domain::access::OwnerId;
+use stint_model::domain::alias::OwnWords;
 use stint_model::domain::hosts::MAX_HOST_LENGTH;
 use stint_model::domain::short_domain::{DomainId, Place, host_in};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
-use stint_model::ports::short_domain_store::{Registered, ShortDomainStore};
+use stint_model::ports::short_domain_store::{DomainFeature, Registered, ShortDomainStore};
 use tokio::sync::Mutex;
 
 pub use self::known::KnownDomains;
@@ -25,6 +26,8 @@ use super::tiers::Tiers;
 
 /// How many further domains there can be. Every node keeps them in memory, with their logos.
 pub(crate) const MAX_DOMAINS: usize = 500;
+/// How many other hosts a domain can have.
+pub(crate) const MAX_OTHER_HOSTS: usize = 10;
 /// For how long a node relies on what it has read. It reads more than twice as often, so requests rarely wait.
 const LEASE: Duration = Duration::from_secs(1);
 /// How often requests try to renew it. They all fail together, so a single read that finds the database busy must not
@@ -58,12 +61,38 @@ pub enum DomainError {
     /// There are too many domains.
     #[error("there are already {MAX_DOMAINS} further domains, which is the maximum")]
     TooMany,
-    /// A node would ignore the domain.
+    /// The domain has too many other hosts.
+    #[error("this domain has {MAX_OTHER_HOSTS} other hosts already, which is the maximum")]
+    TooManyHosts,
+    /// The first host belongs to the domain with the second.
+    #[error("`{0}` is a host of the short domain `{1}` already")]
+    HostTaken(String, String),
+    /// The second host sends its visitors to the first, which is to be added.
     #[error(
-        "a node of an earlier release is using the database, and would ignore the domain; upgrade or stop all such \
-         nodes, and then try again"
+        "`{1}` sends some of its visitors to `{0}`, so they could be sent in a circle; first change where it sends them"
+    )]
+    SendsVisitors(String, String),
+    /// The link with this name would lead to itself on the new host.
+    #[error(
+        "the link `{0}` would lead to itself on this host; say whether the host inherits the names of the first domain, \
+         with `inherits_names` or --inherits-names: false if it has never served Stint"
+    )]
+    WouldLoop(String),
+    /// The settings aren't those that the sender has seen.
+    #[error("this domain was changed in the meantime; look at it, and try again")]
+    Stale,
+    /// The name is a word of Stint's own pages, and the sender is no operator, or the domain is the first.
+    #[error("this name is reserved for Stint's own pages; choose another one")]
+    Reserved,
+    /// A node would ignore the change.
+    #[error(
+        "a node of an earlier release is using the database, and would ignore this change to the domains; upgrade or \
+         stop all such nodes, and then try again"
     )]
     OlderNodes,
+    /// The other host can't be removed.
+    #[error("links were created on `{0}`, and their URLs must keep their meaning on all its hosts")]
+    HostHasNames(String),
     /// The domain can't be removed.
     #[error("links were created on `{0}`, and their URLs must keep their meaning; close the domain instead")]
     HasNames(String),
@@ -145,6 +174,25 @@ impl ShortDomains {
         } else {
             Ok(())
         }
+    }
+
+    /// Returns when all nodes look for links below these words on the domain, before they answer with their own pages.
+    /// It waits even if the domain has the words, because another request may have added them a moment ago.
+    pub(super) async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), DomainError> {
+        self.refuse_nodes_without(DomainFeature::HostOptions).await?;
+        self.store.give_words(domain, words).await?;
+        self.reach_all_nodes(DomainFeature::HostOptions).await?;
+        Ok(self.read_again().await?)
+    }
+
+    pub(super) async fn refuse_nodes_without(&self, feature: DomainFeature) -> Result<(), DomainError> {
+        if self.store.has_nodes_without(feature).await? { Err(DomainError::OlderNodes) } else { Ok(()) }
+    }
+
+    /// Waits until no node acts without a change that was stored. An older node may have started just before that.
+    /// Later ones refuse to start.
+    pub(super) async fn reach_all_nodes(&self, feature: DomainFeature) -> Result<(), DomainError> {
+        tokio::join!(self.refuse_nodes_without(feature), self.wait_for_other_nodes()).0
     }
 
     /// The place of a name that is given now.

@@ -117,10 +117,11 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), runtime) };
     settings.watch_files(background, &common.link_metrics.broken_lists);
 
-    let domains = Arc::new(ShortDomains::new(known_domains, stores.domains, &tiers, clock()));
+    let domains = Arc::new(ShortDomains::new(known_domains.clone(), stores.domains, &tiers, clock()));
     let visits = writers::of_visits(store(), background);
     let resolve =
-        Arc::new(ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock()));
+        ResolveLinks::new(store(), tiers.clone(), codec.clone(), known_domains, visits, settings.ignore_case, clock());
+    let resolve = Arc::new(resolve);
     let edits = Arc::new(Edits::start(store(), tiers.clone(), background));
     let passwords = Passwords::new(entropy());
     let reads = Arc::new(LongReads::new(links.connections));
@@ -180,8 +181,14 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         links: manage,
         resolve,
         passwords,
-        lists: ReadLists { lists, reads },
-        manage_short_domains: ManageShortDomains::new(domains.clone(), targets.clone(), stores.people, audit.clone()),
+        lists: ReadLists { lists: lists.clone(), reads: reads.clone() },
+        manage_short_domains: ManageShortDomains::new(
+            domains.clone(),
+            targets.clone(),
+            stores.people,
+            ReadLists { lists, reads },
+            audit.clone(),
+        ),
         short_domains: domains,
         domains: start_domains(blocked, registry, background).await,
         create,

@@ -9,7 +9,7 @@ use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::target_url::UrlHash;
 use stint_model::ports::link_store::{
     AliasForm, CreateOutcome, EarlierRequest, EditRefusal, Idempotency, NewLink, Parent, Sharing, StoreError,
@@ -92,7 +92,7 @@ impl Existing {
     /// Decides about the pointer of an edit. There is nothing to insert if its name already leads to the link.
     pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, EditRefusal> {
         let by_key = || self.links.get(&pointer.key);
-        let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.place.domain()));
+        let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.neighbours()));
         if holder.is_some_and(|holder| is_same_link(holder, pointer)) {
             return Ok(Inserts::default());
         }
@@ -137,7 +137,7 @@ impl Existing {
 
     /// Why a link or pointer can't have its name or key.
     fn conflict(&self, new: &NewLink) -> Option<CreateOutcome> {
-        let (domain, codes) = (new.place.domain(), new.codes.as_deref());
+        let (domain, codes) = (new.neighbours(), new.codes.as_deref());
         if new.alias.as_ref().is_some_and(|alias| self.holder(alias, domain).is_some())
             || codes.and_then(|codes| self.answering(codes.key_of_alias?, domain)).is_some()
         {
@@ -157,7 +157,7 @@ impl Existing {
         self.add_link(new.link());
         let (domain, forms) = (new.place.domain(), new.forms.iter().filter(|form| form.is_stored));
         for name in own_names(new).chain(forms.map(|form| &form.name)) {
-            if self.holder(name, domain).is_none() {
+            if self.holder(name, new.neighbours()).is_none() {
                 let stored = name.on(domain);
                 self.aliases.insert(Alias::clone(&stored), new.key);
                 inserts.aliases.push((stored, new.key));
@@ -167,19 +167,19 @@ impl Existing {
 
     /// The link or pointer that has this alias or form on a domain. On a further one, it can be an older one of the
     /// first domain.
-    fn holder(&self, name: &Alias, domain: Option<DomainId>) -> Option<&Link> {
-        let find = |stored: &Alias| self.answering(*self.aliases.get(stored)?, domain);
-        find(name).or_else(|| domain.and_then(|_| find(&name.on(domain))))
+    fn holder(&self, name: &Alias, names: NameSet) -> Option<&Link> {
+        let find = |stored: &Alias| self.answering(*self.aliases.get(stored)?, names);
+        find(name).or_else(|| names.domain.and_then(|_| find(&name.on(names.domain))))
     }
 
     /// The link or pointer with this key, if its name answers on the domain.
-    fn answering(&self, key: Key, domain: Option<DomainId>) -> Option<&Link> {
-        self.links.get(&key).filter(|link| link.place.answers_on(domain))
+    fn answering(&self, key: Key, names: NameSet) -> Option<&Link> {
+        self.links.get(&key).filter(|link| link.place.is_in(names))
     }
 
     /// Whether a link has this form with which the new one can't share it.
     fn is_taken(&self, form: &AliasForm, new: &NewLink) -> bool {
-        let Some(holder) = self.holder(&form.name, new.place.domain()) else { return false };
+        let Some(holder) = self.holder(&form.name, new.neighbours()) else { return false };
         match form.sharing {
             Sharing::Anybody => false,
             Sharing::Owner if new.owner != OwnerId::ANONYMOUS => holder.owner != new.owner,
@@ -191,8 +191,8 @@ impl Existing {
     /// on longer paths, now or later. Clients without a key share an owner, but can't change their links.
     fn is_foreign(&self, parent: &Parent, new: &NewLink) -> bool {
         let holder = match parent {
-            Parent::Key(key) => self.answering(*key, new.place.domain()),
-            Parent::Name(name) => self.holder(name, new.place.domain()),
+            Parent::Key(key) => self.answering(*key, new.neighbours()),
+            Parent::Name(name) => self.holder(name, new.neighbours()),
         };
         holder.is_some_and(|holder| {
             holder.owner != new.owner || (new.owner == OwnerId::ANONYMOUS && holder.covers_longer_paths())

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 56] = [
+const OPERATIONS: [(&str, &str, &str); 59] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -18,6 +18,9 @@ const OPERATIONS: [(&str, &str, &str); 56] = [
     ("GET /short-domains", "links:read links:write links:shorten", ""),
     ("PUT /short-domains/{host}", "admin", "{}"),
     ("DELETE /short-domains/{host}", "admin", ""),
+    ("POST /short-domains/{host}/preview", "admin", "{}"),
+    ("PUT /short-domains/{host}/other-hosts/{other}", "admin", "{}"),
+    ("DELETE /short-domains/{host}/other-hosts/{other}", "admin", ""),
     ("PUT /short-domains/{host}/logo", "admin", ""),
     ("DELETE /short-domains/{host}/logo", "admin", ""),
     ("GET /cluster", "admin", ""),

@@ -1,6 +1,9 @@
 //! Further short domains: registering them, their links, and what visitors of each host get.
 
 mod fleet;
+pub(crate) mod hosts;
+mod moving_in;
+mod own_words;
 mod pages;
 
 use axum::body::Body;
@@ -254,6 +257,9 @@ async fn a_bad_host_setting_or_logo_is_refused_with_its_field() {
         (GO, json!({ "home_url": format!("https://example.com/{}", "x".repeat(2048)) }), "home_url"),
         (GO, json!({ "unknown_url": "https://go.example/missing" }), "unknown_url"),
         (GO, json!({ "unknown_url": "https://sho.rt/missing" }), "unknown_url"),
+        (GO, json!({ "unknown_url": "https://old.example/{path}?again={path}" }), "unknown_url"),
+        (GO, json!({ "unknown_url": "https://{path}.old.example/" }), "unknown_url"),
+        (SHOP, json!({ "inherits_names": false }), "inherits_names"),
         (GO, json!({ "expired_url": "https://shop.example/" }), "expired_url"),
     ] {
         let refused = admin.put(&path_of(host), &settings).await;

@@ -25,6 +25,11 @@ pub(super) fn requested<'a>(api: &IdApi, uri: &'a Uri, headers: &'a HeaderMap, p
 /// The further domain that a request was sent to.
 pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
     let known = api.known_domains.as_ref().filter(|known| known.newest().is_some())?;
+    known.of_request(of(api, request))
+}
+
+/// [`requested`] for a request that knows its peer.
+pub(super) fn of<'a, B>(api: &IdApi, request: &'a Request<B>) -> &'a [u8] {
     let peer = request.extensions().get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
-    known.of_request(requested(api, request.uri(), request.headers(), peer))
+    requested(api, request.uri(), request.headers(), peer)
 }

@@ -11,7 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use stint_model::domain::alias::is_reserved;
 use stint_model::domain::rate::Client;
-use stint_model::domain::short_domain::ShortDomain;
+use stint_model::domain::short_domain::{ShortDomain, with_request};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::trace::TraceContext;
 use stint_process::metrics;
@@ -146,7 +146,8 @@ pub(super) struct Layers<'a> {
     exchange: Exchange<'a>,
     /// The address of the request, if it is for a page.
     page: Option<Uri>,
-    is_visit: bool,
+    /// The same, if it is a visit of a link that can be sent elsewhere.
+    visit: Option<Uri>,
     /// The further domain of a page or visit.
     domain: Option<Arc<ShortDomain>>,
     may_refuse: bool,
@@ -159,11 +160,11 @@ impl<'a> Layers<'a> {
     /// Begins with a request from `client`.
     pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &mut Request<B>, client: Option<Client>) -> Self {
         let is_page = !request.uri().path().starts_with(API) && wants_html(request.headers());
-        let is_visit = route == FOLLOW && !wants_json(request.headers()) && !is_own_path(request.uri());
+        let is_visit = route == FOLLOW && !wants_json(request.headers());
         Self {
             exchange: Exchange::begin(api, route, request, api.clock.monotonic()),
             page: is_page.then(|| request.uri().clone()),
-            is_visit,
+            visit: is_visit.then(|| request.uri().clone()),
             domain: if is_page || is_visit { hosts::domain_of(api, request) } else { None },
             may_refuse: may_refuse_answer(route, request.method()),
             session: KnownSession::attach(request),
@@ -222,8 +223,10 @@ impl<'a> Layers<'a> {
         // A page can show its own address, which in the APIs of other shorteners can contain a token.
         let page =
             self.page.as_ref().filter(|uri| wording.is_none() && !route.starts_with(SHLINK) && !yourls::is_call(uri));
-        if let Some(url) = elsewhere(api, self.domain.as_deref(), problem.kind()).filter(|_| self.is_visit) {
-            *response = message::send_to(url);
+        if let Some(url) =
+            self.visit.as_ref().and_then(|uri| elsewhere(api, self.domain.as_deref(), problem.kind(), uri))
+        {
+            *response = message::send_to(&url);
         } else if let Some(written) = wording.and_then(|Wording(write)| write(problem)) {
             *response.status_mut() = written.status();
             replace_body(response, written);
@@ -256,13 +259,15 @@ fn is_file(route: &str) -> bool {
     ["/static/{file}", "/openapi.json", "/docs/{*path}"].contains(&route)
 }
 
-/// Where the operator sends visitors instead of showing this error.
-fn elsewhere<'a>(api: &'a IdApi, domain: Option<&'a ShortDomain>, kind: ProblemKind) -> Option<&'a TargetUrl> {
+/// Where the operator sends visitors of `uri` instead of showing this error.
+fn elsewhere(api: &IdApi, domain: Option<&ShortDomain>, kind: ProblemKind, uri: &Uri) -> Option<TargetUrl> {
     let first = (&api.settings.unknown_url, &api.settings.expired_url);
     let (unknown, expired) = domain.map_or(first, |it| (&it.settings.unknown_url, &it.settings.expired_url));
     match kind {
-        ProblemKind::LinkNotFound => unknown.as_ref(),
-        ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => expired.as_ref(),
+        ProblemKind::LinkNotFound if !is_own_path(uri) => {
+            with_request(unknown.as_ref()?, uri.path(), uri.query().unwrap_or_default())
+        }
+        ProblemKind::LinkExpired | ProblemKind::LinkUsedUp => expired.clone(),
         _ => None,
     }
 }

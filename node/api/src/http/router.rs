@@ -73,6 +73,8 @@ fn link_routes() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(domains::put_domain, domains::remove_domain))
         .routes(routes!(short_domains::list_short_domains))
         .routes(routes!(short_domains::put_short_domain, short_domains::remove_short_domain))
+        .routes(routes!(short_domains::hosts::preview_host))
+        .routes(routes!(short_domains::hosts::put_other_host, short_domains::hosts::remove_other_host))
         .routes(routes!(short_domains::put_logo, short_domains::remove_logo))
         .routes(routes!(reports::report_link, reports::dismiss_reports))
         .routes(routes!(reports::list_reports))

@@ -1,5 +1,7 @@
 //! Answers the most frequent requests in front of the router, which would add a large part to their cost: redirects,
 //! new links, and requests for IDs. Metrics, clicks and responses are the same, except for the headers for CORS.
+//!
+//! Links that have the name of one of Stint's own pages are found here too, because the router would take their paths.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,17 +15,17 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::future::{BoxFuture, FutureExt as _, ready};
 use hyper::body::{Body as _, Incoming};
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::alias::is_reserved;
+use stint_model::domain::alias::{OwnWords, is_reserved};
 use stint_model::domain::permit::{Permit, UseIds};
 use stint_model::domain::rate::Client;
 use tower::ServiceExt as _;
 
-use super::account;
 use super::extract::{Authenticated, read_json};
 use super::layers::{Exchange, FOLLOW, IDS, LINKS, Layers, NEXT_ID, handle_route};
 use super::routes::compat::yourls;
 use super::routes::{follow, ids, links};
 use super::state::{Api, IdApi};
+use super::{account, hosts};
 
 /// Everything that a port answers.
 #[derive(Debug)]
@@ -86,7 +88,28 @@ impl Routes {
                 _ => {}
             }
         }
+        match self.links.as_ref().filter(|api| may_be_given_out(api, &request)) {
+            Some(api) => Box::pin(self.follow_or_route(api, request)),
+            None => self.route(request),
+        }
+    }
+
+    fn route(&self, request: Request<Body>) -> BoxFuture<'_, Response> {
         Box::pin(self.router.clone().oneshot(request).map(|Ok(response)| response))
+    }
+
+    /// Stint's own page answers only if no link has the path. If that is unknown, the visitor gets the error.
+    async fn follow_or_route(&self, api: &Arc<Api>, request: Request<Body>) -> Response {
+        let (host, uri) = (hosts::of(api, &request).to_vec(), request.uri().clone());
+        let finding = api.resolve.locate_at(&api.short_domains, &host, uri.path().trim_matches(['/', '+']));
+        let is_free = matches!(tokio::time::timeout(api.settings.request_timeout, finding).await, Ok(Ok(None)));
+        if is_free {
+            self.route(request).await
+        } else if request.method() == Method::POST {
+            call(follow::unlock, FOLLOW, api, request).await
+        } else {
+            call(follow::follow, FOLLOW, api, request).await
+        }
     }
 }
 
@@ -143,6 +166,14 @@ fn call<'a, T: 'a>(
     request: Request<Body>,
 ) -> BoxFuture<'a, Response> {
     Box::pin(handle_route(&api.common, route, request, |request| handler.call(request, Arc::clone(api))))
+}
+
+/// Whether this is a visit of a path whose first segment an operator has given out on the request's domain.
+fn may_be_given_out(api: &Api, request: &Request<Body>) -> bool {
+    let word = OwnWords::of(request.uri().path().trim_start_matches('/'));
+    !word.is_empty()
+        && matches!(*request.method(), Method::GET | Method::HEAD | Method::POST)
+        && hosts::domain_of(api, request).is_some_and(|domain| domain.given_words.meets(word))
 }
 
 /// Whether the path has one segment, which isn't one of Stint's own.

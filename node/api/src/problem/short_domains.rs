@@ -1,5 +1,6 @@
 //! Turns the errors about short domains into problems.
 
+use stint_service::manage_short_domains::PreviewError;
 use stint_service::short_domains::DomainError;
 
 use super::{Problem, ProblemKind};
@@ -13,12 +14,28 @@ impl From<DomainError> for Problem {
             }
             DomainError::OtherTeams(_) => Self::field(ProblemKind::Forbidden, "domain", detail),
             DomainError::Missing => Self::new(ProblemKind::DomainNotFound, detail),
-            DomainError::Public(_) => Self::field(ProblemKind::InvalidField, "host", detail),
-            DomainError::Setting(setting, _) => Self::field(ProblemKind::InvalidField, setting, detail),
-            DomainError::TooMany | DomainError::OlderNodes | DomainError::HasNames(_) => {
-                Self::new(ProblemKind::DomainChangeRefused, detail)
+            DomainError::Public(_) | DomainError::HostTaken(..) | DomainError::SendsVisitors(..) => {
+                Self::field(ProblemKind::InvalidField, "host", detail)
             }
+            DomainError::Reserved => Self::field(ProblemKind::AliasReserved, "alias", detail),
+            DomainError::Setting(setting, _) => Self::field(ProblemKind::InvalidField, setting, detail),
+            DomainError::TooMany
+            | DomainError::TooManyHosts
+            | DomainError::OlderNodes
+            | DomainError::HasNames(_)
+            | DomainError::HostHasNames(_)
+            | DomainError::WouldLoop(_)
+            | DomainError::Stale => Self::new(ProblemKind::DomainChangeRefused, detail),
             DomainError::Store(error) => error.into(),
+        }
+    }
+}
+
+impl From<PreviewError> for Problem {
+    fn from(error: PreviewError) -> Self {
+        match error {
+            PreviewError::Domain(error) => error.into(),
+            PreviewError::Read(error) => error.into(),
         }
     }
 }

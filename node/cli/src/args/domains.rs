@@ -11,6 +11,7 @@ use super::client::ClientArgs;
 const ADD_EXAMPLES: &str = "\
 Point the host's DNS record to Stint, and give your proxy a certificate for it. Examples:
   stint domains add go.example.com
+  stint domains add brand.example --inherits-names false --unknown-url 'https://old.brand.example/{path}'
   stint domains add shop.example --name 'Example Shop' --teams 2,5 --home-url https://www.example.com/shop";
 
 const SET_EXAMPLES: &str = "\
@@ -23,13 +24,17 @@ Other settings stay as they are. An empty value restores the default. Examples:
 pub enum DomainsCommand {
     /// List the short domains that the API key's team can use; with an admin key, all
     List(ListDomainsArgs),
+    /// Show which names a new host would inherit, and which links lead to it; exits with 1 if there are conflicts
+    Check(CheckHostArgs),
     /// Register a further short domain
     #[command(after_help = ADD_EXAMPLES)]
     Add(DomainArgs),
     /// Change the settings of a short domain
     #[command(after_help = SET_EXAMPLES)]
     Set(DomainArgs),
-    /// Remove a short domain on which no link was ever created
+    /// Let the links of a short domain answer on another host too, such as www.go.example.com
+    AddHost(AddHostArgs),
+    /// Remove a short domain on which no link was ever created, or one of its other hosts
     Remove(RemoveDomainArgs),
 }
 
@@ -37,6 +42,46 @@ pub enum DomainsCommand {
 #[derive(Debug, Args)]
 pub struct ListDomainsArgs {
     /// Print each further domain as a line of JSON
+    #[arg(long)]
+    pub json: bool,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint domains check`
+#[derive(Debug, Args)]
+pub struct CheckHostArgs {
+    /// The new host
+    #[arg(value_parser = host)]
+    pub host: String,
+    /// Names or short URLs that it has had on another shortener, at most 1,000
+    pub names: Vec<String>,
+    /// The short domain that would get it as another host [default: it would be a new domain]
+    #[arg(long, value_name = "DOMAIN", value_parser = host)]
+    pub to: Option<String>,
+    /// Print the result as JSON
+    #[arg(long)]
+    pub json: bool,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint domains add-host`
+#[derive(Debug, Args)]
+pub struct AddHostArgs {
+    /// The other host
+    #[arg(value_parser = host)]
+    pub host: String,
+    /// The short domain that gets it
+    #[arg(long, value_name = "DOMAIN", value_parser = host)]
+    pub to: String,
+    /// Whether the names that the first domain has now answer on it; false if it has never served Stint [default: true,
+    /// unless there are conflicts]
+    #[arg(long, value_name = "BOOL")]
+    pub inherits_names: Option<bool>,
+    /// Print the domain as JSON
     #[arg(long)]
     pub json: bool,
     /// The server to connect to.
@@ -65,7 +110,7 @@ pub struct DomainArgs {
     /// Where visitors of its front page are sent [default: they see its name and logo]
     #[arg(long, value_name = "URL")]
     pub home_url: Option<String>,
-    /// Where visitors of unknown codes are sent [default: they get 404]
+    /// Where visitors of unknown codes are sent; `{path}` stands for the requested path [default: they get 404]
     #[arg(long, value_name = "URL")]
     pub unknown_url: Option<String>,
     /// Where visitors of expired and used-up links are sent [default: they get 410]
@@ -77,6 +122,10 @@ pub struct DomainArgs {
     /// The port in its short URLs, or 0 for that of the scheme [default: 0]
     #[arg(long)]
     pub port: Option<u16>,
+    /// For a new domain: whether the names that the first domain has now answer on it; false if it has never served
+    /// Stint [default: true, unless a link would lead to itself]
+    #[arg(long, value_name = "BOOL")]
+    pub inherits_names: Option<bool>,
     /// Print the domain as JSON
     #[arg(long)]
     pub json: bool,
@@ -101,6 +150,8 @@ impl DomainsCommand {
     pub const fn client(&self) -> &ClientArgs {
         match self {
             Self::List(ListDomainsArgs { client, .. })
+            | Self::Check(CheckHostArgs { client, .. })
+            | Self::AddHost(AddHostArgs { client, .. })
             | Self::Add(DomainArgs { client, .. })
             | Self::Set(DomainArgs { client, .. })
             | Self::Remove(RemoveDomainArgs { client, .. }) => client,

@@ -1,5 +1,7 @@
 //! `stint domains`: lists, adds, changes and removes short domains. Other commands ask here which hosts are such.
 
+mod hosts;
+
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
@@ -41,6 +43,12 @@ pub(super) fn takes_links(domain: &Record) -> bool {
     domain.get("ready") == Some(&json!(true)) && domain.get("settings").is_none_or(|it| it["closed"] != true)
 }
 
+/// The other hosts of a listed domain.
+pub(super) fn other_hosts(domain: &Record) -> Vec<String> {
+    let hosts = domain.get("other_hosts").and_then(Value::as_array).into_iter().flatten();
+    hosts.filter_map(|other| other["host"].as_str().map(str::to_owned)).collect()
+}
+
 /// Whether the host is a short domain, even one that [`list`] leaves out. A list of links refuses other hosts before it
 /// checks the key's scopes, and earlier releases refuse the parameter.
 pub(super) async fn is_registered(client: &ApiClient, host: &str) -> Result<bool, ClientError> {
@@ -68,14 +76,26 @@ pub(super) async fn run(
         DomainsCommand::List(args) if args.json => return console.print_lines(&domains),
         DomainsCommand::List(_) => return console.print_lines(table(Some(first_host), &domains).lines()),
         DomainsCommand::Remove(args) => {
-            client.send(&Call::delete(format!("{PATH}/{}", encode(&args.host))), Answer::success).await?;
+            let path = match domains.iter().find(|domain| other_hosts(domain).contains(&args.host)) {
+                Some(domain) => hosts::path(&domain.text("host"), &args.host),
+                None => format!("{PATH}/{}", encode(&args.host)),
+            };
+            client.send(&Call::delete(path), Answer::success).await?;
             console.note(format_args!("{} is removed, and serves the links of {first_host} again", args.host));
             return Ok(());
+        }
+        DomainsCommand::Check(args) => return hosts::check(&client, args, console).await,
+        DomainsCommand::AddHost(args) => {
+            let is_new = find(&args.to).is_none_or(|domain| !other_hosts(domain).contains(&args.host));
+            return print(console, hosts::add(&client, args, is_new).await?, args.json);
         }
         DomainsCommand::Add(args) => {
             // Adding it again finishes a registration that was cut off.
             let exists = find(&args.host).is_some_and(|domain| domain.get("ready") == Some(&json!(true)));
             ensure!(!exists, "{} is a short domain already; change it with `stint domains set`", args.host);
+            if args.inherits_names.is_none() {
+                hosts::warn(&client, &args.host, console).await;
+            }
             (args, json!({}))
         }
         DomainsCommand::Set(args) => match find(&args.host).map(|domain| domain.get("settings")) {
@@ -84,8 +104,11 @@ pub(super) async fn run(
             None => bail!("{} isn't among the further short domains; see `stint domains list`", args.host),
         },
     };
-    let saved = save(&client, args, before).await?;
-    if args.json { console.print(saved) } else { console.print_lines(table(None, &[saved]).lines()) }
+    print(console, save(&client, args, before).await?, args.json)
+}
+
+fn print(console: &mut Console<'_>, domain: Record, as_json: bool) -> anyhow::Result<()> {
+    if as_json { console.print(domain) } else { console.print_lines(table(None, &[domain]).lines()) }
 }
 
 async fn save(client: &ApiClient, args: &DomainArgs, mut settings: Value) -> anyhow::Result<Record> {
@@ -100,6 +123,7 @@ async fn save(client: &ApiClient, args: &DomainArgs, mut settings: Value) -> any
         ("unknown_url", text(unknown_url)),
         ("expired_url", text(expired_url)),
         ("scheme", text(scheme)),
+        ("inherits_names", args.inherits_names.map(Value::from)),
         ("port", port.map(|port| json!(Some(port).filter(|port| *port > 0)))),
     ];
     let fields = settings.as_object_mut().context("the server sent settings that are no object")?;
@@ -146,6 +170,11 @@ fn table(first_host: Option<String>, domains: &[Record]) -> Table {
             teams => Record::from_iter([("teams", teams.cloned().unwrap_or_default())]).text("teams"),
         };
         table.row(&[domain.text("host"), state.to_owned(), teams, domain.text("name"), domain.text("url")]);
+        for other in domain.get("other_hosts").and_then(Value::as_array).into_iter().flatten() {
+            let host = other["host"].as_str().unwrap_or_default().to_owned();
+            let state = if other["ready"] == true { "other host" } else { "not ready" };
+            table.row(&[host, state.to_owned(), "-".to_owned(), "-".to_owned(), domain.text("url")]);
+        }
     }
     table
 }

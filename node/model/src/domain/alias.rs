@@ -21,6 +21,10 @@ pub const MAX_SEGMENTS: usize = 4;
 pub(crate) const RESERVED_WORDS: [&str; 12] =
     ["api", "docs", "health", "rest", "ui", "static", "admin", "login", "logout", "metrics", "livez", "readyz"];
 
+/// The reserved words that an operator can give out on a further domain, where nothing needs their pages. The database
+/// stores their positions.
+const OWN_WORDS: [&str; 4] = ["docs", "admin", "health", "login"];
+
 /// Files that browsers and crawlers request by themselves, and one of Stint's own.
 const RESERVED_FILES: [&str; 4] = ["favicon.ico", "robots.txt", "sitemap.xml", "openapi.json"];
 /// Punctuation that often follows a link in a sentence. No alias ends with one of these.
@@ -29,6 +33,32 @@ const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{20
 /// A custom name for a link, such as `spring-sale`, `2023/review`, `v1.2` or `весна`. See [`is_well_formed`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Alias(Box<str>);
+
+/// An alias that may begin with one of the [`OwnWords`]. The use case that gets it decides whether that is allowed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WantedAlias(pub Alias);
+
+/// Some of `docs`, `admin`, `health` and `login`, with a bit for each. An operator can give them out on a further domain.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OwnWords(pub i64);
+
+impl OwnWords {
+    /// The word that is the first segment of this name, in any case. None for other names.
+    pub fn of(name: &str) -> Self {
+        let first = first_segment(name);
+        Self(OWN_WORDS.iter().position(|word| word.eq_ignore_ascii_case(first)).map_or(0, |at| 1 << at))
+    }
+
+    /// Whether there is no word.
+    pub const fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    /// Whether both have a word in common.
+    pub const fn meets(self, other: Self) -> bool {
+        self.0 & other.0 != 0
+    }
+}
 
 /// Why a text can't be an alias.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -158,6 +188,17 @@ impl FromStr for Alias {
             return Err(AliasError::Reserved);
         }
         Ok(Self(text.into()))
+    }
+}
+
+impl FromStr for WantedAlias {
+    type Err = AliasError;
+
+    fn from_str(text: &str) -> Result<Self, AliasError> {
+        match text.parse::<Alias>() {
+            Err(AliasError::Reserved) if !OwnWords::of(text).is_empty() => Ok(Self(Alias(compose(text).into()))),
+            parsed => parsed.map(Self),
+        }
     }
 }
 

@@ -115,6 +115,13 @@ impl<R: Right> Permit<R> {
     }
 }
 
+impl Permit<Administer> {
+    /// Operators can read all links.
+    pub fn reading(&self) -> Permit<ReadLinks> {
+        Permit(Arc::clone(&self.0), PhantomData)
+    }
+}
+
 impl Permit<ReadLinks> {
     /// The owner of these links, if the sender may see them. `None` stands for all owners.
     pub fn owner_of(&self, whose: Whose) -> Result<Option<OwnerId>, Denied> {

@@ -2,9 +2,12 @@
 //!
 //! **Invariant: a name that has answered on a host keeps its link there.** Every host serves the first domain until it
 //! is registered. So each name records which domains existed when it was given, in its [`Place`]. No clock is involved,
-//! because creation times can be backdated.
+//! because creation times can be backdated. Only an operator can say that a host has never served Stint. It then
+//! inherits none of these names.
 
 mod logo;
+mod name_set;
+mod unknown_url;
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +15,10 @@ use std::str::FromStr;
 use url::{Host, Url};
 
 pub use self::logo::{Logo, LogoError, MAX_LOGO_BYTES};
+pub use self::name_set::NameSet;
+pub use self::unknown_url::{REQUESTED_PATH, with_request};
 use super::access::OwnerId;
+use super::alias::OwnWords;
 use super::hosts::{MAX_HOST_LENGTH, canonical};
 use super::label::Title;
 use super::target_url::{TargetUrl, UrlHash};
@@ -53,6 +59,25 @@ pub struct ShortDomain {
     pub settings: DomainSettings,
     /// The logo on its visitors' pages.
     pub logo: Option<Logo>,
+    /// Whether the older names of the first domain answer on its host. It never changes.
+    pub inherits_names: bool,
+    /// The further hosts on which its links answer, sorted.
+    pub other_hosts: Vec<OtherHost>,
+    /// The words of Stint's own pages with which its names can begin.
+    pub given_words: OwnWords,
+}
+
+/// A further host of a domain, such as `www.go.example.com`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OtherHost {
+    /// It is numbered like a domain, so that a [`Place`] says whether a name is older. It has no names of its own.
+    pub number: DomainId,
+    /// The host, in lower case and Punycode.
+    pub host: String,
+    /// Whether the older names of the first domain answer on it. It never changes.
+    pub inherits_names: bool,
+    /// Whether all nodes know of it. Until then, the links of its domain don't answer on it.
+    pub is_ready: bool,
 }
 
 /// What an operator chooses for a further domain.
@@ -125,9 +150,9 @@ impl Place {
         DomainId::new(self.0.saturating_abs())
     }
 
-    /// Whether the name answers on this domain, and is taken there.
-    pub fn answers_on(self, domain: Option<DomainId>) -> bool {
-        self.domain() == domain || (self.domain().is_none() && self.depends_on() < domain)
+    /// Whether the name is among these.
+    pub fn is_in(self, names: NameSet) -> bool {
+        self.domain() == names.domain || (self.domain().is_none() && self.depends_on() < names.older_than)
     }
 }
 
@@ -172,6 +197,13 @@ pub fn host_in(text: &str) -> Option<String> {
     url.host_str().filter(|_| url.path() == "/" && url.username().is_empty()).map(canonical)
 }
 
+impl OtherHost {
+    /// The host as people read it.
+    pub fn readable_host(&self) -> String {
+        idna::domain_to_unicode(&self.host).0
+    }
+}
+
 impl ShortDomain {
     /// A domain with this host, which is in lower case and Punycode.
     pub fn new(id: DomainId, host: String, is_ready: bool, settings: DomainSettings, logo: Option<Logo>) -> Self {
@@ -179,7 +211,24 @@ impl ShortDomain {
         let port = settings.port.filter(|port| *port != usual_port).map_or_else(String::new, |port| format!(":{port}"));
         let url = format!("{scheme}://{host}{port}");
         let readable_url = format!("{scheme}://{}{port}", idna::domain_to_unicode(&host).0);
-        Self { id, host, url, readable_url, is_ready, settings, logo }
+        let (other_hosts, given_words) = (Vec::new(), OwnWords::default());
+        Self { id, host, url, readable_url, is_ready, settings, logo, inherits_names: true, other_hosts, given_words }
+    }
+
+    /// The names that answer on its own host.
+    pub fn names(&self) -> NameSet {
+        NameSet { domain: Some(self.id), older_than: self.inherits_names.then_some(self.id) }
+    }
+
+    /// The names that answer on one of its other hosts.
+    pub fn names_on(&self, other: &OtherHost) -> NameSet {
+        let domain = Some(if other.is_ready { self.id } else { other.number });
+        NameSet { domain, older_than: other.inherits_names.then_some(other.number) }
+    }
+
+    /// The other host with this name, which is in lower case and Punycode.
+    pub fn other_host(&self, host: &str) -> Option<&OtherHost> {
+        self.other_hosts.iter().find(|other| other.host == host)
     }
 
     /// Its host as people read it.
@@ -216,7 +265,8 @@ mod tests {
             (Place::first(domains[3]), [1, 0, 0, 0]),
             (Place::on(domains[2].unwrap()), [0, 0, 1, 0]),
         ] {
-            assert_eq!(domains.map(|domain| u8::from(place.answers_on(domain))), expected, "{place:?}");
+            let sets = domains.map(|domain| NameSet { domain, older_than: domain });
+            assert_eq!(sets.map(|names| u8::from(place.is_in(names))), expected, "{place:?}");
             assert_eq!(Place::from_stored(place.to_stored()), place);
         }
     }

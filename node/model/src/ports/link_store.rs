@@ -15,7 +15,7 @@ use crate::domain::access::OwnerId;
 use crate::domain::alias::Alias;
 use crate::domain::link::{Link, LinkContent, Naming};
 use crate::domain::on_domain::OnDomain;
-use crate::domain::short_domain::Place;
+use crate::domain::short_domain::{NameSet, Place};
 use crate::domain::sparse::Sparse;
 use crate::domain::target_url::UrlHash;
 use crate::domain::timestamp::UnixMs;
@@ -121,6 +121,8 @@ pub struct Codes {
     pub own: Alias,
     /// The key whose code is the alias. An older link of the first domain may have it.
     pub key_of_alias: Option<Key>,
+    /// The names that answer on the domain.
+    pub names: NameSet,
 }
 
 /// A form that similar aliases share, such as [`Alias::caseless_form`]. It leads to the first link that had it.
@@ -161,6 +163,11 @@ impl NewLink {
         let content = self.content.as_ref()?;
         let is_reusable = self.reuse || (!content.tags.is_empty() && self.nonce.is_none() && content.is_plain());
         is_reusable.then(|| content.url.hash(&content.tags).on(self.place.domain()))
+    }
+
+    /// The names with which its own can conflict.
+    pub fn neighbours(&self) -> NameSet {
+        self.codes.as_ref().map_or(NameSet::FIRST, |codes| codes.names)
     }
 
     /// The link, and its pointers.

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 
 use super::link_store::StoreError;
+use crate::domain::alias::OwnWords;
 use crate::domain::short_domain::{DomainId, DomainName, DomainSettings, Logo, ShortDomain};
 
 /// The further domains at one moment.
@@ -14,6 +15,15 @@ pub struct Registered {
     pub newest: Option<DomainId>,
     /// The [`domains_version`](super::abuse_store::AbuseStore::domains_version), which changes with these domains too.
     pub version: String,
+}
+
+/// What a node must know of, so that it answers correctly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DomainFeature {
+    /// Further domains.
+    Domains,
+    /// Other hosts, hosts that inherit no names, [`OwnWords`] as names, and the path in the URL for unknown codes.
+    HostOptions,
 }
 
 /// Stores further domains.
@@ -29,7 +39,28 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     /// domains refuse to start.
     async fn put_short_domain(&self, host: &DomainName, settings: &DomainSettings) -> Result<DomainId, StoreError>;
 
-    /// Sets [`ShortDomain::is_ready`].
+    /// Replaces the settings of a domain if they are still `before`. Returns whether it did.
+    async fn change_short_domain(
+        &self,
+        host: &DomainName,
+        before: &DomainSettings,
+        settings: &DomainSettings,
+    ) -> Result<bool, StoreError>;
+
+    /// Registers a host as not ready and closed: as another host of the domain that it `serves`, or else as a domain.
+    /// Does nothing if the host is registered, or if that domain isn't ready. From then on, nodes that don't know what it
+    /// uses refuse to start.
+    async fn add_host(
+        &self,
+        host: &DomainName,
+        serves: Option<DomainId>,
+        inherits_names: bool,
+    ) -> Result<(), StoreError>;
+
+    /// Adds to [`ShortDomain::given_words`]. From then on, nodes that don't know these refuse to start.
+    async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), StoreError>;
+
+    /// Sets whether the domain or other host with this number is ready.
     async fn set_domain_ready(&self, domain: DomainId, is_ready: bool) -> Result<(), StoreError>;
 
     /// Replaces or removes the logo.
@@ -38,9 +69,10 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
     /// Whether a link was ever created on the domain.
     async fn domain_has_names(&self, domain: DomainId) -> Result<bool, StoreError>;
 
-    /// Removes a domain that isn't ready and has no names. Returns whether it did. The number is never used again.
-    async fn remove_short_domain(&self, domain: DomainId) -> Result<bool, StoreError>;
+    /// Removes the host with this `number`, if it isn't ready and its `domain` has no names. The domain's own number
+    /// removes all its hosts. Returns whether it did. A number is never used again.
+    async fn remove_host(&self, domain: DomainId, number: DomainId) -> Result<bool, StoreError>;
 
-    /// Whether a node of a release that doesn't know domains uses the database.
-    async fn has_older_nodes(&self) -> Result<bool, StoreError>;
+    /// Whether a node of a release without this feature uses the database.
+    async fn has_nodes_without(&self, feature: DomainFeature) -> Result<bool, StoreError>;
 }

@@ -5,18 +5,31 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest as _, Multipart, Request};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
+use serde_json::json;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::{parse_field, parse_optional, read_upload};
 use stint_api::http::html::session::{Session, check_token, parse_fields};
 use stint_api::http::state::Api;
 use stint_model::domain::access::OwnerId;
-use stint_model::domain::short_domain::{DomainName, DomainSettings, ShortDomain};
+use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, ShortDomain};
 use url::Url;
 use url::form_urlencoded::byte_serialize;
 
 /// Much more than the largest logo, so that somebody who picks a photo gets the form back with advice.
 const MAX_BODY: usize = 3 << 20;
+/// The labels of [`DomainForm::values`].
+const LABELS: [&str; 7] = [
+    "Domain",
+    "Name",
+    "Who can make links",
+    "Close it to new links",
+    "From the front page",
+    "From unknown codes",
+    "From expired and used-up links",
+];
 
 /// What the operator has entered.
 #[derive(Default, Deserialize)]
@@ -36,9 +49,32 @@ pub(super) struct DomainForm {
     pub(super) remove_logo: String,
     /// Not empty if the button for removing the domain was pressed.
     pub(super) remove: String,
+    /// The values with which the form was opened, as JSON.
+    pub(super) seen: String,
+    /// Set if this is the form that adds another host.
+    pub(super) other_host: Option<String>,
+    /// The other host whose button for removing was pressed.
+    pub(super) remove_host: String,
+    /// The host whose preview the form has shown.
+    pub(super) previewed: String,
+    /// The choice below that preview: `yes`, `no`, or none.
+    pub(super) inherits: String,
+    /// The names to check in the preview, and whether the button for that was pressed.
+    pub(super) names: String,
+    pub(super) check: String,
+    /// The file that was chosen before the form came back, in Base64.
+    kept_logo: String,
     /// The chosen file. Empty if there is none.
     #[serde(skip)]
     pub(super) logo: Bytes,
+}
+
+/// What somebody else has changed since a form was opened.
+pub(super) struct Conflict {
+    /// The labels of these fields.
+    pub(super) changed: String,
+    /// Those that the operator has changed too.
+    pub(super) contested: String,
 }
 
 impl DomainForm {
@@ -49,7 +85,7 @@ impl DomainForm {
         let ticked = |is_set: bool| if is_set { "yes".to_owned() } else { String::new() };
         let [home_url, unknown_url, expired_url] =
             [home_url, unknown_url, expired_url].map(|url| url.as_ref().map(ToString::to_string).unwrap_or_default());
-        Self {
+        let form = Self {
             host: domain.readable_url.trim_start_matches("https://").to_owned(),
             name: name.as_ref().map(ToString::to_string).unwrap_or_default(),
             team: teams.iter().flatten().map(|team| team.0).collect(),
@@ -59,7 +95,74 @@ impl DomainForm {
             unknown_url,
             expired_url,
             ..Self::default()
+        };
+        Self { seen: json!(form.values()).to_string(), ..form }
+    }
+
+    /// The form for hosts, together with the one for this domain's settings.
+    pub(super) fn with_settings_of(self, domain: &ShortDomain) -> Self {
+        let Self { other_host, inherits, names, .. } = self;
+        Self { other_host, inherits, names, ..Self::of(domain) }
+    }
+
+    /// The settings as texts that can be compared.
+    fn values(&self) -> [String; LABELS.len()] {
+        let mut teams = self.team.clone();
+        teams.sort_unstable();
+        let teams = format!("{} {teams:?}", self.only_some.is_empty());
+        let closed = self.closed.is_empty().to_string();
+        [&self.host, &self.name, &teams, &closed, &self.home_url, &self.unknown_url, &self.expired_url]
+            .map(Clone::clone)
+    }
+
+    /// Gives the fields that the operator has left alone the values that the domain has now. Returns a conflict if the
+    /// domain has changed since the form was opened, unless it has all that the operator wants.
+    pub(super) fn rebase(&mut self, domain: &ShortDomain) -> Option<Conflict> {
+        let current = Self::of(domain);
+        let seen: [String; LABELS.len()] = serde_json::from_str(&self.seen).ok()?;
+        let (typed, now) = (self.values(), current.values());
+        let labels = |is_listed: &dyn Fn(usize) -> bool| {
+            let listed = (0..LABELS.len()).filter(|&at| seen[at] != now[at] && is_listed(at));
+            listed.map(|at| format!("“{}”", LABELS[at])).collect::<Vec<_>>().join(", ")
+        };
+        let (changed, contested) = (labels(&|_| true), labels(&|at| typed[at] != seen[at] && typed[at] != now[at]));
+        let fields = [
+            (&mut self.host, current.host),
+            (&mut self.name, current.name),
+            (&mut self.only_some, current.only_some),
+            (&mut self.closed, current.closed),
+            (&mut self.home_url, current.home_url),
+            (&mut self.unknown_url, current.unknown_url),
+            (&mut self.expired_url, current.expired_url),
+        ];
+        for (at, (field, value)) in fields.into_iter().enumerate() {
+            if typed[at] == seen[at] {
+                *field = value;
+            }
         }
+        if typed[2] == seen[2] {
+            self.team = current.team;
+        }
+        self.seen = current.seen;
+        (!changed.is_empty() && typed != now).then_some(Conflict { changed, contested })
+    }
+
+    /// The chosen file for a hidden field, because a browser can't show it again. Empty unless it is a valid logo.
+    pub(super) fn logo_to_keep(&self) -> String {
+        if Logo::new(&self.logo).is_ok() { STANDARD.encode(&self.logo) } else { String::new() }
+    }
+
+    /// Whether the host inherits names, if the operator has chosen that after its preview.
+    pub(super) fn choice_for(&self, host: &DomainName) -> Option<bool> {
+        let is_final = self.previewed == host.as_str() && self.check.is_empty() && !self.inherits.is_empty();
+        is_final.then(|| self.inherits == "yes")
+    }
+
+    /// The host that the form adds or changes.
+    pub(super) fn new_host(&self) -> Result<DomainName, Problem> {
+        let Some(typed) = &self.other_host else { return Ok(self.validate()?.0) };
+        let typed = typed.trim();
+        parse_field("host", typed.strip_prefix("https://").unwrap_or(typed).trim_end_matches('/'))
     }
 
     /// Reads a form that was made for this session.
@@ -70,7 +173,9 @@ impl DomainForm {
         let multipart = Multipart::from_request(request, api).await.map_err(|error| malformed(error.body_text()))?;
         let (logo, fields) = split(multipart).await.map_err(|error| malformed(error.body_text()))?;
         check_token(fields.as_bytes(), session)?;
-        Ok(Self { logo, ..parse_fields(fields.as_bytes())? })
+        let form: Self = parse_fields(fields.as_bytes())?;
+        let logo = if logo.is_empty() { STANDARD.decode(&form.kept_logo).unwrap_or_default().into() } else { logo };
+        Ok(Self { logo, ..form })
     }
 
     /// The host and its settings.

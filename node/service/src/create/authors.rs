@@ -6,7 +6,6 @@ use stint_model::domain::access::{OwnerId, Scope};
 use stint_model::domain::identity::Identity;
 use stint_model::domain::link::{Link, LinkContent, LinkState};
 use stint_model::domain::permit::{Denied, Permit, WriteLinks};
-use stint_model::domain::short_domain::DomainId;
 use stint_process::shares::{Shares, Sizes};
 
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink};
@@ -79,7 +78,8 @@ impl CreateLinks {
         };
         let request = CreateRequest { owner, ..request };
         let is_restored_as_deleted = request.content.is_none();
-        let CreatedLink { link, created } = match self.admit(request.domain, owner, author.is_admin).await {
+        let admitted = self.admit(request.domain, owner, author.is_admin, &request.names()).await;
+        let CreatedLink { link, created } = match admitted {
             Ok(()) => self.create_or_reuse(request).await?,
             Err(refused) => Box::pin(self.replay_or(&request, refused)).await?,
         };
@@ -88,17 +88,6 @@ impl CreateLinks {
             Some(sent) if !created || link.version > 1 => Ok(CreatedLink { link: self.as_sent(&link, sent), created }),
             _ => Ok(CreatedLink { link, created }),
         }
-    }
-
-    /// Checks that a link of this owner can get a new name on this domain.
-    pub(super) async fn admit(
-        &self,
-        domain: Option<DomainId>,
-        owner: OwnerId,
-        is_admin: bool,
-    ) -> Result<(), CreateError> {
-        let Some(domain) = domain else { return Ok(()) };
-        Ok(Box::pin(self.domains.admit(domain, owner, is_admin)).await?)
     }
 
     /// The link with the content of the request. Only its visits, and a target that visitors can see, are its own.

@@ -177,7 +177,7 @@ impl CreateLinks {
     ) -> Result<Option<Arc<Link>>, CreateError> {
         let rename = Rename { to: to.clone(), code: self.code(link.key) };
         if !rename.is_listed(link) {
-            self.admit(link.domain(), link.owner, change.by_admin).await?;
+            self.admit(link.domain(), link.owner, change.by_admin, &[&to]).await?;
         }
         let edit = |pointer| Edit::Rename { pointer, rename: rename.clone(), change: change.clone() };
         let renamed = self.add_name(by, link, to, false, edit).await?;

@@ -171,8 +171,8 @@ impl ManageLinks {
     /// These names and their forms as they are stored for each domain whose names can meet those of the link. A further
     /// domain also has the older names of the first.
     fn stored_names(&self, link: &Link, names: &[Alias]) -> Vec<Alias> {
-        let further = self.domains.all().into_iter().map(|domain| Some(domain.id));
-        let domains: Vec<_> = further.filter(|domain| link.place.answers_on(*domain)).chain([None]).collect();
+        let further = self.domains.all().into_iter().filter(|domain| link.place.is_in(domain.names()));
+        let domains: Vec<_> = further.map(|domain| Some(domain.id)).chain([None]).collect();
         let forms = names.iter().filter(|_| self.resolve.ignore_case).map(Alias::caseless_form);
         let mut stored = Vec::new();
         for name in names.iter().cloned().chain(forms) {
@@ -183,7 +183,8 @@ impl ManageLinks {
 
     /// The link to which the name with this key leads, unless that is `link`, or the name answers only elsewhere.
     async fn neighbour(&self, link: &Link, key: Key, is_above: bool) -> Result<Option<Neighbour>, StoreError> {
-        let meets = |row: &Link| row.place.answers_on(link.domain()) || link.place.answers_on(row.domain());
+        let answers_beside = |one: &Link, other: &Link| one.place.is_in(self.domains.names_on(other.domain()));
+        let meets = |row: &Link| answers_beside(row, link) || answers_beside(link, row);
         let mut found = self.store.find(key).await?.filter(meets);
         if let Some(key) = found.as_ref().and_then(|row| row.naming.points_to) {
             found = self.store.find(key).await?;

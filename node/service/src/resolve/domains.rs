@@ -1,28 +1,31 @@
 //! Finds a name on a domain, and the domain of a visitor's host.
 //!
-//! A further domain has its own names, and those of the first domain that are older than it. No name is in both sets,
-//! so whichever is found first is the answer. An older name therefore redirects from a cache even if the store can't say
-//! that the domain lacks it.
+//! A further domain has its own names, and can inherit those of the first domain that are older than it. No name is in
+//! both sets, so whichever is found first is the answer. An older name therefore redirects from a cache even if the store
+//! can't say that the domain lacks it. On a host that is newer than its domain, the sets can overlap: see `inherited`.
 
 use std::sync::Arc;
 
 use stint_idgen::Key;
 use stint_model::domain::alias::{Alias, is_reserved, with_name_on};
 use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::{DomainId, NameSet};
 use stint_model::ports::link_store::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
 use crate::short_domains::ShortDomains;
 
 impl ResolveLinks {
-    /// The link with this code or alias on this domain, if it is in this node's memory. `newest` is the newest domain
+    /// The link with this code or alias among `names`, if it is in this node's memory. `newest` is the newest domain
     /// that the node knew of when it looked the visitor's host up.
-    pub fn in_memory(&self, domain: Option<DomainId>, newest: Option<DomainId>, name: &str) -> Option<Arc<Link>> {
+    pub fn in_memory(&self, names: NameSet, newest: Option<DomainId>, name: &str) -> Option<Arc<Link>> {
+        if names.overlap().is_some() {
+            return None;
+        }
         let memory = self.tiers.local();
-        let own = domain.and_then(|domain| with_name_on(domain, name, |name| memory.alias(name)));
+        let own = names.domain.and_then(|domain| with_name_on(domain, name, |name| memory.alias(name)));
         let named = memory.link(own.or_else(|| self.key_in_memory(name))?)?;
-        if !named.place.answers_on(domain) || named.place.depends_on() > newest {
+        if !named.place.is_in(names) || named.place.depends_on() > newest {
             return None;
         }
         match named.naming.points_to {
@@ -42,8 +45,8 @@ impl ResolveLinks {
         path: &str,
     ) -> Result<Option<Located>, StoreError> {
         let newest = domains.newest();
-        let domain = newest.and_then(|_| domains.id_of_request(host));
-        let found = self.locate(domain, path).await?;
+        let names = newest.map_or(NameSet::FIRST, |_| domains.names_of_request(host));
+        let found = self.locate_in(names, path).await?;
         match &found {
             Some(located) if located.place.depends_on() <= newest => return Ok(found),
             _ if domains.is_public(host) || is_reserved(path) => return Ok(found),
@@ -51,9 +54,9 @@ impl ResolveLinks {
             Some(_) => domains.read_again().await?,
             None => domains.keep_lease().await?,
         }
-        match domains.id_of_request(host) {
-            same if same == domain => Ok(found),
-            other => Box::pin(self.locate(other, path)).await,
+        match domains.names_of_request(host) {
+            same if same == names => Ok(found),
+            other => Box::pin(self.locate_in(other, path)).await,
         }
     }
 
@@ -62,31 +65,31 @@ impl ResolveLinks {
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
     pub async fn key_on(&self, domain: Option<DomainId>, name: &str) -> Result<Option<Key>, StoreError> {
-        let Some(name) = possible_name(name) else { return Ok(None) };
+        let Some(name) = possible_name(domain, name) else { return Ok(None) };
         let mut unconfirmed = None;
-        match self.find_on(domain, &name, &mut unconfirmed).await? {
+        match self.find_on(self.domains.names_on(domain), &name, &mut unconfirmed).await? {
             Some(named) => Ok(Some(named.link.key)),
             None => unconfirmed.map_or(Ok(None), Err),
         }
     }
 
-    /// Finds the link with this name, or with this form of a name, on a domain.
+    /// Finds the link with this name, or with this form of a name, among `names`.
     pub(super) async fn find_on(
         &self,
-        domain: Option<DomainId>,
+        names: NameSet,
         name: &Alias,
         unconfirmed: &mut Option<StoreError>,
     ) -> Result<Option<Named>, StoreError> {
         let in_memory = || self.key_in_memory(name.as_str()).and_then(|key| self.tiers.local().link(key));
         let mut own = Ok(None);
-        if domain.is_some() && !in_memory().is_some_and(|named| named.place.answers_on(domain)) {
-            own = Box::pin(self.find_candidate(&name.on(domain), unconfirmed)).await;
+        if names.domain.is_some() && !in_memory().is_some_and(|named| named.place.is_in(names)) {
+            own = Box::pin(self.find_candidate(&name.on(names.domain), unconfirmed)).await;
             if matches!(own, Ok(Some(_))) {
                 return own;
             }
         }
         let found = self.find_candidate(name, unconfirmed).await?;
-        found.filter(|named| named.place.answers_on(domain)).map_or(own, |named| Ok(Some(named)))
+        found.filter(|named| named.place.is_in(names)).map_or(own, |named| Ok(Some(named)))
     }
 
     fn key_in_memory(&self, name: &str) -> Option<Key> {

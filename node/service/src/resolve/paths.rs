@@ -14,7 +14,7 @@
 use percent_encoding::percent_decode_str;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, MAX_SEGMENTS, trim_punctuation};
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::{DomainId, NameSet};
 use stint_model::ports::link_store::StoreError;
 
 use super::{Located, Named, ResolveLinks, possible_name};
@@ -36,19 +36,22 @@ impl ResolveLinks {
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
     pub async fn locate(&self, domain: Option<DomainId>, path: &str) -> Result<Option<Located>, StoreError> {
+        self.locate_in(self.domains.names_on(domain), path).await
+    }
+
+    /// The same among the names of a host.
+    pub(super) async fn locate_in(&self, mut among: NameSet, path: &str) -> Result<Option<Located>, StoreError> {
         let mut unconfirmed = None;
-        let decode = |path| percent_decode_str(path).decode_utf8_lossy();
-        let whole = possible_name(trim_punctuation(&decode(path)));
-        if let Some(name) = &whole
-            && let Some(Named { link, tier, place, .. }) = self.find_on(domain, name, &mut unconfirmed).await?
+        if let Some(host) = among.overlap() {
+            among = Box::pin(self.side_of(among.domain, host, path, &mut unconfirmed)).await?;
+        }
+        if let Some(name) = &whole_name(among.domain, path)
+            && let Some(Named { link, tier, place, .. }) = self.find_on(among, name, &mut unconfirmed).await?
         {
             return Ok(Some(Located { link, tier, rest_at: None, place }));
         }
-        let slashes = path.match_indices('/').take(MAX_SEGMENTS);
-        let shorter = slashes.filter_map(|(at, _)| Some((possible_name(&decode(&path[..at]))?, Some(at))));
-        let mut names: Vec<_> = shorter.chain(whole.map(|name| (name, None))).collect();
-        names.reverse();
-        let matches = Box::pin(self.find_matches(domain, &names, &mut unconfirmed)).await?;
+        let names = names_in(among.domain, path);
+        let matches = Box::pin(self.find_matches(among, &names, &mut unconfirmed)).await?;
         match choose(matches, self.ignore_case) {
             None => unconfirmed.map_or(Ok(None), Err),
             found => Ok(found),
@@ -58,7 +61,7 @@ impl ResolveLinks {
     /// The matches that are left after step 1, for `names` with the longest first. The whole path has no exact match.
     async fn find_matches(
         &self,
-        domain: Option<DomainId>,
+        among: NameSet,
         names: &[(Alias, Option<usize>)],
         unconfirmed: &mut Option<StoreError>,
     ) -> Result<Vec<Match>, StoreError> {
@@ -67,7 +70,7 @@ impl ResolveLinks {
         let mut shorter: &[_] = &[];
         let mut exact = None;
         for (index, (name, rest_at)) in names.iter().enumerate().filter(|(_, (_, rest_at))| rest_at.is_some()) {
-            exact = self.find_match(domain, name, *rest_at, true, unconfirmed).await?;
+            exact = self.find_match(among, name, *rest_at, true, unconfirmed).await?;
             if exact.is_some() {
                 (longer, shorter) = names.split_at(index);
                 break;
@@ -77,7 +80,7 @@ impl ResolveLinks {
             return Ok(matches);
         }
         for (name, rest_at) in longer {
-            matches.extend(self.find_match(domain, name, *rest_at, false, unconfirmed).await?);
+            matches.extend(self.find_match(among, name, *rest_at, false, unconfirmed).await?);
         }
         let Some(exact) = exact else { return Ok(matches) };
         // This is the usual case for a path that is passed on, in which shorter names make no difference.
@@ -86,7 +89,7 @@ impl ResolveLinks {
         }
         for (name, rest_at) in shorter {
             for is_exact in [true, false] {
-                let found = self.find_match(domain, name, *rest_at, is_exact, unconfirmed).await?;
+                let found = self.find_match(among, name, *rest_at, is_exact, unconfirmed).await?;
                 matches.extend(found.filter(|found| found.named.link.owner == exact.named.link.owner));
             }
         }
@@ -95,14 +98,14 @@ impl ResolveLinks {
 
     async fn find_match(
         &self,
-        domain: Option<DomainId>,
+        among: NameSet,
         name: &Alias,
         rest_at: Option<usize>,
         is_exact: bool,
         unconfirmed: &mut Option<StoreError>,
     ) -> Result<Option<Match>, StoreError> {
         let name = if is_exact { name.clone() } else { name.caseless_form() };
-        Ok(self.find_on(domain, &name, unconfirmed).await?.map(|named| Match { named, rest_at, is_exact }))
+        Ok(self.find_on(among, &name, unconfirmed).await?.map(|named| Match { named, rest_at, is_exact }))
     }
 
     /// While the primary is down, a name that a replica doesn't have is skipped, so that the next one can redirect.
@@ -129,6 +132,19 @@ impl Match {
     fn answers(&self) -> bool {
         self.rest_at.is_none() || self.named.link.covers_longer_paths()
     }
+}
+
+fn whole_name(domain: Option<DomainId>, path: &str) -> Option<Alias> {
+    possible_name(domain, trim_punctuation(&percent_decode_str(path).decode_utf8_lossy()))
+}
+
+/// The names that can match a path, the longest first, each with its [`Located::rest_at`].
+pub(super) fn names_in(domain: Option<DomainId>, path: &str) -> Vec<(Alias, Option<usize>)> {
+    let before = |at: usize| possible_name(domain, &percent_decode_str(&path[..at]).decode_utf8_lossy());
+    let shorter = path.match_indices('/').take(MAX_SEGMENTS).filter_map(|(at, _)| Some((before(at)?, Some(at))));
+    let mut names: Vec<_> = shorter.chain(whole_name(domain, path).map(|name| (name, None))).collect();
+    names.reverse();
+    names
 }
 
 /// Steps 2 and 3. If no link answers for the path but one was deleted, visitors learn that.

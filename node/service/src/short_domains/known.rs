@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use quick_cache::DefaultHashBuilder;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::hosts::MAX_HOST_LENGTH;
-use stint_model::domain::short_domain::{DomainId, ShortDomain, host_in};
+use stint_model::domain::short_domain::{DomainId, NameSet, ShortDomain, host_in};
 use stint_model::ports::click_store::KnowsDomains;
 
 /// The domains that this node knows of.
@@ -26,7 +26,14 @@ struct Snapshot {
     domains: Vec<Arc<ShortDomain>>,
     by_id: HashMap<DomainId, Arc<ShortDomain>>,
     /// Each redirect looks here, so it has the fast hash of the caches. Only operators choose what is in it.
-    by_host: HashMap<Box<[u8]>, Arc<ShortDomain>, DefaultHashBuilder>,
+    by_host: HashMap<Box<[u8]>, Host, DefaultHashBuilder>,
+}
+
+/// The own host of a domain, or one of its others.
+#[derive(Debug)]
+struct Host {
+    domain: Arc<ShortDomain>,
+    names: NameSet,
 }
 
 impl KnownDomains {
@@ -50,7 +57,14 @@ impl KnownDomains {
         self.snapshot.load().by_id.get(&id).cloned()
     }
 
-    /// The further domain with this host, which can be in any case and have a port and a final dot.
+    /// The names that answer on the own host of a domain.
+    pub fn names_on(&self, domain: Option<DomainId>) -> NameSet {
+        let known = domain.and_then(|id| self.snapshot.load().by_id.get(&id).map(|domain| domain.names()));
+        known.unwrap_or(NameSet::given_on(domain))
+    }
+
+    /// The further domain that has this host as its own or as another one. It can be in any case, and have a port and a
+    /// final dot.
     pub fn by_host(&self, host: &str) -> Option<Arc<ShortDomain>> {
         self.of_request(host.as_bytes())
     }
@@ -58,12 +72,17 @@ impl KnownDomains {
     /// The same for the value of a header.
     pub fn of_request(&self, host: &[u8]) -> Option<Arc<ShortDomain>> {
         self.newest()?;
-        self.snapshot.load().find(host).cloned()
+        self.snapshot.load().find(host).map(|host| Arc::clone(&host.domain))
     }
 
     /// The same, but only its number.
     pub fn id_of_request(&self, host: &[u8]) -> Option<DomainId> {
-        self.snapshot.load().find(host).map(|domain| domain.id)
+        self.snapshot.load().find(host).map(|host| host.domain.id)
+    }
+
+    /// The names that answer on the host in this value of a header.
+    pub fn names_of_request(&self, host: &[u8]) -> NameSet {
+        self.snapshot.load().find(host).map_or(NameSet::FIRST, |host| host.names)
     }
 
     /// Whether this value of a header is the host of the first domain.
@@ -86,7 +105,13 @@ impl KnownDomains {
         let mut domains: Vec<_> = domains.into_iter().map(Arc::new).collect();
         domains.sort_by(|one, other| one.host.cmp(&other.host));
         let by_id = domains.iter().map(|domain| (domain.id, Arc::clone(domain))).collect();
-        let by_host = domains.iter().map(|domain| (domain.host.as_bytes().into(), Arc::clone(domain))).collect();
+        let mut by_host = HashMap::default();
+        for domain in &domains {
+            let others = domain.other_hosts.iter().map(|other| (&other.host, domain.names_on(other)));
+            for (host, names) in others.chain([(&domain.host, domain.names())]) {
+                by_host.insert(host.as_bytes().into(), Host { domain: Arc::clone(domain), names });
+            }
+        }
         self.snapshot.store(Arc::new(Snapshot { domains, by_id, by_host }));
         self.newest.store(newest.map_or(0, DomainId::get), Ordering::Release);
     }
@@ -100,13 +125,13 @@ impl KnowsDomains for KnownDomains {
 
 impl Snapshot {
     /// Most requests name the host exactly as it is stored.
-    fn find(&self, host: &[u8]) -> Option<&Arc<ShortDomain>> {
+    fn find(&self, host: &[u8]) -> Option<&Host> {
         let host = if host.last().is_some_and(u8::is_ascii_lowercase) { host } else { without_port(host) };
         self.find_exactly(host).or_else(|| self.find_respelled(host))
     }
 
     #[inline(never)]
-    fn find_respelled(&self, host: &[u8]) -> Option<&Arc<ShortDomain>> {
+    fn find_respelled(&self, host: &[u8]) -> Option<&Host> {
         if !host.is_ascii() {
             return self.find_exactly(host_in(str::from_utf8(host).ok()?)?.as_bytes());
         }
@@ -120,7 +145,7 @@ impl Snapshot {
         self.find_exactly(lower)
     }
 
-    fn find_exactly(&self, host: &[u8]) -> Option<&Arc<ShortDomain>> {
+    fn find_exactly(&self, host: &[u8]) -> Option<&Host> {
         self.by_host.get(host)
     }
 }

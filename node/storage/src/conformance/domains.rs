@@ -1,7 +1,7 @@
 //! Further short domains, and the names on them.
 
 use stint_model::domain::access::OwnerId;
-use stint_model::domain::short_domain::{DomainId, DomainSettings, Logo, Place, ShortDomain};
+use stint_model::domain::short_domain::{DomainId, DomainSettings, Logo, NameSet, Place, ShortDomain};
 use stint_model::ports::link_store::{AliasForm, Codes, CreateOutcome, NewLink, Parent, Sharing};
 
 use super::{Store, alias, create, insert, key, new, reusable, url, with_alias};
@@ -16,7 +16,8 @@ fn domain(number: i32) -> DomainId {
 
 /// The same link on a further domain. Its generated code is `code-N`, with the number of its key.
 fn on(number: i32, new: NewLink) -> NewLink {
-    let codes = Codes { own: alias(&format!("code-{}", new.key.get())), key_of_alias: None };
+    let names = NameSet { domain: Some(domain(number)), older_than: Some(domain(number)) };
+    let codes = Codes { own: alias(&format!("code-{}", new.key.get())), key_of_alias: None, names };
     NewLink { place: Place::on(domain(number)), codes: Some(Box::new(codes)), ..new }
 }
 
@@ -68,7 +69,8 @@ pub(crate) async fn only_a_domain_without_names_is_removed_and_its_number_is_not
     store.stores().domains.set_domain_ready(domain(2), true).await.unwrap();
     for (number, has_names, is_removed) in [(1, true, false), (2, false, false), (10, false, true)] {
         assert_eq!(store.stores().domains.domain_has_names(domain(number)).await.unwrap(), has_names, "{number}");
-        assert_eq!(store.stores().domains.remove_short_domain(domain(number)).await.unwrap(), is_removed, "{number}");
+        let removed = store.stores().domains.remove_host(domain(number), domain(number)).await.unwrap();
+        assert_eq!(removed, is_removed, "{number}");
     }
     let left = store.stores().domains.recent_short_domains().await.unwrap();
     assert_eq!((left.domains.len(), left.newest), (9, Some(domain(10))));

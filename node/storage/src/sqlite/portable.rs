@@ -1,6 +1,7 @@
 //! Runs the statements that are the same in both databases.
 
 use stint_model::ports::link_store::StoreError;
+use stint_model::ports::short_domain_store::DomainFeature;
 
 use super::{SqliteStore, failed};
 use crate::portable::short_domains::Nodes;
@@ -41,7 +42,7 @@ impl Nodes for SqliteStore {
     }
 
     /// Only one process can have the data directory, and an older one refuses its schema.
-    fn find_older_nodes(&self) -> impl Future<Output = Result<bool, StoreError>> + Send {
+    fn find_older_nodes(&self, _: DomainFeature) -> impl Future<Output = Result<bool, StoreError>> + Send {
         std::future::ready(Ok(false))
     }
 }

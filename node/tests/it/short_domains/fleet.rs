@@ -5,6 +5,7 @@ use futures_util::future::{Either, select};
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
 
+use super::hosts::add_host;
 use super::{GO, SHOP, everywhere, link, path_of, register, visit};
 use crate::support::fleet::{Fleet, database_through, ready};
 use crate::support::{TcpProxy, eventually};
@@ -111,4 +112,34 @@ async fn no_domain_is_registered_beside_an_older_node_and_none_starts_afterwards
     assert!(admin.try_create(&link(Some(GO), None, "go")).await.problem(422, "invalid-field").contains("isn't ready"));
     assert_eq!(register(&admin, GO, &settings).await["ready"], true);
     admin.create(&link(Some(GO), None, "go")).await;
+}
+
+#[tokio::test]
+async fn nothing_that_a_node_without_host_options_would_ignore_is_stored_beside_one() {
+    let fleet = Fleet::small(2).await;
+    let admin = fleet.client(0);
+    register(&admin, GO, &json!({})).await;
+    // The statement with which such a node follows the domains.
+    let list = "
+    SELECT value AS version, id, host, is_ready, is_http, port FROM settings, short_domains";
+    let mut older = PgConnection::connect(&format!("{}?application_name=old", fleet.database_url())).await.unwrap();
+    for attempt in 0..4 {
+        sqlx::query(list).execute(&mut older).await.unwrap();
+        let refused = match attempt {
+            0 => admin.put(&path_of(SHOP), &json!({ "inherits_names": false })).await,
+            1 => admin.put(&path_of(GO), &json!({ "unknown_url": "https://example.com/{path}" })).await,
+            2 => add_host(&admin, GO, "www.go.example", Some(true)).await,
+            _ => admin.try_create(&link(Some(GO), Some("docs"), "manual")).await,
+        };
+        assert!(refused.problem(409, "domain-change-refused").contains("upgrade or stop"), "{attempt}");
+    }
+    sqlx::query(list).execute(&mut older).await.unwrap();
+    register(&admin, SHOP, &json!({})).await;
+    assert_eq!(fleet.primary.execute_on("stint", MIN_VERSION).trim(), "11");
+    older.close().await.unwrap();
+    let is_gone = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'old'";
+    eventually("the connection has ended", || async { fleet.primary.execute(is_gone).trim() == "0" }).await;
+    admin.create(&link(Some(GO), Some("docs"), "manual")).await;
+    assert_eq!(visit(&fleet.client(1), GO, "docs").await, "manual");
+    assert_eq!(fleet.primary.execute_on("stint", MIN_VERSION).trim(), "17");
 }

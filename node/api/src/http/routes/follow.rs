@@ -175,8 +175,8 @@ pub(crate) async fn unlock(State(api): State<Arc<Api>>, request: Request) -> Res
 /// [`follow`] handles.
 pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAddr) -> Option<Redirect> {
     let newest = api.short_domains.newest();
-    let domain = newest.and_then(|_| api.short_domains.id_of_request(hosts::requested(api, uri, headers, Some(peer))));
-    let link = api.resolve.in_memory(domain, newest, uri.path().strip_prefix('/')?)?;
+    let names = newest.map(|_| api.short_domains.names_of_request(hosts::requested(api, uri, headers, Some(peer))));
+    let link = api.resolve.in_memory(names.unwrap_or_default(), newest, uri.path().strip_prefix('/')?)?;
     let (screened, now) = (Screened::new(headers, None).ok()?, UnixMs::from_clock(api.clock.unix_ms()));
     let Decision::Redirect(to) = decide(screened, Wish::Redirect, &link, now, |link| api.targets.blocks(link)) else {
         return None;

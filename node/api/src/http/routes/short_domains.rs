@@ -1,5 +1,7 @@
 //! `/api/v1/short-domains`: the further domains on which links can be made.
 
+pub mod hosts;
+
 use std::sync::Arc;
 
 use axum::Json;
@@ -9,8 +11,8 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_model::domain::access::{OwnerId, Scope};
-use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, MAX_LOGO_BYTES, ShortDomain};
-use stint_service::manage_short_domains::SavedDomain;
+use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, MAX_LOGO_BYTES, OtherHost, ShortDomain};
+use stint_service::manage_short_domains::{PutDomain, SavedDomain};
 use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
@@ -47,10 +49,26 @@ pub(crate) struct ShortDomainSettings {
     pub(crate) closed: bool,
     /// Where visitors of its front page are sent, at most 2,048 bytes. By default, they see its name and logo.
     pub(crate) home_url: Option<String>,
-    /// Where visitors of unknown codes are sent. By default, they get 404.
+    /// Where visitors of unknown codes are sent. `{path}` in it stands for the requested path. By default, they get 404.
     pub(crate) unknown_url: Option<String>,
     /// Where visitors of expired and used-up links are sent. By default, they get 410.
     pub(crate) expired_url: Option<String>,
+    /// Only for a new domain: whether the names that the first domain has now answer on its host, and stay taken there.
+    /// Send false if the host has never served Stint. The default is true, unless a link would then lead to itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) inherits_names: Option<bool>,
+}
+
+/// A further host of a short domain.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct OtherHostResponse {
+    /// The host, in lower case and Punycode.
+    #[schema(example = "www.go.example.com")]
+    host: String,
+    /// Whether the names that the first domain had before answer on it.
+    inherits_names: bool,
+    /// False while it is being added or removed. If that was interrupted, repeat the request.
+    ready: bool,
 }
 
 /// A further short domain.
@@ -68,6 +86,10 @@ pub(crate) struct ShortDomainResponse {
     has_logo: bool,
     /// False while it is being registered or removed. If that was interrupted, repeat the request.
     ready: bool,
+    /// Whether the names that the first domain had before answer on its host.
+    inherits_names: bool,
+    /// The further hosts on which its links answer.
+    other_hosts: Vec<OtherHostResponse>,
     /// Its settings, as `PUT` takes them. Only with the scope `admin`.
     #[serde(skip_serializing_if = "Option::is_none")]
     settings: Option<ShortDomainSettings>,
@@ -95,6 +117,7 @@ impl ShortDomainSettings {
             home_url: home_url.as_ref().map(ToString::to_string),
             unknown_url: unknown_url.as_ref().map(ToString::to_string),
             expired_url: expired_url.as_ref().map(ToString::to_string),
+            inherits_names: None,
         }
     }
 
@@ -114,12 +137,19 @@ impl ShortDomainSettings {
 
 impl ShortDomainResponse {
     fn new(domain: &ShortDomain, with_settings: bool) -> Self {
+        let describe = |other: &OtherHost| OtherHostResponse {
+            host: other.host.clone(),
+            inherits_names: other.inherits_names,
+            ready: other.is_ready,
+        };
         Self {
             host: domain.host.clone(),
             url: domain.url.clone(),
             name: domain.name(),
             has_logo: domain.logo.is_some(),
             ready: domain.is_ready,
+            inherits_names: domain.inherits_names,
+            other_hosts: domain.other_hosts.iter().map(describe).collect(),
             settings: with_settings.then(|| ShortDomainSettings::new(&domain.settings)),
         }
     }
@@ -154,7 +184,8 @@ pub(crate) async fn list_short_domains(
 
 /// Register or change a short domain
 ///
-/// Replaces all settings, but keeps the logo. Links that exist before a domain is registered keep answering on its host.
+/// Replaces all settings, but keeps the logo and the other hosts. Links that exist before a domain is registered keep
+/// answering on its host, unless `inherits_names` is false.
 /// With Postgres, registering takes about three seconds, and is refused while a node of an earlier release is running.
 #[utoipa::path(
     put,
@@ -184,8 +215,12 @@ pub(crate) async fn put_short_domain(
 ) -> Result<(StatusCode, Json<ShortDomainResponse>), Problem> {
     let operator = authenticated.permit()?;
     let host: DomainName = parse_field("host", &in_path(host))?;
-    let SavedDomain { domain, created } = api.manage_short_domains.put(&operator, &host, body.validate()?).await?;
-    Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(ShortDomainResponse::new(&domain, true))))
+    let request = PutDomain { inherits_names: body.inherits_names, settings: body.validate()?, expected: None };
+    Ok(saved(&api.manage_short_domains.put(&operator, &host, request).await?))
+}
+
+fn saved(SavedDomain { domain, created }: &SavedDomain) -> (StatusCode, Json<ShortDomainResponse>) {
+    (if *created { StatusCode::CREATED } else { StatusCode::OK }, Json(ShortDomainResponse::new(domain, true)))
 }
 
 /// Remove a short domain

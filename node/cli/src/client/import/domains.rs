@@ -9,7 +9,7 @@ use anyhow::{bail, ensure};
 use serde::{Deserialize, Serialize};
 use stint_import::{Domains, MAX_HOSTS, Refusal, Row};
 
-use crate::client::domains::{Listed, TOO_OLD, is_registered, list, takes_links};
+use crate::client::domains::{Listed, TOO_OLD, is_registered, list, other_hosts, takes_links};
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
 use crate::client::record::FieldText as _;
@@ -38,6 +38,7 @@ impl Hosts {
         for domain in &listed {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));
+            hosts.extend(other_hosts(domain));
         }
         if let Some(host) = &domains.default {
             ensure!(

@@ -4,6 +4,7 @@ mod response;
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
+use stint_model::domain::alias::WantedAlias;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::{LinkContent, MAX_RESTORED_CLICKS, VisitLimit, max_former_codes};
@@ -268,7 +269,7 @@ impl CreateLinkRequest {
             rules: validate_rules(self.rules)?,
         };
         let url = if is_deleted { None } else { Some(self.url.parse()?) };
-        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
         let expires_at = parse_optional("expires_at", self.expires_at)?;
         let so_far = self.restore.as_ref().map_or(0, RestoreRequest::visits);
         let restored = self.restore.map(|restore| restore.validate(author)).transpose()?;
@@ -386,7 +387,7 @@ impl RestoreRequest {
             return Err(Problem::field(ProblemKind::InvalidField, "restore.clicks", detail));
         }
         let parse_names = |names: Vec<String>| -> Result<Vec<_>, Problem> {
-            names.iter().map(|name| parse_field("restore.former_codes", name)).collect()
+            names.iter().map(|name| parse_field("restore.former_codes", name).map(|WantedAlias(name)| name)).collect()
         };
         Ok(Restored {
             created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.may_restore()),
@@ -415,7 +416,7 @@ impl UpdateLinkRequest {
             rules: self.rules.map(rules::validate).transpose()?,
             by_admin: false,
         };
-        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
         let password = parse_optional("password", self.password.flatten())?;
         Ok(ChangeRequest { change, alias, password, expected: Expected::Any })
     }

@@ -1,0 +1,217 @@
+//! The preview of a new host, and the other hosts of a short domain.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use stint_model::domain::link::Link;
+use stint_model::domain::short_domain::DomainName;
+use stint_service::manage_short_domains::{HostPreview, LeadingLink, TakenName};
+use utoipa::ToSchema;
+
+use super::{ShortDomainResponse, in_path, saved};
+use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
+use crate::http::error::{Problem, ProblemBody};
+use crate::http::extract::{Authenticated, JsonBody, parse_field};
+use crate::http::state::Api;
+
+/// How many bytes of a target a preview shows.
+const SHOWN_BYTES: usize = 300;
+
+/// What to check for a new host.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schema(examples(json!({ "names": ["jobs", "https://go.example.com/sale"] })))]
+pub(crate) struct PreviewHostRequest {
+    /// The host of the short domain that would get it as another host. By default, it would be a new domain.
+    domain: Option<String>,
+    /// Names or short URLs that the host has had on another shortener.
+    #[schema(max_items = 1000)]
+    names: Vec<String>,
+}
+
+/// How to add another host.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schema(examples(json!({ "inherits_names": false })))]
+pub(crate) struct OtherHostRequest {
+    /// Whether the names that the first domain has now answer on the host, even if its domain has them too. Send false
+    /// if the host has never served Stint. The default is true, unless a link would then lead to itself.
+    inherits_names: Option<bool>,
+}
+
+/// What adding a host would do.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct HostPreviewResponse {
+    /// Up to 1,000 of the newest names of the first domain, which the host would inherit.
+    pub inherited_names: Vec<String>,
+    /// Whether the first domain has more links than these.
+    pub inherits_more: bool,
+    /// The links whose target is on the host. Stint would answer for these targets.
+    pub links_to_host: Vec<LinkToHost>,
+    /// The names in the request, and those of the host's domain, that an inherited name would take.
+    pub taken_names: Vec<TakenHostName>,
+    /// False if there were too many links to the host, or on its domain. Only the newest were checked then.
+    pub complete: bool,
+}
+
+/// A link in the preview of a host.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct PreviewedLink {
+    /// Its short URL.
+    pub short_url: String,
+    /// The first 300 bytes of its target. Null if it was deleted.
+    pub url: Option<String>,
+    /// The number of its team.
+    pub owner_id: i64,
+}
+
+/// A link whose target is on the new host.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct LinkToHost {
+    /// The link.
+    pub link: PreviewedLink,
+    /// The link whose name would take that target, if the host inherits names.
+    pub taken_by: Option<PreviewedLink>,
+    /// Whether that is the link itself.
+    pub loops: bool,
+}
+
+/// A name that the new host would inherit.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct TakenHostName {
+    /// The name.
+    pub name: String,
+    /// The link of the first domain that has it, a shorter part of it, or the same in another case.
+    pub taken_by: PreviewedLink,
+}
+
+impl HostPreviewResponse {
+    /// Describes the links of a preview.
+    pub fn new(api: &Api, preview: &HostPreview) -> Self {
+        let describe = |link: &Link| PreviewedLink {
+            short_url: api.short_url(link.domain(), &api.code(link)),
+            url: link.content.as_ref().map(|content| content.url.as_str().chars().take(SHOWN_BYTES).collect()),
+            owner_id: link.owner.0,
+        };
+        let leading = |leading: &LeadingLink| LinkToHost {
+            link: describe(&leading.link),
+            taken_by: leading.then.as_deref().map(describe),
+            loops: leading.loops(),
+        };
+        let taken = |taken: &TakenName| TakenHostName { name: taken.name.clone(), taken_by: describe(&taken.by) };
+        Self {
+            inherited_names: preview.inherited.iter().map(|link| api.code(link)).collect(),
+            inherits_more: preview.inherits_more,
+            links_to_host: preview.leading_there.iter().map(leading).collect(),
+            taken_names: preview.taken.iter().map(taken).collect(),
+            complete: preview.is_complete,
+        }
+    }
+}
+
+/// Preview a new host
+///
+/// Shows which names the host would inherit from the first domain, and which links lead to it. Nothing is changed.
+#[utoipa::path(
+    post,
+    path = "/api/v1/short-domains/{host}/preview",
+    tag = "Short domains",
+    params(("host" = String, Path, description = "The new host", example = "go.example.com")),
+    request_body = PreviewHostRequest,
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "What adding the host would do", body = HostPreviewResponse),
+        (status = 404, description = "`domain-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`domain-change-refused`", body = ProblemBody,
+         content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn preview_host(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    host: Result<Path<String>, PathRejection>,
+    JsonBody(body): JsonBody<PreviewHostRequest>,
+) -> Result<Json<HostPreviewResponse>, Problem> {
+    let operator = authenticated.permit()?;
+    let host: DomainName = parse_field("host", &in_path(host))?;
+    let preview = api.manage_short_domains.preview(&operator, &host, body.domain.as_deref(), &body.names).await?;
+    Ok(Json(HostPreviewResponse::new(&api, &preview)))
+}
+
+/// Add another host to a short domain
+///
+/// The links of the domain then answer on that host too, and their short URLs stay as they are. A domain can have ten
+/// other hosts. With Postgres, this takes about three seconds, and is refused while a node of an earlier release is
+/// running.
+#[utoipa::path(
+    put,
+    path = "/api/v1/short-domains/{host}/other-hosts/{other}",
+    tag = "Short domains",
+    params(("host" = String, Path, description = "The domain's own host", example = "go.example.com"),
+           ("other" = String, Path, description = "The other host", example = "www.go.example.com")),
+    request_body = OtherHostRequest,
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 201, description = "The host is added", body = ShortDomainResponse),
+        (status = 200, description = "The domain has this host already", body = ShortDomainResponse),
+        (status = 404, description = "`domain-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`domain-change-refused`", body = ProblemBody,
+         content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn put_other_host(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    hosts: Result<Path<(String, String)>, PathRejection>,
+    JsonBody(body): JsonBody<OtherHostRequest>,
+) -> Result<(StatusCode, Json<ShortDomainResponse>), Problem> {
+    let (operator, (domain, other)) = (authenticated.permit()?, both(hosts)?);
+    Ok(saved(&api.manage_short_domains.add_other_host(&operator, &domain, &other, body.inherits_names).await?))
+}
+
+/// Remove another host of a short domain
+///
+/// This is only possible until a link is created on the domain.
+#[utoipa::path(
+    delete,
+    path = "/api/v1/short-domains/{host}/other-hosts/{other}",
+    tag = "Short domains",
+    params(("host" = String, Path, description = "The domain's own host", example = "go.example.com"),
+           ("other" = String, Path, description = "The other host", example = "www.go.example.com")),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 204, description = "The host is removed"),
+        (status = 404, description = "`domain-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`domain-change-refused`", body = ProblemBody,
+         content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn remove_other_host(
+    State(api): State<Arc<Api>>,
+    authenticated: Authenticated,
+    hosts: Result<Path<(String, String)>, PathRejection>,
+) -> Result<StatusCode, Problem> {
+    let (operator, (domain, other)) = (authenticated.permit()?, both(hosts)?);
+    api.manage_short_domains.remove_other_host(&operator, &domain, &other).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn both(hosts: Result<Path<(String, String)>, PathRejection>) -> Result<(String, DomainName), Problem> {
+    let (domain, other) = hosts.map(|hosts| hosts.0).unwrap_or_default();
+    Ok((domain, parse_field("other", &other)?))
+}

@@ -1,0 +1,126 @@
+//! `stint domains check` and `add-host`: what is in the way of a new host, and adding it to a domain.
+
+use anyhow::ensure;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{PATH, encode};
+use crate::args::{AddHostArgs, CheckHostArgs};
+use crate::client::Console;
+use crate::client::error::ClientError;
+use crate::client::http::{ApiClient, Call};
+use crate::client::record::Record;
+use crate::client::table::printable;
+
+/// How many of the inherited names are printed.
+const EXAMPLES: usize = 20;
+const CHOOSE: &str = "if the host has never served Stint, add it with --inherits-names false";
+
+#[derive(Deserialize)]
+struct Preview {
+    inherited_names: Vec<String>,
+    inherits_more: bool,
+    links_to_host: Vec<LinkToHost>,
+    taken_names: Vec<TakenName>,
+    complete: bool,
+}
+
+#[derive(Deserialize)]
+struct Link {
+    short_url: String,
+    url: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct LinkToHost {
+    link: Link,
+    taken_by: Option<Link>,
+    loops: bool,
+}
+
+#[derive(Deserialize)]
+struct TakenName {
+    name: String,
+    taken_by: Link,
+}
+
+/// The path of a domain's other host.
+pub(super) fn path(domain: &str, host: &str) -> String {
+    format!("{PATH}/{}/other-hosts/{}", encode(domain), encode(host))
+}
+
+pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let answer: Value = client.json(&preview_call(&args.host, args.to.as_deref(), &args.names)).await?;
+    let preview = Preview::deserialize(&answer)?;
+    let conflicts = preview.conflicts(&args.host);
+    if args.json {
+        console.print(answer)?;
+    } else {
+        console.print(preview.inheritance(&args.host))?;
+        console.print_lines(preview.leading_there().chain(conflicts.iter().cloned()))?;
+    }
+    if !preview.complete {
+        console.note("warning: there are too many links to check all; only the newest were checked");
+    }
+    ensure!(conflicts.is_empty(), "names of the first domain are in the way; {CHOOSE}");
+    Ok(())
+}
+
+/// Tells what a new domain is about to inherit. Earlier releases have no preview, and the server says what else is wrong.
+pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'_>) {
+    let Ok(preview) = preview(client, host, None).await else { return };
+    if !preview.inherited_names.is_empty() {
+        console.note(format_args!("{}; {CHOOSE}", preview.inheritance(host)));
+    }
+    for line in preview.leading_there().chain(preview.conflicts(host)) {
+        console.note(format_args!("warning: {line}"));
+    }
+}
+
+/// Adds another host. If names are in the way of one that `is_new`, the operator must choose.
+pub(super) async fn add(client: &ApiClient, args: &AddHostArgs, is_new: bool) -> anyhow::Result<Record> {
+    if is_new && args.inherits_names.is_none() {
+        let conflicts = preview(client, &args.host, Some(&args.to)).await?.conflicts(&args.host);
+        ensure!(conflicts.is_empty(), "nothing was added: {CHOOSE}, or else with true\n{}", conflicts.join("\n"));
+    }
+    let body = json!({ "inherits_names": args.inherits_names }).to_string();
+    Ok(client.json(&Call::put(path(&args.to, &args.host), "application/json", body)).await?)
+}
+
+async fn preview(client: &ApiClient, host: &str, domain: Option<&str>) -> Result<Preview, ClientError> {
+    client.json(&preview_call(host, domain, &[])).await
+}
+
+fn preview_call(host: &str, domain: Option<&str>, names: &[String]) -> Call {
+    Call::repeatable_post(&format!("{PATH}/{}/preview", encode(host)), &json!({ "domain": domain, "names": names }))
+}
+
+impl Preview {
+    fn inheritance(&self, host: &str) -> String {
+        let count = self.inherited_names.len();
+        if count == 0 {
+            return format!("the first domain has no links that {host} would inherit");
+        }
+        let examples = self.inherited_names[..count.min(EXAMPLES)].join(", ");
+        let more = if self.inherits_more { "at least " } else { "" };
+        printable(&format!("{host} would inherit the names of {more}{count} of the first domain's links: {examples}"))
+    }
+
+    /// The links to the host whose targets no inherited name takes.
+    fn leading_there(&self) -> impl Iterator<Item = String> {
+        let free = self.links_to_host.iter().filter(|leading| leading.taken_by.is_none());
+        free.map(|LinkToHost { link, .. }| {
+            let target = link.url.as_deref().unwrap_or_default();
+            printable(&format!("{} leads to {target}, for which Stint would answer", link.short_url))
+        })
+    }
+
+    fn conflicts(&self, host: &str) -> Vec<String> {
+        let leading = self.links_to_host.iter().filter_map(|LinkToHost { link, taken_by, loops }| {
+            let to = if *loops { "itself" } else { &taken_by.as_ref()?.short_url };
+            Some(format!("{} would redirect to {to}", link.short_url))
+        });
+        let taken = |taken: &TakenName| format!("{host}/{} would belong to {}", taken.name, taken.taken_by.short_url);
+        leading.chain(self.taken_names.iter().map(taken)).map(|line| printable(&line)).collect()
+    }
+}

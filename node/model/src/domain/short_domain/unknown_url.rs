@@ -1,0 +1,28 @@
+//! Puts what a visitor has requested into the URL for unknown codes, so that an earlier shortener can answer.
+
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+use crate::domain::redirect::forward;
+use crate::domain::target_url::TargetUrl;
+
+/// Stands for the requested path, without its first slash.
+pub const REQUESTED_PATH: &str = "{path}";
+/// Browsers read a backslash as a slash.
+const IN_PATH: &AsciiSet = &CONTROLS.add(b' ').add(b'\\').add(b'?').add(b'#');
+const IN_VALUE: &AsciiSet = &IN_PATH.add(b'&').add(b';').add(b'=').add(b'+');
+
+/// `url` with the percent-encoded `path` in place of its first [`REQUESTED_PATH`], and with the parameters of `query`.
+/// A URL without that text stays as it is. `None` if the path could lead above the URL's own.
+///
+/// Only what follows the host is replaced, so no request changes the site.
+pub fn with_request(url: &TargetUrl, path: &str, query: &str) -> Option<TargetUrl> {
+    let (scheme, host, rest) = url.around_host();
+    let Some((before, after)) = rest.split_once(REQUESTED_PATH).filter(|(before, _)| before.contains(['/', '?', '#']))
+    else {
+        return Some(url.clone());
+    };
+    forward(url, path, std::iter::empty())?;
+    let escaped = if before.contains(['?', '#']) { IN_VALUE } else { IN_PATH };
+    let path = utf8_percent_encode(path.trim_start_matches('/'), escaped);
+    forward(&TargetUrl::from_stored(&format!("{scheme}{host}{before}{path}{after}")), "", query.split('&'))
+}

@@ -1,0 +1,81 @@
+//! Adds and removes the other hosts of a domain, such as `www.go.example.com`.
+
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::short_domain::{DomainName, DomainSettings, ShortDomain};
+use stint_model::ports::short_domain_store::DomainFeature;
+
+use super::{ManageShortDomains, SavedDomain, describe, keep_choice};
+use crate::short_domains::{DomainError, MAX_OTHER_HOSTS};
+
+impl ManageShortDomains {
+    /// Lets the links of the domain at `of` answer on another host too. Other nodes follow within a second.
+    pub async fn add_other_host(
+        &self,
+        by: &Permit<Administer>,
+        of: &str,
+        host: &DomainName,
+        inherits_names: Option<bool>,
+    ) -> Result<SavedDomain, DomainError> {
+        let domain = self.find(by, of).await?;
+        let before = domain.other_host(host.as_str());
+        let inherits_names = if let Some(before) = before {
+            keep_choice(before.inherits_names, inherits_names)?
+        } else {
+            self.check_new_host(host, Some(&domain))?;
+            self.choose(by, host, inherits_names).await?
+        };
+        if before.is_some_and(|before| before.is_ready) {
+            return Ok(SavedDomain { domain, created: false });
+        }
+        let adding = async {
+            self.domains.refuse_nodes_without(DomainFeature::HostOptions).await?;
+            self.domains.store.add_host(host, Some(domain.id), inherits_names).await?;
+            let changed = self.read(domain.id).await?;
+            let added = changed.other_host(host.as_str()).ok_or(DomainError::Stale)?;
+            keep_choice(added.inherits_names, Some(inherits_names))?;
+            self.domains.reach_all_nodes(DomainFeature::HostOptions).await?;
+            self.domains.store.set_domain_ready(added.number, true).await?;
+            self.read(domain.id).await
+        };
+        let details = format!("{}: {}", domain.host, describe(host, inherits_names));
+        let changed = self.audit.record(by, "short-domain.add-host", details, adding).await?;
+        Ok(SavedDomain { domain: changed, created: before.is_none() })
+    }
+
+    /// Removes another host of a domain on which no link was ever created. It then serves the first domain again.
+    pub async fn remove_other_host(
+        &self,
+        by: &Permit<Administer>,
+        of: &str,
+        host: &DomainName,
+    ) -> Result<(), DomainError> {
+        let domain = self.find(by, of).await?;
+        let other = domain.other_host(host.as_str()).ok_or(DomainError::Missing)?;
+        let removing = self.remove_host(domain.id, other.number, DomainError::HostHasNames(domain.readable_host()));
+        self.audit.record(by, "short-domain.remove-host", format!("{}: {}", domain.host, other.host), removing).await
+    }
+
+    /// Checks that a host can become a domain, or another host `of` this one.
+    pub(super) fn check_new_host(&self, host: &DomainName, of: Option<&ShortDomain>) -> Result<(), DomainError> {
+        self.refuse_public(host)?;
+        if let Some(domain) = self.domains.by_host(host.as_str()) {
+            return Err(DomainError::HostTaken(host.as_str().to_owned(), domain.readable_host()));
+        }
+        let Some(of) = of else { return Ok(()) };
+        if !of.is_ready {
+            return Err(DomainError::NotReady(of.readable_host()));
+        }
+        if of.other_hosts.len() >= MAX_OTHER_HOSTS {
+            return Err(DomainError::TooManyHosts);
+        }
+        match self.domains.all().iter().find(|domain| sends_to(&domain.settings, host)) {
+            Some(domain) => Err(DomainError::SendsVisitors(host.as_str().to_owned(), domain.readable_host())),
+            None => Ok(()),
+        }
+    }
+}
+
+fn sends_to(settings: &DomainSettings, host: &DomainName) -> bool {
+    let urls = [&settings.home_url, &settings.unknown_url, &settings.expired_url];
+    urls.into_iter().flatten().any(|url| url.authority().is_some_and(|(name, _)| name == host.as_str()))
+}
