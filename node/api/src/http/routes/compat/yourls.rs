@@ -77,13 +77,23 @@ async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> R
 
 async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> Result<Response, Problem> {
     let holder = authenticate(api, request, params).await?;
-    let called = called_domain(api, request, &holder);
-    let (domain, name) = name_in(api, params, called.as_ref().map(|domain| domain.id));
+    let called = called_domain(api, request);
+    let own = called.as_deref().filter(|domain| domain.takes_links() && domain.is_for(holder.caller().owner));
+    let named = async {
+        let (domain, name) = name_in(api, params, called.as_ref().map(|domain| domain.id));
+        let found = find(api, request, &holder, domain, &name).await;
+        // A team can have links on a domain on which it can't create any. Its new ones are on the first domain.
+        let (of_new_links, _) = name_in(api, params, own.map(|domain| domain.id));
+        if found.as_ref().is_err_and(is_not_found) && of_new_links != domain {
+            return find(api, request, &holder, of_new_links, &name).await;
+        }
+        found
+    };
     let output = match params.get("action") {
-        "shorturl" => return shorten(api, &holder, called.as_deref(), params, format).await,
-        "expand" => expand(api, &find(api, request, &holder, domain, &name).await?),
+        "shorturl" => return shorten(api, &holder, own, params, format).await,
+        "expand" => expand(api, &named.await?),
         "url-stats" => {
-            let link = find(api, request, &holder, domain, &name).await?;
+            let link = named.await?;
             stats::of_link(api, &link, clicks(api, &holder, &link).await?)
         }
         "stats" => stats::of_links(api, &holder.reader()?, params).await?,
@@ -112,7 +122,7 @@ async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Hol
 async fn shorten(
     api: &Api,
     holder: &Holder,
-    called: Option<&ShortDomain>,
+    domain: Option<&ShortDomain>,
     params: &Params,
     format: &Format,
 ) -> Result<Response, Problem> {
@@ -121,7 +131,7 @@ async fn shorten(
     let allowance = take_one(api, holder, author).await?;
     // YOURLS refuses its own short URLs. With `reuse`, Stint would return their links.
     let is_own = url.parse::<TargetUrl>().is_ok_and(|url| api.targets.own_host.matching_host(&url).is_some());
-    let (host, label) = (called.filter(|it| it.takes_links()).map(|it| &it.host), fit_title(params.get("title")));
+    let (host, label) = (domain.map(|it| &it.host), fit_title(params.get("title")));
     let body = json!({ "url": url, "alias": alias, "domain": host, "title": label, "reuse": !is_own });
     let link = links::create_or_reuse(api, author, parse_object(body.to_string().as_bytes())?).await?.link;
     let (code, url) = (api.code(&link), link.content_or_blank().url.as_str());
@@ -163,11 +173,10 @@ fn name_in(api: &Api, params: &Params, called: Option<DomainId>) -> (Option<Doma
     (domain, percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// The further domain whose host was called, if it is meant for the holder's team. YOURLS has no parameter for this.
-fn called_domain(api: &Api, request: &Parts, holder: &Holder) -> Option<Arc<ShortDomain>> {
+/// The further domain whose host was called. YOURLS has no parameter for this.
+fn called_domain(api: &Api, request: &Parts) -> Option<Arc<ShortDomain>> {
     let peer = request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
-    let domain = api.short_domains.of_request(hosts::requested(api, &request.uri, &request.headers, peer));
-    domain.filter(|domain| domain.is_for(holder.caller().owner))
+    api.short_domains.of_request(hosts::requested(api, &request.uri, &request.headers, peer))
 }
 
 /// YOURLS shows the target if a link has no title.
