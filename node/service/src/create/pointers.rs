@@ -71,8 +71,10 @@ impl CreateLinks {
         others: &[Alias],
         change: LinkChange,
     ) -> Result<Option<Arc<Link>>, CreateError> {
-        if !(self.unlisted(link, shown.as_slice()).is_empty() && self.unlisted(link, others).is_empty()) {
-            self.admit(link.domain(), link.owner, change.by_admin).await?;
+        let new = [self.unlisted(link, shown.as_slice()), self.unlisted(link, others)].concat();
+        if !new.is_empty() {
+            let names: Vec<&Alias> = new.iter().map(|name| &name.to).collect();
+            self.admit(link.domain(), link.owner, change.by_admin, &names).await?;
         }
         self.add_names(by, link, shown, others, change).await
     }

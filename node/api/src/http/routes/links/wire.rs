@@ -5,7 +5,7 @@ mod restore;
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
-use stint_model::domain::alias::Alias;
+use stint_model::domain::alias::{Alias, WantedAlias};
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::{LinkContent, VisitLimit, max_former_codes};
@@ -262,7 +262,7 @@ impl CreateLinkRequest {
             rules: validate_rules(self.rules)?,
         };
         let url = if is_deleted { None } else { Some(self.url.parse()?) };
-        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
         let other_names = other_names(self.other_names)?;
         if !other_names.is_empty() && !author.may_restore() {
             let detail = "only an API key with the scope `links:write` can give a link several names";
@@ -394,7 +394,7 @@ impl UpdateLinkRequest {
             rules: self.rules.map(rules::validate).transpose()?,
             by_admin: false,
         };
-        let alias = self.alias.map(|alias| alias.parse()).transpose()?;
+        let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
         let password = parse_optional("password", self.password.flatten())?;
         Ok(ChangeRequest {
             change,
@@ -420,7 +420,7 @@ fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
         return Err(Problem::field(ProblemKind::InvalidAlias, "other_names", detail));
     }
     let parse = |name: &String| {
-        name.parse::<Alias>().map_err(|error| {
+        name.parse().map(|WantedAlias(name)| name).map_err(|error| {
             let (problem, shown) = (Problem::from(error), name.chars().take(64).collect::<String>());
             Problem::field(problem.kind(), "other_names", format!("`{shown}` can't be used: {}", problem.detail()))
         })

@@ -1,6 +1,7 @@
 //! The part of a request that restores a link from an export.
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::alias::WantedAlias;
 use stint_model::domain::link::MAX_RESTORED_CLICKS;
 use stint_service::create::{Author, Restored};
 use utoipa::ToSchema;
@@ -59,7 +60,7 @@ impl RestoreRequest {
             return Err(Problem::field(ProblemKind::InvalidField, "restore.clicks", detail));
         }
         let parse_names = |names: Vec<String>| -> Result<Vec<_>, Problem> {
-            names.iter().map(|name| parse_field("restore.former_codes", name)).collect()
+            names.iter().map(|name| parse_field("restore.former_codes", name).map(|WantedAlias(name)| name)).collect()
         };
         Ok(Restored {
             created_at: parse_optional("restore.created_at", self.created_at)?.filter(|_| author.may_restore()),
