@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
-use super::columns::{Field, Mapping, Product, chosen};
+use super::columns::{Field, Mapping, chosen};
 use super::convert::Converter;
 use super::domains::host_in;
-use super::labels::fit_title;
+use super::labels::{fit_notes, fit_title};
 use super::options::{Format, Options};
+use super::products::Product;
 use super::record::Record;
 use super::row::{Note, Refusal, Remedy, Route, Row};
 use super::summary::Layout;
@@ -21,7 +22,7 @@ const DEPLOYMENT_FIELDS: [&str; 3] = ["short_url", "owner_id", "version"];
 const RESTORE_FIELDS: [&str; 7] =
     ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash", "clicks"];
 /// Fields that other products don't have in this form.
-const OWN_FIELDS: [&str; 6] = ["owner_id", "rules", "restore", "reuse", "former_codes", "drawn_code"];
+const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_names", "former_codes", "drawn_code"];
 
 /// Converts objects, such as the links that the API of Shlink or YOURLS lists.
 #[derive(Debug)]
@@ -132,6 +133,11 @@ impl Objects {
         if let Some(mut title) = record.get("title").and_then(Value::as_str).map(str::to_owned) {
             fit_title(&mut title, notes);
             record.set("title", title);
+        }
+        match record.text("notes").map(|text| fit_notes(text, notes)) {
+            Some(Some(text)) => record.set("notes", text),
+            Some(None) => drop(record.take("notes")),
+            None => {}
         }
         let code = record.take("code");
         let team = code.as_ref().and_then(|_| record.take("team"));

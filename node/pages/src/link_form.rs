@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
+use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
 
@@ -32,7 +33,11 @@ pub(super) struct LinkForm {
     /// The host of a short domain. Empty for the first one.
     pub(super) domain: String,
     pub(super) alias: String,
+    /// The names to add. Those that the link has aren't shown here, because they can't be removed.
+    pub(super) other_names: String,
     pub(super) title: String,
+    /// One text. Pages of earlier releases send none.
+    pub(super) notes: Vec<String>,
     pub(super) tags: String,
     pub(super) utm_campaign: String,
     pub(super) utm_source: String,
@@ -57,6 +62,8 @@ pub(super) struct LinkForm {
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
+    /// Not empty if the targets of the rules don't get the campaign.
+    pub(super) rules_as_typed: String,
     /// Not empty if the visitor only wants to see more fields.
     pub(super) more: String,
     /// The version of the link that the form showed. Pages of earlier releases don't send it.
@@ -68,16 +75,18 @@ pub(super) struct LinkForm {
 impl LinkForm {
     /// The form with the current values of a link that has this name.
     pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
-        let LinkContent { url, expires_at, limit, title, tags, disabled: _, options } = link.content_or_blank();
+        let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = link.content_or_blank();
         let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
         let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
-        let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(url.as_str());
+        let target = url.as_str();
+        let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
         let (valid_from, valid_time) = Moment::Start.fields(*valid_from, zone);
         let (expires_at, expires_time) = Moment::End.fields(*expires_at, zone);
         let mut form = Self {
             url,
             alias,
             title: title.as_ref().map_or_else(String::new, ToString::to_string),
+            notes: vec![notes.as_ref().map_or_else(String::new, ToString::to_string)],
             tags: tags.iter().collect::<Vec<_>>().join(", "),
             utm_campaign,
             utm_source,
@@ -96,9 +105,11 @@ impl LinkForm {
             ..Self::default()
         };
         form.set_rows(rules.iter().map(rules::Row::of).collect());
-        let of_rules = form.hash_of_rules();
+        // Otherwise, a save would change targets that nobody has edited.
+        form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
+        let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
         form.shown =
-            form.values().into_iter().map(|(_, value)| hash(value)).chain([of_rules]).collect::<Vec<_>>().join(".");
+            form.values().into_iter().map(|(_, value)| hash(value)).chain(others).collect::<Vec<_>>().join(".");
         form
     }
 
@@ -121,6 +132,8 @@ impl LinkForm {
             max_visits,
             forward_query,
             forward_path,
+            other_names: _,
+            notes: _,
             domain: _,
             zone: _,
             password: _,
@@ -134,6 +147,7 @@ impl LinkForm {
             rule_countries: _,
             rule_from: _,
             rule_until: _,
+            rules_as_typed: _,
         } = self;
         let mut values = vec![
             ("url", url),
@@ -152,6 +166,11 @@ impl LinkForm {
         values
     }
 
+    /// The notes with the line breaks that a link has.
+    pub(super) fn typed_notes(&self) -> String {
+        Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
+    }
+
     fn hash_of_rules(&self) -> String {
         hash(&format!("{:?}", self.filled_rows()))
     }
@@ -164,8 +183,12 @@ impl LinkForm {
         if self.zone.is_empty() && self.expires_at == current.expires_at {
             self.expires_time.clone_from(&current.expires_time);
         }
+        if self.notes.is_empty() {
+            self.notes.clone_from(&current.notes);
+        }
         if self.rule_url.is_empty() {
             self.set_rows(current.rows());
+            self.rules_as_typed.clone_from(&current.rules_as_typed);
         }
     }
 
@@ -188,7 +211,14 @@ impl LinkForm {
         if is_edited("rules", self.hash_of_rules(), newer.hash_of_rules()) {
             newer.set_rows(self.rows());
         }
-        (Self { password: self.password, remove_password: self.remove_password, ..newer }, contested)
+        if is_edited("notes", hash(&self.typed_notes()), hash(&newer.typed_notes())) {
+            newer.notes = self.notes;
+        }
+        if is_edited("rules", hash(&self.rules_as_typed), hash(&newer.rules_as_typed)) {
+            newer.rules_as_typed = self.rules_as_typed;
+        }
+        let Self { other_names, password, remove_password, .. } = self;
+        (Self { other_names, password, remove_password, ..newer }, contested)
     }
 
     fn campaign(&self) -> [&str; 5] {
@@ -213,10 +243,13 @@ impl LinkForm {
         };
         let whole = |text: String| text.parse::<u64>().map_err(|_| wrong("max_visits", "use a whole number"));
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
+        let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
+        let rows = self.rows_to_save(&campaign::join(&before.url, before.campaign()), &target);
         let (start, end) = ([&self.valid_from, &self.valid_time], [&self.expires_at, &self.expires_time]);
         Ok(UpdateLinkRequest {
-            url: has_other_target.then(|| Some(campaign::join(self.url.trim(), self.campaign()))),
+            url: has_other_target.then_some(Some(target)),
             title: changed(&self.title, &before.title),
+            notes: changed(&self.typed_notes(), &before.typed_notes()),
             tags: changed(&self.tags, &before.tags).map(|_| Some(split_tags(&self.tags))),
             valid_from: moment(Moment::Start, start, [&before.valid_from, &before.valid_time])?,
             expires_at: moment(Moment::End, end, [&before.expires_at, &before.expires_time])?,
@@ -224,17 +257,33 @@ impl LinkForm {
                 .map(|most| most.map(whole).transpose())
                 .transpose()?,
             alias: changed(&self.alias, &before.alias).flatten(),
+            other_names: given(&self.other_names).map(|names| split_names(&names)),
             password: changed(&self.password, "").or_else(|| (!self.remove_password.is_empty()).then_some(None)),
             forward_query: toggled(&self.forward_query, &before.forward_query),
             forward_path: toggled(&self.forward_path, &before.forward_path),
             disabled: None,
-            rules: (self.filled_rows() != before.filled_rows()).then(|| self.rules().map(Some)).transpose()?,
+            rules: (rows != before.filled_rows()).then(|| rules::of_rows(rows).map(Some)).transpose()?,
         })
     }
 }
 
 fn given(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+/// A URL without the brackets or quotes that mail programs and people put around it.
+pub(super) fn unwrapped(text: &str) -> &str {
+    const PAIRS: [(char, char); 9] =
+        [('<', '>'), ('(', ')'), ('[', ']'), ('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('„', '“'), ('«', '»')];
+    let text = text.trim();
+    let inside =
+        |(open, close): (char, char)| text.trim_end_matches(['.', ',', ';']).strip_prefix(open)?.strip_suffix(close);
+    PAIRS.into_iter().find_map(inside).map_or(text, str::trim)
+}
+
+/// The names in a text in which commas separate them.
+fn split_names(text: &str) -> Vec<String> {
+    text.split(',').filter_map(given).collect()
 }
 
 fn wrong(field: &str, advice: &str) -> Problem {

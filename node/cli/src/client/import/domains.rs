@@ -9,7 +9,7 @@ use anyhow::{bail, ensure};
 use serde::{Deserialize, Serialize};
 use stint_import::{Domains, MAX_HOSTS, Refusal, Row};
 
-use crate::client::domains::{Listed, TOO_OLD, is_registered, list, takes_links};
+use crate::client::domains::{Listed, TOO_OLD, is_registered, list, other_hosts, takes_links};
 use crate::client::error::ClientError;
 use crate::client::http::ApiClient;
 use crate::client::record::FieldText as _;
@@ -25,7 +25,7 @@ pub(super) struct Hosts {
 impl Hosts {
     /// Asks the server. `chosen` is the value of `--domain`.
     pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>) -> anyhow::Result<Self> {
-        let Listed { first_host, domains: listed } = match (list(client).await, chosen) {
+        let Listed { first_host, public_url, domains: listed } = match (list(client).await, chosen) {
             (Ok(Some(listed)), _) => listed,
             (Ok(None), Some(_)) => bail!("{TOO_OLD}; leave out --domain"),
             (Ok(None), None) => return Ok(Self::default()),
@@ -34,10 +34,11 @@ impl Hosts {
             (Err(error), _) => return Err(error.into()),
         };
         let default = chosen.filter(|host| *host != first_host).map(str::to_owned);
-        let mut domains = Domains { first: Some(first_host), default, ..Domains::default() };
+        let mut domains = Domains { first: Some(first_host), public_url, default, ..Domains::default() };
         for domain in &listed {
             let hosts = if takes_links(domain) { &mut domains.open } else { &mut domains.closed };
             hosts.insert(domain.text("host"));
+            hosts.extend(other_hosts(domain));
         }
         if let Some(host) = &domains.default {
             ensure!(
