@@ -104,12 +104,11 @@ fn csrf_of(cookie: &str) -> String {
     hex::encode(&Sha256::digest(cookie)[..16])
 }
 
-/// The values of all cookies with this name.
+/// The values of all cookies with this name. Other sites of the same domain can set cookies with any bytes, so each is
+/// read by itself.
 pub(super) fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'a str> {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-    cookies
-        .flat_map(|cookies| cookies.split(';'))
-        .filter_map(move |cookie| cookie.trim().strip_prefix(name)?.strip_prefix('='))
+    let cookies = headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    cookies.filter_map(move |cookie| str::from_utf8(cookie).ok()?.trim_ascii().strip_prefix(name)?.strip_prefix('='))
 }
 
 /// Whether one of this server's own pages sent the request, according to the browser. `None` if the client doesn't say:

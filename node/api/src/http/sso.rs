@@ -4,13 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{HeaderMap, HeaderValue, header};
+use axum::http::{HeaderMap, HeaderValue};
 use stint_idgen::CodeKey;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::identity_provider::Attempt;
 use stint_service::sso::SingleSignOn;
 
 use super::sealer::Sealer;
+use super::sessions::cookies;
 
 /// Where a sign-in begins.
 pub const START: &str = "/ui/sso";
@@ -51,9 +52,8 @@ impl AttemptCookies {
 
     /// The browser's attempt and the page to open, unless it is too old.
     pub fn find(&self, headers: &HeaderMap, now_ms: u64) -> Option<(Attempt, String)> {
-        let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
-        cookies.flat_map(|cookies| cookies.split(';')).find_map(|cookie| {
-            let content = self.0.open(cookie.trim().strip_prefix(COOKIE)?.strip_prefix('=')?)?;
+        cookies(headers, COOKIE).find_map(|cookie| {
+            let content = self.0.open(cookie)?;
             let (end, attempt, next): (u64, Attempt, String) = postcard::from_bytes(&content).ok()?;
             (now_ms < end).then_some((attempt, next))
         })
@@ -84,6 +84,7 @@ impl Site<'_> {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::header;
     use stint_model::ports::entropy::OsEntropy;
 
     use super::*;

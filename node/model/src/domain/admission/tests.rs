@@ -94,6 +94,12 @@ fn groups_are_found_in_nested_claims_and_in_claims_with_dots() {
 }
 
 #[test]
+fn the_keys_of_an_object_are_groups_only_if_somebody_grants_them() {
+    let found = claims(&[json!({ "roles": { "a": { "17": "example.com" }, "b": {}, "c": false, "d": null } })]);
+    assert_eq!(found.groups("roles"), Some(vec!["a"]));
+}
+
+#[test]
 fn groups_that_were_left_out_refuse_only_if_a_rule_needs_them() {
     let token = json!({ "email": "a@example.com", "xms_edov": true, "_claim_names": { "groups": "src1" } });
     assert_eq!(refusal(token.clone()), Some(NotAdmitted::TooManyGroups));
