@@ -19,7 +19,7 @@ use stint_model::domain::person::{Person, Rank};
 use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 
 use super::login::{Guesser, continue_session};
-use super::people::title;
+use super::people::{refusal_status, title};
 
 /// The page says "Saved" if its address ends like this.
 const SAVED: &str = "/ui/account#done";
@@ -48,6 +48,8 @@ struct AccountPage {
 #[derive(Deserialize)]
 struct NameForm {
     name: String,
+    /// The name that the page showed.
+    seen: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -65,11 +67,11 @@ async fn rename(
     CheckedForm { session, form }: CheckedForm<NameForm>,
 ) -> Result<Response, Problem> {
     let shown = AccountPage::new(&api, &session)?;
-    match api.people.rename(&session.identity, &form.name).await {
+    match api.people.rename(&session.identity, form.seen.as_deref(), &form.name).await {
         Ok(()) => Ok(Redirect::to(&format!("{}{SAVED}", api.settings.base_path())).into_response()),
-        Err(error @ PeopleError::UnfitName) => {
+        Err(error @ (PeopleError::UnfitName | PeopleError::Stale)) => {
             let name_error = Some(sentence(&error.to_string()));
-            Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &AccountPage { name: form.name, name_error, ..shown }))
+            Ok(page(refusal_status(&error), &AccountPage { name: form.name, name_error, ..shown }))
         }
         Err(error) => Err(error.into()),
     }

@@ -12,7 +12,7 @@ use axum::routing::get;
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::parse_field;
-use stint_api::http::html::format::{day, end_of_day};
+use stint_api::http::html::format::{day, end_of_day, sentence};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::{Note, SealedNote};
 use stint_api::http::html::session::{CheckedForm, Session};
@@ -21,7 +21,7 @@ use stint_model::domain::access::{ApiKey, Scope, Scopes};
 use stint_model::domain::label::Title;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
-use stint_service::keys::of_teams::{TeamKeyError, may_give};
+use stint_service::keys::of_teams::{TeamKeyError, may_give, version};
 
 const PATH: &str = "/ui/keys";
 const WRONG_DAY: &str = "Choose today or a later day, or leave it empty.";
@@ -60,14 +60,17 @@ struct KeyPage {
     key: KeyRow,
     until: String,
     until_error: Option<&'static str>,
+    /// Why the form was out of date.
+    stale: Option<String>,
 }
 
-struct KeyRow {
+pub(super) struct KeyRow {
     id: i64,
+    version: i64,
     name: Title,
-    scopes: Vec<&'static str>,
+    pub(super) scopes: Vec<&'static str>,
     /// When it was made and used, and when it expires.
-    dates: String,
+    pub(super) dates: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -82,6 +85,8 @@ struct NewKeyForm {
 struct ActionForm {
     #[serde(rename = "do")]
     action: Action,
+    /// The version of the key that the page showed.
+    seen: Option<i64>,
     #[serde(default)]
     until: String,
 }
@@ -142,7 +147,13 @@ async fn act(
             Ok(Note::saying(format!("The API key “{}” is revoked.", record.name)).send_to(&api, &session, PATH))
         }
         (Action::Rotate, Ok(expires_at)) => {
-            let (key, record) = api.keys.rotate_in_team(&by, id, expires_at).await?;
+            let (key, record) = match api.keys.rotate_in_team(&by, id, form.seen, expires_at).await {
+                Err(error @ TeamKeyError::Stale) => {
+                    let (shown, stale) = (KeyPage::load(&api, &session, id).await?, Some(sentence(&error.to_string())));
+                    return Ok(page(StatusCode::CONFLICT, &KeyPage { until: form.until, stale, ..shown }));
+                }
+                rotated => rotated?,
+            };
             let text = format!("This is the new API key “{}”. The old one stops working within a day.", record.name);
             Ok(reveal(&api, &session, text, &key))
         }
@@ -193,6 +204,7 @@ impl KeyPage {
             key,
             until: String::new(),
             until_error: None,
+            stale: None,
         })
     }
 }
@@ -204,6 +216,7 @@ impl From<KeyRecord> for KeyRow {
         let until = record.expires_at.map(|end| format!(" Works until {}.", day(end))).unwrap_or_default();
         Self {
             id: record.id,
+            version: version(&record),
             name: record.name,
             scopes: record.scopes.iter().map(Scope::as_str).collect(),
             dates: format!("Made on {}, {used}.{until}", day(record.created_at)),

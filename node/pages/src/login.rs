@@ -53,8 +53,10 @@ enum Form {
     Password(String),
     /// An API key, although people have passwords.
     Key,
-    /// An API key, because nobody has a password.
+    /// An API key, because nobody has a password, or can use it.
     OnlyKey,
+    /// Nothing, because people use single sign-on.
+    None,
 }
 
 /// The query of the page.
@@ -106,9 +108,11 @@ impl Guesser {
 impl Login {
     /// The page asks for a password if there is an `address`, and anybody has one.
     async fn new(api: &Api, next: String, address: Option<String>) -> Self {
-        let form = match (api.people.may_have_passwords().await, address) {
+        let is_sso_only = api.people.is_sso_only();
+        let form = match (!is_sso_only && api.people.may_have_passwords().await, address) {
             (true, Some(address)) => Form::Password(address),
             (true, None) => Form::Key,
+            (false, Some(_)) if is_sso_only => Form::None,
             (false, _) => Form::OnlyKey,
         };
         let (layout, sso_label) = (Layout::new(api, None, Section::None), api.settings.sso_label.clone());

@@ -1,5 +1,6 @@
 //! `/ui/people`: the people of a team and its open invitations. Its admins invite others here.
 
+mod everybody;
 mod person;
 
 use std::sync::Arc;
@@ -13,13 +14,13 @@ use axum::routing::{get, post};
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::extract::parse_field;
-use stint_api::http::html::format::{day, sentence};
+use stint_api::http::html::format::{sentence, time};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::{Note, SealedNote};
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::state::Api;
 use stint_model::domain::permit::{ManageTeam, Permit};
-use stint_model::domain::person::{Address, Person, Rank, Role};
+use stint_model::domain::person::{Address, Membership, Person, Rank, Role, Team};
 use stint_model::ports::people_store::Invitation;
 use stint_service::people::PeopleError;
 
@@ -29,6 +30,7 @@ const PATH: &str = "/ui/people";
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/people", get(show).post(invite))
+        .route("/ui/people/all", get(everybody::show))
         .route("/ui/people/withdraw", post(withdraw))
         .route("/ui/people/{id}", get(person::show).post(person::act))
 }
@@ -41,6 +43,7 @@ struct PeoplePage {
     people: Vec<PersonRow>,
     invitations: Vec<InvitationRow>,
     choices: Vec<Choice>,
+    is_sso_only: bool,
     /// What was entered, and why it was refused.
     address: String,
     error: Option<String>,
@@ -107,10 +110,16 @@ async fn send_invitation(
     address: Address,
     rank: Rank,
 ) -> Result<Response, PeopleError> {
-    let (secret, Invitation { address, rank, .. }) = api.people.invite(by, &session.credential, address, rank).await?;
+    let invited = api.people.invite(by, &session.credential, session.end, address, rank).await?;
+    let (secret, Invitation { address, rank, expires_at, .. }) = invited;
+    let period = if expires_at == session.end {
+        format!("until your session ends at {}", time(expires_at))
+    } else {
+        "within 7 days".to_owned()
+    };
     let text = match rank {
-        Some(_) => format!("Send this link to {address}. It works once, within 7 days."),
-        None => format!("{address} is in this team, and can choose a new password with this link, within 7 days."),
+        Some(_) => format!("Send this link to {address}. It works once, {period}."),
+        None => format!("{address} is in this team, and can choose a new password with this link, {period}."),
     };
     let link = format!("{}/ui/invitation?token={}", api.settings.public_url, secret.expose());
     Ok(Note { text, secret: Some(link) }.send_to(api, session, PATH))
@@ -139,7 +148,7 @@ impl PeoplePage {
         };
         let invitation = |invitation: Invitation| InvitationRow {
             role: invitation.rank.map_or("New password", title),
-            until: day(invitation.expires_at),
+            until: time(invitation.expires_at),
             may_withdraw: by.is_operator() || invitation.rank != Some(Rank::Operator),
             address: invitation.address,
         };
@@ -149,10 +158,34 @@ impl PeoplePage {
             people: people.into_iter().map(person).collect(),
             invitations: invitations.into_iter().map(invitation).collect(),
             choices: choices(by, Some(chosen)),
+            is_sso_only: api.people.is_sso_only(),
             address: String::new(),
             error: None,
         })
     }
+}
+
+/// The status of a page that shows a form again, because of this error.
+pub(super) const fn refusal_status(error: &PeopleError) -> StatusCode {
+    match error {
+        PeopleError::Stale | PeopleError::Team(_) => StatusCode::CONFLICT,
+        _ => StatusCode::UNPROCESSABLE_ENTITY,
+    }
+}
+
+/// All that a person may do, and from where they are barred. Each is a few words, and the team that they are about.
+fn rights(person: &Person) -> Vec<(&'static str, Option<Team>)> {
+    if person.is_removed {
+        return vec![("Removed from all teams", None)];
+    }
+    let mut rights = if person.is_operator { vec![("Operator, in all teams", None)] } else { Vec::new() };
+    for Membership { team, role } in &person.memberships {
+        rights.push((role.map_or("Barred", |role| title(Rank::Member(role))), Some(team.clone())));
+    }
+    if rights.is_empty() {
+        rights.push(("No role", None));
+    }
+    rights
 }
 
 /// How pages name a rank.

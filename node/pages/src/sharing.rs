@@ -76,7 +76,7 @@ pub(super) async fn of_team(api: &Api, session: &Session) -> Result<Vec<(String,
     Ok(api.shared_stats.of_team(&writer).await?.iter().map(|what| (name(api, what), own_page(api, what))).collect())
 }
 
-fn name(api: &Api, what: &Shown) -> String {
+pub(super) fn name(api: &Api, what: &Shown) -> String {
     match what {
         Shown::Link(link) => without_scheme(&api.short_url(link.domain(), &api.code(link))).to_owned(),
         Shown::Tag(tag) => format!("links with the tag “{tag}”"),

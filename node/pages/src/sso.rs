@@ -18,11 +18,12 @@ use stint_api::http::sso::{CALLBACK, START, Site, Sso};
 use stint_api::http::state::Api;
 use stint_model::domain::admission::NotAdmitted;
 use stint_model::ports::identity_provider::ProviderError;
-use stint_service::people::PeopleError;
 use stint_service::sso::{Callback, Refusal};
 use url::form_urlencoded::byte_serialize;
 
 use super::login::{Guesser, begin_session};
+
+const ASK: &str = "Ask whoever runs this site";
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -88,14 +89,9 @@ async fn finish(
     let next = next.unwrap_or_default();
     // Every code counts as a guess before the provider is asked. Afterwards, a client could hang up to avoid it.
     Guesser::admit(&api, sender)?.note(&api).await?;
-    let vouched = match sso.service.finish(account::party(), attempt.as_ref(), &back).await {
-        Ok(vouched) => vouched,
+    let mut response = match sso.service.finish(&api.people, account::party(), attempt.as_ref(), &back).await? {
+        Ok(signed_in) => private(begin_session(&api, signed_in, &next)),
         Err(refusal) => return Ok(private(explain(&api, &refusal, &next))),
-    };
-    let account = vouched.address.clone();
-    let mut response = match api.people.admit(vouched).await {
-        Err(PeopleError::Removed) => return Ok(private(explain(&api, &sso.service.refuse_removed(account), &next))),
-        admitted => private(begin_session(&api, admitted?, &next)),
     };
     response.headers_mut().append(header::SET_COOKIE, site(&api).forget());
     Ok(response)
@@ -128,7 +124,6 @@ fn explain(api: &Api, refusal: &Refusal, next: &str) -> Response {
 
 /// The status, title and text of the page. No text comes from the request, so a link can't put words on the page.
 fn words(refusal: &Refusal, provider: &str) -> (StatusCode, &'static str, String) {
-    const ASK: &str = "Ask whoever runs this site";
     match refusal {
         Refusal::NoAttempt | Refusal::WrongState | Refusal::Provider(ProviderError::Code(_)) => (
             StatusCode::BAD_REQUEST,
@@ -151,28 +146,36 @@ fn words(refusal: &Refusal, provider: &str) -> (StatusCode, &'static str, String
             "We couldn’t confirm who you are",
             format!("The answer from {provider} didn’t pass our checks. {ASK}: the reason is in its log."),
         ),
-        Refusal::Removed(_) => {
-            (StatusCode::FORBIDDEN, "You were removed from this site", format!("{ASK} to let you in again."))
+        Refusal::Removed { listed_as, .. } => {
+            let hint = listed_as.as_ref().map(|name| format!(" They find you as “{name}”.")).unwrap_or_default();
+            (StatusCode::FORBIDDEN, "You were removed from this site", format!("{ASK} to let you in again.{hint}"))
         }
         Refusal::NotAdmitted { why, .. } => {
-            let (title, text) = match why {
-                NotAdmitted::Unverified => (
-                    "Your address isn’t verified",
-                    format!("Use your work account, and verify its address with {provider}. {ASK} if you have."),
-                ),
-                NotAdmitted::NotListed => {
-                    ("This account has no access", format!("If it is the right account, it needs to be let in. {ASK}."))
-                }
-                NotAdmitted::TooManyGroups => (
-                    "Your groups are missing",
-                    format!("You are in so many groups that {provider} doesn’t list them. {ASK} to change this."),
-                ),
-                NotAdmitted::NoAddress => {
-                    ("Your account has no mail address", format!("Add one to your account with {provider}."))
-                }
-                NotAdmitted::NoTeam => ("You aren’t in a team yet", format!("{ASK} to add you to a team’s group.")),
-            };
+            let (title, text) = words_of_rules(*why, provider);
             (StatusCode::FORBIDDEN, title, text)
         }
+    }
+}
+
+fn words_of_rules(why: NotAdmitted, provider: &str) -> (&'static str, String) {
+    match why {
+        NotAdmitted::Unverified => (
+            "Your address isn’t verified",
+            format!(
+                "Use your work account, and verify its address with {provider}. {ASK} if you have: some providers, \
+                 such as Authentik, report every address as unverified by default."
+            ),
+        ),
+        NotAdmitted::NotListed => {
+            ("This account has no access", format!("If it is the right account, it needs to be let in. {ASK}."))
+        }
+        NotAdmitted::TooManyGroups => (
+            "Your groups are missing",
+            format!("You are in so many groups that {provider} doesn’t list them. {ASK} to change this."),
+        ),
+        NotAdmitted::NoAddress => {
+            ("Your account has no mail address", format!("Add one to your account with {provider}."))
+        }
+        NotAdmitted::NoTeam => ("You aren’t in a team yet", format!("{ASK} to add you to a team’s group.")),
     }
 }

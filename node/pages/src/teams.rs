@@ -1,5 +1,7 @@
 //! `/ui/teams`: operators see all teams and create new ones. Everybody switches between their teams here.
 
+mod team;
+
 use std::sync::Arc;
 
 use askama::Template;
@@ -13,6 +15,7 @@ use stint_api::http::error::Problem;
 use stint_api::http::extract::Query;
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
+use stint_api::http::html::note::{Note, SealedNote};
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::state::Api;
 use stint_model::domain::access::OwnerId;
@@ -22,18 +25,23 @@ use stint_service::people::PeopleError;
 
 use super::login::continue_session;
 
+const PATH: &str = "/ui/teams";
 /// How many teams the page shows. A search finds the others.
 const SHOWN: usize = 100;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
-    Router::new().route("/ui/teams", get(show).post(create)).route("/ui/teams/switch", post(switch))
+    Router::new()
+        .route("/ui/teams", get(show).post(create))
+        .route("/ui/teams/switch", post(switch))
+        .route("/ui/teams/{id}", get(team::show).post(team::act))
 }
 
 #[derive(Template)]
 #[template(path = "teams.html")]
 struct TeamsPage {
     layout: Layout,
+    note: Option<Note>,
     teams: Vec<Team>,
     current: i64,
     /// The search, if there are too many teams to show all.
@@ -64,9 +72,12 @@ struct SwitchForm {
 async fn show(
     State(api): State<Arc<Api>>,
     session: Session,
+    sealed: SealedNote,
     Query(search): Query<Search>,
 ) -> Result<Response, Problem> {
-    Ok(page(StatusCode::OK, &TeamsPage::load(&api, &session, search.q).await?))
+    let shown = TeamsPage::load(&api, &session, search.q).await?;
+    let shown = page(StatusCode::OK, &TeamsPage { note: sealed.open(&api, &session), ..shown });
+    Ok(sealed.clear(&api, PATH, shown))
 }
 
 /// A new team needs people next, so the visitor goes on there.
@@ -104,6 +115,7 @@ impl TeamsPage {
         let matches = all.into_iter().filter(|team| team.name.as_str().to_lowercase().contains(&wanted));
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
+            note: None,
             teams: matches.take(SHOWN).collect(),
             current: session.identity.caller.owner.0,
             search,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
-use stint_model::domain::access::{ApiKey, ApiKeyHash, Caller, Scope, Scopes};
+use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
 use stint_model::domain::identity::{Credential, Identity, Namespaces};
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{Administer, Permit};
@@ -109,20 +109,23 @@ impl IdentifyCallers {
     pub async fn check(&self, credential: &Credential) -> Result<Option<Checked>, StoreError> {
         match credential {
             Credential::Key { hash, team } => {
-                let identity = self.identify(*hash).await?.and_then(|identity| match team {
-                    None => Some(identity),
-                    Some(team) => identity.is_operator().then(|| {
-                        let caller = Caller { owner: team.id, ..identity.caller };
-                        Arc::new(Identity { caller, team_name: team.name.clone(), ..Identity::clone(&identity) })
-                    }),
-                });
+                let identity = match (self.identify(*hash).await?, team, &self.people) {
+                    (Some(identity), Some(team), Some(people)) => {
+                        people.team(team).await.and_then(|team| identity.switched_to(team)).map(Arc::new)
+                    }
+                    (identity, None, _) => identity,
+                    _ => None,
+                };
                 Ok(identity.map(|identity| Checked { identity, person: None }))
             }
             Credential::Person { id, stamp, team } => {
                 let Some(people) = &self.people else { return Ok(None) };
-                let person = people.find(*id, *stamp, team.id).await?;
-                let identity = person.as_ref().and_then(|person| Identity::of_person(person, team));
-                Ok(identity.map(|identity| Checked { identity: Arc::new(identity), person }))
+                let Some(person) = people.find(*id, *stamp, team.id).await? else { return Ok(None) };
+                // The session has the name that the team had when it began.
+                let own = person.roles().find(|(own, _)| own.id == team.id).map(|(own, _)| own.clone());
+                let team = if own.is_some() { own } else { people.team(team).await };
+                let identity = team.and_then(|team| Identity::of_person(&person, &team));
+                Ok(identity.map(|identity| Checked { identity: Arc::new(identity), person: Some(person) }))
             }
         }
     }
@@ -207,14 +210,19 @@ impl ManageKeys {
         by: &Permit<Administer>,
         settings: KeySettings,
     ) -> Result<(ApiKey, KeyRecord), StoreError> {
-        self.create_as(by, settings).await
+        self.create_as(by, None, settings).await
     }
 
-    async fn create_as(&self, by: &Identity, settings: KeySettings) -> Result<(ApiKey, KeyRecord), StoreError> {
+    async fn create_as(
+        &self,
+        by: &Identity,
+        owner: Option<OwnerId>,
+        settings: KeySettings,
+    ) -> Result<(ApiKey, KeyRecord), StoreError> {
         let scopes: Vec<_> = settings.scopes.iter().map(Scope::as_str).collect();
         let details =
             format!("`{}` for the owner `{}`, with {}", settings.name, settings.owner_name, scopes.join(", "));
-        self.audit.record(by, "key.create", details, self.insert(settings)).await
+        self.audit.record(by, "key.create", details, self.insert(by, owner, settings)).await
     }
 
     /// Creates a key with the same name and rights as the key `id`, which expires after `grace` at the latest. `None`
@@ -239,14 +247,15 @@ impl ManageKeys {
         grace: Duration,
         expires_at: Option<UnixMs>,
     ) -> Result<Option<(ApiKey, KeyRecord)>, StoreError> {
-        let Some(KeyRecord { name, owner_name, scopes, namespaces, revoked_at: None, .. }) =
+        let Some(KeyRecord { name, owner, owner_name, scopes, namespaces, revoked_at: None, .. }) =
             self.find_by_id(id).await?
         else {
             return Ok(None);
         };
         let details = format!("key {id} `{name}`");
         let rotating = async {
-            let new = self.insert(KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
+            let new =
+                self.insert(by, Some(owner), KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?;
             self.store.expire_key(id, self.now().plus(grace)).await?;
             self.known.clear();
             Ok(Some(new))
@@ -276,7 +285,7 @@ impl ManageKeys {
         self.revoke_as(by, id).await
     }
 
-    async fn revoke_as(&self, by: &Identity, id: i64) -> Result<Option<KeyRecord>, StoreError> {
+    pub(crate) async fn revoke_as(&self, by: &Identity, id: i64) -> Result<Option<KeyRecord>, StoreError> {
         let Some(key) = self.find_by_id(id).await? else { return Ok(None) };
         let details = format!("key {id} `{}`", key.name);
         let record = self.audit.record(by, "key.revoke", details, self.store.revoke_key(id, self.now())).await?;
@@ -288,11 +297,17 @@ impl ManageKeys {
         Ok(self.store.list_keys(id.saturating_sub(1), 1).await?.pop().filter(|key| key.id == id))
     }
 
-    async fn insert(&self, settings: KeySettings) -> Result<(ApiKey, KeyRecord), StoreError> {
+    async fn insert(
+        &self,
+        by: &Identity,
+        owner: Option<OwnerId>,
+        settings: KeySettings,
+    ) -> Result<(ApiKey, KeyRecord), StoreError> {
         let KeySettings { name, owner_name, scopes, namespaces, expires_at } = settings;
         let key = ApiKey::from_random(random_128(&*self.entropy));
         let (hash, created_at) = (ApiKeyHash::of(key.expose()), self.now());
-        let new = NewKey { name, owner_name, scopes, namespaces, expires_at, hash, created_at };
+        let new =
+            NewKey { name, owner_name, owner, maker: by.into(), scopes, namespaces, expires_at, hash, created_at };
         Ok((key, self.store.insert_key(new).await?))
     }
 

@@ -1,4 +1,4 @@
-//! Finds the person of a session. A node remembers them for a second, so a change of their rights takes effect on all
+//! Finds the person and the team of a session. A node remembers them for a second, so a change takes effect on all
 //! nodes within that time.
 
 use std::sync::Arc;
@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use quick_cache::sync::Cache;
 use stint_model::domain::access::OwnerId;
-use stint_model::domain::person::{Person, PersonId, Stamp};
+use stint_model::domain::admission::SsoPolicy;
+use stint_model::domain::person::{Person, PersonId, Stamp, Team};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
@@ -18,25 +19,40 @@ const CACHED_FOR: Duration = Duration::from_secs(1);
 const MAX_CACHED: usize = 10_000;
 /// How many sessions are looked up at a time that this node doesn't know to work.
 const UNKNOWN_LOOKUPS: usize = 2;
+/// How long a session waits for the name of its team. That of an admin key must work without the database.
+const TEAM_ASKED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The people who have used this node lately.
 #[derive(Debug)]
 pub struct KnownPeople {
     store: Arc<dyn PeopleStore>,
     known: Cache<PersonId, (Arc<Person>, Duration)>,
+    teams: Cache<OwnerId, (Team, Duration)>,
+    pub(crate) sso: SsoPolicy,
     unknown_lookups: Semaphore,
     clock: Arc<dyn Clock>,
 }
 
 impl KnownPeople {
     /// Finds the people in `store`.
-    pub fn new(store: Arc<dyn PeopleStore>, clock: Arc<dyn Clock>) -> Self {
-        Self { store, known: Cache::new(MAX_CACHED), unknown_lookups: Semaphore::new(UNKNOWN_LOOKUPS), clock }
+    pub fn new(store: Arc<dyn PeopleStore>, sso: SsoPolicy, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            store,
+            known: Cache::new(MAX_CACHED),
+            teams: Cache::new(MAX_CACHED),
+            sso,
+            unknown_lookups: Semaphore::new(UNKNOWN_LOOKUPS),
+            clock,
+        }
     }
 
     /// The person, if they still have this stamp and may work in this team.
     pub async fn find(&self, id: PersonId, stamp: Stamp, team: OwnerId) -> Result<Option<Arc<Person>>, StoreError> {
-        let fits = |person: &Arc<Person>| person.stamp == stamp && person.rank_in(team).is_some();
+        let fits = |person: &Arc<Person>| {
+            person.stamp == stamp
+                && person.rank_in(team).is_some()
+                && (person.is_from_provider() || !self.sso.is_only_way)
+        };
         // Only the store can refuse a session: another node may have begun it a moment ago.
         let _turn = match self.known.get(&id).filter(|(person, _)| fits(person)) {
             Some((person, until)) if self.clock.monotonic() < until => return Ok(Some(person)),
@@ -50,6 +66,26 @@ impl KnownPeople {
             None => self.forget(id),
         }
         Ok(person.filter(fits))
+    }
+
+    /// The team that a session names, with its current name. `None` if it was removed.
+    pub(crate) async fn team(&self, named: &Team) -> Option<Team> {
+        let now = self.clock.monotonic();
+        if let Some((team, _)) = self.teams.get(&named.id).filter(|(_, until)| now < *until) {
+            return Some(team);
+        }
+        let team = match tokio::time::timeout(TEAM_ASKED_WITHIN, self.store.team_name(named.id)).await {
+            Ok(Ok(name)) => Team { id: named.id, name: name? },
+            _ => named.clone(),
+        };
+        self.teams.insert(team.id, (team.clone(), now + CACHED_FOR));
+        Some(team)
+    }
+
+    /// Lets a change of a team take effect on this node at once.
+    pub(crate) fn forget_all(&self) {
+        self.known.clear();
+        self.teams.clear();
     }
 
     /// Lets a change of this person take effect on this node at once.

@@ -213,7 +213,7 @@ impl ManageLinks {
             }
         };
         let changing = Box::pin(changing);
-        if needs_admin || !is_own(&link, by) {
+        if needs_admin || is_audited(&link, by) {
             self.audit.record(by, action, details, changing).await
         } else {
             changing.await
@@ -241,7 +241,11 @@ impl ManageLinks {
         let link = self.get_any(name, by.caller).await?;
         let reclaim_until = is_own(&link, by).then(|| self.now().plus(KEPT_FOR));
         let removing = Box::pin(async { self.edit(&link, edit(reclaim_until), expected, by).await.map(drop) });
-        if is_own(&link, by) { removing.await } else { self.audit.record(by, action, name.to_owned(), removing).await }
+        if is_audited(&link, by) {
+            self.audit.record(by, action, name.to_owned(), removing).await
+        } else {
+            removing.await
+        }
     }
 
     async fn edit(&self, link: &Link, edit: Edit, expected: Expected, by: &Identity) -> Result<Link, LinkError> {
@@ -265,6 +269,11 @@ impl ManageLinks {
     fn editor(&self, link: &Link, expected: &Expected, by: &Identity) -> Editor {
         Editor { actor: Some(by.into()), now: self.now(), owner: link.owner, expected: expected.clone() }
     }
+}
+
+/// Whether the sender can change this link only as an operator, even if they have switched to its team.
+fn is_audited(link: &Link, by: &Identity) -> bool {
+    by.is_guest || !is_own(link, by)
 }
 
 fn is_own(link: &Link, by: &Identity) -> bool {

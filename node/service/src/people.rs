@@ -5,9 +5,11 @@
 
 mod colors;
 pub mod invitations;
+pub mod leavers;
 pub mod members;
 mod sign_in;
 mod single_sign_on;
+pub mod teams;
 #[cfg(test)]
 mod tests;
 
@@ -15,11 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use stint_model::domain::access::OwnerId;
 use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::label::Title;
-use stint_model::domain::permit::{Administer, Permit};
-use stint_model::domain::person::{InvalidAddress, PersonId, Rank, Role, Stamp, Team};
+use stint_model::domain::person::{InvalidAddress, PersonId, Rank, Role, Stamp};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::link_store::StoreError;
@@ -69,7 +69,8 @@ pub struct Vouched {
     pub address: String,
     /// Their name.
     pub name: Title,
-    /// Their roles, by the name of the team. A team that doesn't exist is created. Of two roles, the higher counts.
+    /// Their roles, by the name of the team or its number. A team that doesn't exist is created. Of two roles, the
+    /// higher counts.
     pub roles: Vec<(Title, Role)>,
     /// Whether they may do everything.
     pub is_operator: bool,
@@ -132,6 +133,18 @@ pub enum PeopleError {
     /// A new team can't have this name.
     #[error("this name is taken; choose another one")]
     TeamNameTaken,
+    /// There is no such team.
+    #[error("there is no such team; it may have been removed")]
+    NoTeam,
+    /// A team can't be renamed or removed.
+    #[error(transparent)]
+    Team(#[from] teams::Obstacle),
+    /// What the sender wants to change isn't as they saw it.
+    #[error("not saved, because this was changed since you opened the page; it now shows the current state")]
+    Stale,
+    /// The setting `sso.only` is on.
+    #[error("this site allows only single sign-on, so passwords and invitations don't work")]
+    SsoOnly,
     /// Too many passwords are waiting.
     #[error(transparent)]
     Busy(#[from] Busy),
@@ -162,33 +175,9 @@ impl ManagePeople {
         }
     }
 
-    /// All teams, sorted by name.
-    pub async fn teams(&self, _: &Permit<Administer>) -> Result<Vec<Team>, StoreError> {
-        self.store.teams().await
-    }
-
-    /// The name of an owner.
-    pub async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError> {
-        self.store.team_name(id).await
-    }
-
-    /// Creates a team.
-    ///
-    /// # Errors
-    /// [`PeopleError::TeamNameTaken`], also if the names differ only in case.
-    pub async fn create_team(&self, by: &Permit<Administer>, name: &Title) -> Result<Team, PeopleError> {
-        let (teams, lower) = (self.store.teams().await?, name.as_str().to_lowercase());
-        if lower == "anonymous" || teams.iter().any(|team| team.name.as_str().to_lowercase() == lower) {
-            return Err(PeopleError::TeamNameTaken);
-        }
-        Ok(self.audit.record(by, "team.create", format!("`{name}`"), self.store.put_team(name)).await?)
-    }
-
-    /// What a session must contain to work in another team.
-    pub async fn switch(&self, credential: &Credential, id: OwnerId) -> Result<Credential, PeopleError> {
-        let name = self.store.team_name(id).await?.filter(|_| id != OwnerId::ANONYMOUS);
-        let switched = credential.in_team(Team { id, name: name.ok_or(PeopleError::NotInTeam)? });
-        self.callers.check(&switched).await?.map(|_| switched).ok_or(PeopleError::NotInTeam)
+    /// Whether people can sign in only through single sign-on.
+    pub fn is_sso_only(&self) -> bool {
+        self.known.sso.is_only_way
     }
 
     /// Makes a change of a person with an entry in the audit log, and lets it take effect on this node at once.

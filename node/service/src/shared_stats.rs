@@ -70,7 +70,7 @@ impl ShareStats {
         let (what, now) = (what.checked(by)?, UnixMs::from_clock(self.audit.clock.unix_ms()));
         let secret = hex::encode(random_128(&*self.entropy));
         let (action, change) = if is_shared {
-            ("statistics.share", self.store.share(&what, &secret, now))
+            ("statistics.share", self.store.share(&what, &secret, by.person, now))
         } else {
             ("statistics.stop_sharing", self.store.stop_sharing(&what))
         };
@@ -103,7 +103,7 @@ impl ShareStats {
         Ok(Some((shown, selection)))
     }
 
-    async fn find(&self, Shareable { owner, about }: Shareable) -> Result<Option<Shown>, StoreError> {
+    pub(crate) async fn find(&self, Shareable { owner, about }: Shareable) -> Result<Option<Shown>, StoreError> {
         Ok(match about {
             About::Tag(tag) => Some(Shown::Tag(tag)),
             About::Link(key) => {

@@ -11,13 +11,14 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 use stint_model::domain::admission::{Admission, NotAdmitted, Rights};
 use stint_model::domain::claims::Claims;
+use stint_model::domain::label::Title;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::identity_provider::{Attempt, IdentityProvider, ProviderError};
 use stint_process::shares::{Busy, Party, Shares, Sizes};
 use subtle::ConstantTimeEq;
 
-use super::people::Vouched;
+use super::people::{ManagePeople, PeopleError, SignedIn, Vouched};
 
 /// How many sign-ins can wait for the provider at once, and how many of them from one address.
 const TURNS: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };
@@ -85,7 +86,12 @@ pub enum Refusal {
     },
     /// The rules admit this account, but somebody has removed the person.
     #[error("the person was removed on the page People")]
-    Removed(String),
+    Removed {
+        /// The account.
+        account: String,
+        /// How the page "All people" names them, if their own name was erased.
+        listed_as: Option<Title>,
+    },
 }
 
 impl Refusal {
@@ -93,7 +99,7 @@ impl Refusal {
     pub fn account(&self) -> Option<&str> {
         match self {
             Self::NotAdmitted { claims, .. } => Some(claims.account()),
-            Self::Removed(account) => Some(account),
+            Self::Removed { account, .. } => Some(account),
             _ => None,
         }
     }
@@ -122,20 +128,23 @@ impl SingleSignOn {
         Ok((attempt, url.inspect_err(|refusal| self.log(refusal))?))
     }
 
-    /// Finds out who has come back, and what they may do. `attempt` is the one that their browser has kept.
+    /// Finds out who has come back, and signs them in. `attempt` is the one that their browser has kept. Somebody whom
+    /// the rules refuse loses the rights that they had. A refusal has been logged.
     ///
     /// # Errors
-    /// [`Refusal`], which has been logged.
-    pub async fn finish(&self, party: Party, attempt: Option<&Attempt>, back: &Callback) -> Result<Vouched, Refusal> {
-        let claims = self.identify(party, attempt, back).await;
-        claims.and_then(|claims| self.vouch(claims)).inspect_err(|refusal| self.log(refusal))
-    }
-
-    /// The refusal for an account whose person turns out to be removed. It has been logged.
-    pub fn refuse_removed(&self, account: String) -> Refusal {
-        let refusal = Refusal::Removed(account);
-        self.log(&refusal);
-        refusal
+    /// [`PeopleError`] if the decision can't be stored.
+    pub async fn finish(
+        &self,
+        people: &ManagePeople,
+        party: Party,
+        attempt: Option<&Attempt>,
+        back: &Callback,
+    ) -> Result<Result<SignedIn, Refusal>, PeopleError> {
+        let decision = match self.identify(party, attempt, back).await {
+            Ok(claims) => self.decide(people, claims).await?,
+            Err(refusal) => Err(refusal),
+        };
+        Ok(decision.inspect_err(|refusal| self.log(refusal)))
     }
 
     async fn identify(&self, party: Party, attempt: Option<&Attempt>, back: &Callback) -> Result<Claims, Refusal> {
@@ -154,13 +163,22 @@ impl SingleSignOn {
         Ok(proof.claims)
     }
 
-    fn vouch(&self, claims: Claims) -> Result<Vouched, Refusal> {
-        match self.admission.decide(&claims) {
-            Ok(Rights { roles, is_operator }) => {
-                let (address, name) = (claims.account().to_owned(), claims.name());
-                Ok(Vouched { issuer: claims.issuer, subject: claims.subject, address, name, roles, is_operator })
+    async fn decide(&self, people: &ManagePeople, claims: Claims) -> Result<Result<SignedIn, Refusal>, PeopleError> {
+        let Rights { roles, is_operator } = match self.admission.decide(&claims) {
+            Ok(rights) => rights,
+            Err(why) => {
+                people.shut_out(&claims.issuer, &claims.subject, why).await?;
+                return Ok(Err(Refusal::NotAdmitted { why, claims: Box::new(claims) }));
             }
-            Err(why) => Err(Refusal::NotAdmitted { why, claims: Box::new(claims) }),
+        };
+        let (issuer, subject) = (claims.issuer.clone(), claims.subject.clone());
+        let (address, name) = (claims.account().to_owned(), claims.name());
+        match people.admit(Vouched { issuer, subject, address, name, roles, is_operator }).await {
+            Err(PeopleError::Removed) => {
+                let listed_as = people.erased_name(&claims.issuer, &claims.subject).await?;
+                Ok(Err(Refusal::Removed { account: claims.account().to_owned(), listed_as }))
+            }
+            admitted => admitted.map(Ok),
         }
     }
 

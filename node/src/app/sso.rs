@@ -7,7 +7,7 @@ use anyhow::Context;
 use stint_adapters::oidc::{OidcProvider, ProviderClient, Registration};
 use stint_api::http::sso::{CALLBACK, Sso};
 use stint_idgen::CodeKey;
-use stint_model::domain::admission::Admission;
+use stint_model::domain::admission::{Admission, SsoPolicy};
 use stint_process::config::SsoConfig;
 use stint_service::sso::SingleSignOn;
 
@@ -18,6 +18,7 @@ pub(super) struct SsoSettings {
     registration: Registration,
     client: ProviderClient,
     admission: Admission,
+    is_only_way: bool,
 }
 
 impl SsoSettings {
@@ -40,7 +41,12 @@ impl SsoSettings {
             roles: sso.roles,
             operator_groups: sso.operator_groups,
         };
-        Ok(Some(Self { registration, client, admission }))
+        Ok(Some(Self { registration, client, admission, is_only_way: sso.only }))
+    }
+
+    /// What the settings mean for passwords and teams.
+    pub(super) fn policy(&self) -> SsoPolicy {
+        SsoPolicy { is_only_way: self.is_only_way, teams: self.admission.teams() }
     }
 
     /// Puts the parts together.

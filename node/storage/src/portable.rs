@@ -9,6 +9,7 @@ mod people;
 pub(super) mod records;
 mod shared_stats;
 pub(super) mod short_domains;
+mod teams;
 
 use std::sync::Arc;
 

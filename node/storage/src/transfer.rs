@@ -25,8 +25,8 @@ pub(crate) enum Rows {
 /// The tables that are copied. Each comes after those that it refers to.
 pub(crate) const COPIED: [(&str, Rows); 29] = [
     ("owners", Rows::Data),
-    ("api_keys", Rows::Data),
     ("people", Rows::Data),
+    ("api_keys", Rows::Data),
     ("memberships", Rows::Data),
     ("invitations", Rows::Data),
     ("links", Rows::Data),

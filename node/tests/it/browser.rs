@@ -302,6 +302,10 @@ async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     step(&[("Name", long)], "Create key", "shown only once").await;
     step(&[], long, "Revoke key").await;
     step(&[], "People", "In the team").await;
+    step(&[], "All teams", "Switch to a team").await;
+    step(&[], &format!("new-{long}"), "Rename team").await;
+    browser.open("/ui/people/all").await;
+    inspect("all people").await;
     step(&[], long, "Forgotten password").await;
     step(&[], "Remove from all teams", "You are the last operator").await;
     browser.open("/login").await;

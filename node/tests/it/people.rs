@@ -3,6 +3,9 @@
 mod escalation;
 mod in_chromium;
 mod keys;
+pub(crate) mod leavers;
+mod property;
+pub(crate) mod teams;
 
 use serde_json::json;
 
@@ -17,6 +20,19 @@ fn says(page: &Response, status: u16, text: &str) {
 
 async fn creates(browser: &mut Browser) -> bool {
     browser.submit("/", &[("url", "https://example.com/")]).await.header("location").starts_with("/ui/links?made=")
+}
+
+/// The newest entries of the audit log, oldest first, each as its sender, action and details.
+pub(crate) async fn audited(admin: &Client, count: usize) -> Vec<String> {
+    let log = admin.get(&format!("/api/v1/audit?limit={count}")).await.json();
+    let line =
+        |entry: &serde_json::Value| ["key_name", "action", "details"].map(|it| entry[it].as_str().unwrap()).join(" ");
+    log["entries"].as_array().unwrap().iter().rev().map(line).collect()
+}
+
+/// Whether an invitation can still be used.
+async fn is_open(browser: &Browser, token: &str) -> bool {
+    browser.open(&format!("/ui/invitation?token={token}")).await.status == 200
 }
 
 /// An invitation survives being opened and mistakes, and then works exactly once.
@@ -80,6 +96,8 @@ async fn a_fleet_keeps_the_same_rules_and_every_node_sees_a_change_within_second
     escalation::reset_only_what_is_governed(&first, key).await;
     escalation::end_invitations_with_their_right(&first, key).await;
     keys::create_rotate_and_revoke(&first, key).await;
+    leavers::end_what_is_ticked(&first, key).await;
+    teams::rename_and_remove(&first, key).await;
 
     let mut operator = Browser::in_new_team(&first, key, "fleet").await;
     let mut here = operator.add("fleet@example.com", "editor").await;
@@ -201,6 +219,50 @@ async fn people_change_their_own_name_and_password_and_the_audit_log_has_their_a
         r#""admin" "invitation.create""#,
     ];
     assert_eq!(entries.collect::<Vec<_>>(), expected);
+}
+
+#[tokio::test]
+async fn the_cookies_of_other_sites_can_have_any_bytes() {
+    let node = TestNode::start().await;
+    let session = Browser::signed_in(&node.client(), &node.key).await.cookie;
+    // In UTF-8, and in Latin-1.
+    for foreign in ["city=Zürich".as_bytes(), b"city=Z\xfcrich"] {
+        let cookies = [foreign, session.as_bytes(), foreign].join(&b"; "[..]);
+        let mut request = node.visitor().request(axum::http::Method::GET, "/ui/links", &[], axum::body::Body::empty());
+        request.headers_mut().insert("cookie", cookies.try_into().unwrap());
+        assert_eq!(node.visitor().send(request).await.status, 200);
+    }
+}
+
+#[tokio::test]
+async fn a_form_that_is_out_of_date_changes_nothing() {
+    let node = TestNode::start().await;
+    let mut operator = Browser::in_new_team(&node.client(), &node.key, "shop").await;
+    let mut person = operator.add("person@example.com", "operator").await;
+    let page = operator.page_of("person@example.com").await;
+    let seen = async |browser: &Browser, path: &str| {
+        between(&browser.open(path).await, "name=\"seen\" value=\"", '"').to_owned()
+    };
+
+    let old = seen(&operator, &page).await;
+    assert_eq!(operator.submit(&page, &[("do", "role"), ("role", "viewer"), ("seen", &old)]).await.status, 303);
+    for action in ["role", "remove"] {
+        let refused = operator.submit(&page, &[("do", action), ("role", "operator"), ("seen", &old)]).await;
+        says(&refused, 409, "Not saved");
+        says(&refused, 409, "value=\"viewer\" required checked");
+    }
+    assert_eq!(person.open("/ui/teams").await.status, 403);
+
+    let old = seen(&person, "/ui/account").await;
+    assert_eq!(person.submit("/ui/account", &[("name", "First"), ("seen", &old)]).await.status, 303);
+    says(&person.submit("/ui/account", &[("name", "Second"), ("seen", &old)]).await, 409, "<dd><bdi>First</bdi>");
+
+    let keys = operator.submit_and_follow("/ui/keys", &[("name", "mail"), ("scope", "links:read")]).await;
+    let key = format!("/ui/keys/{}", between(&keys, "href=\"/ui/keys/", '"'));
+    let old = seen(&operator, &key).await;
+    assert_eq!(operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await.status, 303);
+    says(&operator.submit(&key, &[("do", "rotate"), ("seen", &old)]).await, 409, "was rotated since");
+    assert_eq!(operator.open("/ui/keys").await.text().matches("href=\"/ui/keys/").count(), 2);
 }
 
 #[tokio::test]

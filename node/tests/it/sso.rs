@@ -1,6 +1,7 @@
 //! Single sign-on against django-oauth-toolkit. The provider takes seconds to start and has one plan at a time, so one
 //! test runs all checks in turn.
 
+mod leaving;
 mod site;
 
 use serde_json::{Value, json};
@@ -20,7 +21,11 @@ async fn a_real_provider_signs_in_exactly_the_people_that_the_rules_admit() {
     a_person_signs_in_with_chromium(&site).await;
     roles_follow_the_groups_at_each_sign_in(&site).await;
     a_person_is_known_by_subject_and_not_by_address(&site).await;
-    a_removed_person_stays_out(&site).await;
+    leaving::a_refusal_ends_all_rights(&site).await;
+    leaving::a_removed_person_is_erased_and_stays_out(&site).await;
+    leaving::a_team_is_renamed_once_the_rules_use_its_number(&mut site).await;
+    leaving::a_setting_switches_passwords_off(&mut site).await;
+    roles_can_be_the_keys_of_an_object(&mut site).await;
     only_a_verified_domain_or_a_group_admits(&site).await;
     claims_can_be_texts_or_come_from_the_userinfo_endpoint(&site).await;
     a_token_that_fails_any_check_is_refused(&site).await;
@@ -99,21 +104,21 @@ async fn a_person_is_known_by_subject_and_not_by_address(site: &Site) {
     assert_eq!(before.open("/ui/cluster").await.status, 200, "the first person has kept their rights");
 }
 
-async fn a_removed_person_stays_out(site: &Site) {
-    let leaver = person("leaver@example.com", &[]);
-    let session = site.sign_in("leaver", &leaver).await;
-    let mut operator = site.sign_in("operator", &person("operator@example.com", &["/it"])).await;
-    let people = operator.open("/ui/people").await;
-    let row = people.text().split("href=\"").find(|row| row.contains("leaver@example.com")).unwrap();
-    operator.submit(row.split('"').next().unwrap(), &[("do", "remove-everywhere")]).await;
-    assert_eq!(session.open("/ui/links").await.status, 303);
-    site.refused(&site.try_sign_in("leaver", &leaver).await, 403, "You were removed from this site", "was removed");
+/// Zitadel sends them like this, and by default only from the userinfo endpoint.
+async fn roles_can_be_the_keys_of_an_object(site: &mut Site) {
+    const CLAIM: &str = "urn:zitadel:iam:org:project:2231:roles";
+    site.restart(&[("STINT_SSO__GROUPS_CLAIM", CLAIM)]).await;
+    let roles = json!({ "/writers": { "2232": "example.com" }, "other": { "2232": "example.com" } });
+    let plan = json!({ "userinfo": { "email": "keys@example.com", "email_verified": true, CLAIM: roles } });
+    assert_eq!(rights(&mut site.sign_in("keys", &plan).await).await, [true, true, false]);
+    site.restart(&[]).await;
 }
 
 async fn only_a_verified_domain_or_a_group_admits(site: &Site) {
     let unverified = json!({ "claims": { "email": "new@example.com", "email_verified": false } });
     let answer = site.try_sign_in("new", &unverified).await;
     site.refused(&answer, 403, "Your address isn’t verified", "has not verified the address");
+    assert!(answer.text().contains("Authentik") && site.last_refusal().contains("email_verified: false"));
     let answer = site.try_sign_in("guest", &person("&lt.guest@example.org", &["/writers", "/it"])).await;
     site.refused(&answer, 403, "This account has no access", "neither sso.domains nor sso.groups");
     assert!(!answer.text().contains("&lt.") && answer.header("referrer-policy") == "no-referrer");
@@ -167,7 +172,7 @@ async fn a_callback_works_once_and_only_in_its_own_browser(site: &Site) {
     let swapped = Return { path: other.path.replace(&parameter(&other, "code"), &code), ..other.clone() };
     site.refused(&site.arrive(&swapped).await, 400, INVALID, "invalid_grant");
     let path = format!("/ui/sso/callback?code={code}&state={state}&iss={}/o/", site.provider_url);
-    site.admitted(&site.open(&path, &own.cookie).await);
+    site.admitted(&site.open(&path, &format!("city=Zürich; {}", own.cookie)).await);
     site.refused(&site.arrive(&own).await, 400, INVALID, "invalid_grant");
     assert!(!site.log().contains(&code) && !site.log().contains(&state));
 }

@@ -11,17 +11,20 @@ impl From<PeopleError> for Problem {
             PeopleError::Busy(busy) => return busy.into(),
             PeopleError::Store(error) => return error.into(),
             PeopleError::WrongPassword => return Self::new(ProblemKind::Unauthorized, error.to_string()).guessed(),
-            PeopleError::NoInvitation | PeopleError::NoPerson => ProblemKind::NotFound,
+            PeopleError::NoInvitation | PeopleError::NoPerson | PeopleError::NoTeam => ProblemKind::NotFound,
             PeopleError::NotInTeam
             | PeopleError::NoRole
             | PeopleError::Removed
             | PeopleError::OperatorsOnly
             | PeopleError::NotGoverned
+            | PeopleError::SsoOnly
             | PeopleError::FromProvider => ProblemKind::Forbidden,
             PeopleError::UnfitPassword
             | PeopleError::UnfitName
             | PeopleError::Address(_)
             | PeopleError::Last(_)
+            | PeopleError::Stale
+            | PeopleError::Team(_)
             | PeopleError::TeamFull
             | PeopleError::TeamNameTaken => ProblemKind::InvalidField,
         };
@@ -35,7 +38,7 @@ impl From<TeamKeyError> for Problem {
             TeamKeyError::Store(error) => return error.into(),
             TeamKeyError::NotFound => ProblemKind::KeyNotFound,
             TeamKeyError::Scopes => ProblemKind::Forbidden,
-            TeamKeyError::TooMany => ProblemKind::InvalidField,
+            TeamKeyError::TooMany | TeamKeyError::Stale => ProblemKind::InvalidField,
         };
         Self::new(kind, error.to_string())
     }

@@ -8,6 +8,7 @@ mod tests;
 use std::fmt;
 use std::str::FromStr;
 
+use super::access::OwnerId;
 use super::claims::Claims;
 use super::label::Title;
 use super::person::{Address, Role};
@@ -27,6 +28,20 @@ pub struct Admission {
     pub roles: Vec<GroupRole>,
     /// The groups whose members are operators.
     pub operator_groups: Vec<String>,
+}
+
+/// What the settings of single sign-on mean for passwords and teams. The default is that of a site without it.
+#[derive(Clone, Debug, Default)]
+pub struct SsoPolicy {
+    /// Whether passwords and invitations are switched off.
+    pub is_only_way: bool,
+    /// The teams that the rules name, each by its name or as [`team_number`] reads it.
+    pub teams: Vec<Title>,
+}
+
+/// The number of a team that a rule names as `#7`. Such a rule survives the renaming of its team.
+pub fn team_number(name: &Title) -> Option<OwnerId> {
+    name.as_str().strip_prefix('#')?.parse::<u32>().ok().map(|number| OwnerId(number.into()))
 }
 
 /// The role that the members of a group have in a team, written as `GROUP=TEAM:ROLE`.
@@ -55,7 +70,10 @@ pub struct Rights {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAdmitted {
     /// The address is in a listed domain, but it could be somebody else's.
-    #[error("the provider has not verified the address")]
+    #[error(
+        "the provider has not verified the address; Authentik sends `email_verified: false` by default, so change its \
+         scope mapping for `email`, or admit a group with sso.groups"
+    )]
     Unverified,
     /// No domain and no group matches.
     #[error("the account matches neither sso.domains nor sso.groups")]
@@ -103,6 +121,12 @@ impl Admission {
         }
         claims.account().parse::<Address>().map_err(|_| NotAdmitted::NoAddress)?;
         Ok(Rights { roles, is_operator })
+    }
+
+    /// The teams in which the rules give roles.
+    pub fn teams(&self) -> Vec<Title> {
+        let default = self.default_role.iter().map(|(team, _)| team);
+        default.chain(self.roles.iter().map(|rule| &rule.team)).cloned().collect()
     }
 
     fn uses_groups(&self) -> bool {

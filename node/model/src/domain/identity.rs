@@ -8,7 +8,7 @@ use wildmatch::WildMatch;
 
 use super::access::{ApiKeyHash, Caller, OwnerId, Scope, Scopes};
 use super::label::Title;
-use super::person::{Person, PersonId, Rank, Stamp, Team};
+use super::person::{Person, PersonId, Rank, Role, Stamp, Team};
 
 /// How long a session lasts that began with an API key or a password.
 pub const SESSION_LIFETIME: Duration = Duration::from_hours(14 * 24);
@@ -30,6 +30,8 @@ pub struct Identity {
     pub team_name: Title,
     /// Whether the sender manages the people and API keys of that team. Operators do.
     pub manages_team: bool,
+    /// Whether the sender may change that team's links only because they are an operator. The audit log records this.
+    pub is_guest: bool,
     /// The key's owner and scopes, or the person's current team and the scopes of their role.
     pub caller: Caller,
     /// The namespaces to which it is limited.
@@ -116,6 +118,7 @@ impl Identity {
             account: None,
             team_name: owner.name,
             manages_team: scopes.allow(Scope::Admin),
+            is_guest: false,
             caller: Caller { owner: owner.id, scopes },
             namespaces: Namespaces::default(),
         }
@@ -128,7 +131,18 @@ impl Identity {
             person: Some(person.id),
             account: Some(person.account()),
             manages_team: rank >= Rank::TEAM_ADMIN,
+            is_guest: rank == Rank::Operator && person.role_in(team.id) < Some(Role::Editor),
             ..Self::of_key(person.name.clone(), team.clone(), rank.scopes())
+        })
+    }
+
+    /// The sender of an API key who has switched to this team. `None` if they may not.
+    pub fn switched_to(&self, team: Team) -> Option<Self> {
+        self.is_operator().then(|| Self {
+            is_guest: team.id != self.caller.owner,
+            caller: Caller { owner: team.id, ..self.caller },
+            team_name: team.name,
+            ..self.clone()
         })
     }
 
@@ -145,6 +159,11 @@ impl Identity {
     /// The team for which the sender works.
     pub fn team(&self) -> Team {
         Team { id: self.caller.owner, name: self.team_name.clone() }
+    }
+
+    /// The one team whose people and keys the sender may see. `None` for an operator, who sees all.
+    pub fn only_team(&self) -> Option<OwnerId> {
+        (!self.is_operator()).then_some(self.caller.owner)
     }
 
     /// Whether the key may see this namespace and get its IDs.

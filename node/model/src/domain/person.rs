@@ -9,6 +9,9 @@ use super::label::Title;
 /// The longest mail address, in bytes, as in SMTP.
 pub(crate) const MAX_ADDRESS_LENGTH: usize = 254;
 
+/// Begins the name that a removed team gets, so that its own is free again.
+pub const REMOVED_TEAM: &str = "removed team ";
+
 /// The number of a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PersonId(pub i64);
@@ -22,7 +25,7 @@ pub struct Stamp(pub i64);
 pub struct Team {
     /// Its number.
     pub id: OwnerId,
-    /// Its name, which never changes.
+    /// Its name. An operator can change it.
     pub name: Title,
 }
 
@@ -74,7 +77,7 @@ pub struct Membership {
 pub struct Person {
     /// Their number.
     pub id: PersonId,
-    /// Their address. Only among people with a password is it unique.
+    /// Their address. Only among people with a password is it unique. It is empty once it was erased.
     pub address: Address,
     /// The name that others see.
     pub name: Title,
@@ -137,14 +140,6 @@ impl Rank {
         }
     }
 
-    /// The role that goes with it. An operator is an admin of the team in which they were made one.
-    pub const fn role(self) -> Role {
-        match self {
-            Self::Member(role) => role,
-            Self::Operator => Role::TeamAdmin,
-        }
-    }
-
     /// The scopes that an API key needs to do the same with links.
     pub fn scopes(self) -> Scopes {
         match self {
@@ -202,7 +197,22 @@ impl Person {
 
     /// Their address. Somebody with a password can have the same one as somebody from single sign-on, so it says which.
     pub fn account(&self) -> String {
-        if self.is_from_provider() { format!("{} (single sign-on)", self.address) } else { self.address.to_string() }
+        if self.is_from_provider() { format!("{} (single sign-on)", self.label()) } else { self.address.to_string() }
+    }
+
+    /// Whether their name and address were erased when they were removed from all teams.
+    pub fn is_erased(&self) -> bool {
+        self.address.as_str().is_empty()
+    }
+
+    /// What stands in place of their name after it was erased.
+    pub fn erased_name(&self) -> String {
+        format!("Removed person {}", self.id.0)
+    }
+
+    /// Their address, or what is left to know them by.
+    pub fn label(&self) -> &str {
+        if self.is_erased() { self.name.as_str() } else { self.address.as_str() }
     }
 
     /// The teams in which they have a role.

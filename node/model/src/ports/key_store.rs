@@ -6,7 +6,7 @@ use super::link_store::StoreError;
 use crate::domain::access::{ApiKeyHash, OwnerId, Scopes};
 use crate::domain::identity::{Identity, Namespaces};
 use crate::domain::label::Title;
-use crate::domain::person::Team;
+use crate::domain::person::{PersonId, Team};
 use crate::domain::timestamp::UnixMs;
 
 /// A stored API key, without the secret.
@@ -41,6 +41,10 @@ pub struct NewKey {
     pub name: Title,
     /// The owner's name. If there is no such owner, a new one is created.
     pub owner_name: Title,
+    /// The owner's number, if it is known. It then counts instead of the name, which may have changed.
+    pub owner: Option<OwnerId>,
+    /// Who makes it.
+    pub maker: Maker,
     /// What the key allows.
     pub scopes: Scopes,
     /// The namespaces to which it is limited.
@@ -51,6 +55,23 @@ pub struct NewKey {
     pub hash: ApiKeyHash,
     /// When it was created.
     pub created_at: UnixMs,
+}
+
+/// Who makes an API key, and so sees its secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Maker {
+    /// This person.
+    Person(PersonId),
+    /// Somebody with the key that has this number. The new key counts as made by whoever made that one.
+    Key(i64),
+    /// Somebody with the admin key, or a key from a file.
+    Unknown,
+}
+
+impl From<&Identity> for Maker {
+    fn from(sender: &Identity) -> Self {
+        sender.person.map(Self::Person).or(sender.key_id.map(Self::Key)).unwrap_or(Self::Unknown)
+    }
 }
 
 impl From<KeyRecord> for Identity {
@@ -84,6 +105,16 @@ pub trait KeyStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// The keys of an owner that work at this time: the newest `limit`.
     async fn working_keys(&self, owner: OwnerId, at: UnixMs, limit: usize) -> Result<Vec<KeyRecord>, StoreError>;
+
+    /// The keys that a person has made for a team, or for all with `None`, and that work at this time: the newest
+    /// `limit`.
+    async fn keys_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        at: UnixMs,
+        limit: usize,
+    ) -> Result<Vec<KeyRecord>, StoreError>;
 
     /// Lets a key expire at this time, unless it expires earlier.
     async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError>;

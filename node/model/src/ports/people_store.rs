@@ -17,8 +17,6 @@ pub struct NewPerson<'a> {
     pub address: &'a Address,
     /// Their name.
     pub name: &'a Title,
-    /// Whether they may do everything.
-    pub is_operator: bool,
     /// What their sessions must contain.
     pub stamp: Stamp,
 }
@@ -49,17 +47,42 @@ pub struct Invitation {
     pub expires_at: UnixMs,
 }
 
+/// Something that keeps a team from being removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Holding {
+    /// People other than operators.
+    People,
+    /// API keys that work.
+    Keys,
+    /// Links that aren't deleted.
+    Links,
+    /// Links in the bin.
+    Bin,
+    /// A short domain that names the team.
+    Domain,
+}
+
 /// Stores teams, people and invitations.
 #[async_trait]
 pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
-    /// All owners except `anonymous`, sorted by name.
+    /// All owners except `anonymous` and the removed ones, sorted by name.
     async fn teams(&self) -> Result<Vec<Team>, StoreError>;
 
-    /// The name of an owner.
+    /// The name of an owner that wasn't removed.
     async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError>;
 
     /// The owner with this name. If there is none, a new one is created.
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError>;
+
+    /// Renames a team. Returns false, and changes nothing, if it no longer has its name, or the new one is taken.
+    async fn rename_team(&self, team: &Team, name: &Title) -> Result<bool, StoreError>;
+
+    /// What keeps a team from being removed at this time.
+    async fn holdings(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Holding>, StoreError>;
+
+    /// Removes a team with its invitations and shares. Its name is free again, but never its number. Returns false, and
+    /// changes nothing, if it has [`PeopleStore::holdings`].
+    async fn remove_team(&self, team: OwnerId, now: UnixMs) -> Result<bool, StoreError>;
 
     /// Whether anybody has a password.
     async fn has_passwords(&self) -> Result<bool, StoreError>;
@@ -70,15 +93,20 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// Finds the person who signs in with this address and a password.
     async fn find_by_address(&self, address: &Address) -> Result<Option<Person>, StoreError>;
 
-    /// The people of a team, including removed ones, sorted by address. `for_operator` adds all operators, and all who
-    /// were removed from all teams.
+    /// Finds the person whom a provider of single sign-on knows by this subject.
+    async fn find_vouched(&self, issuer: &str, subject: &str) -> Result<Option<Person>, StoreError>;
+
+    /// Everybody, or everybody with this address, sorted by address.
+    async fn all_people(&self, address: Option<&Address>) -> Result<Vec<Person>, StoreError>;
+
+    /// The people of a team, including those removed from it, sorted by address. `for_operator` adds all operators.
     async fn list_people(&self, team: OwnerId, for_operator: bool) -> Result<Vec<Person>, StoreError>;
 
     /// Stores a person with a password. `None` if somebody with a password has this address.
     async fn insert_person(&self, new: NewPerson<'_>, password_hash: &str) -> Result<Option<PersonId>, StoreError>;
 
-    /// Stores or updates a person from single sign-on. One who exists keeps their stamp. `None` if they were removed
-    /// from all teams.
+    /// Stores a person from single sign-on, or updates their name and address. `None` if they were removed from all
+    /// teams.
     async fn put_vouched(
         &self,
         new: NewPerson<'_>,
@@ -89,8 +117,8 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// Changes a person's name.
     async fn rename_person(&self, id: PersonId, name: &Title) -> Result<(), StoreError>;
 
-    /// Replaces a password and the stamp. Returns false, and changes nothing, if the stamp or the operator flag is no
-    /// longer that of `person`.
+    /// Deletes the links that reset a person's password, and replaces the password and the stamp. Returns false, and
+    /// keeps the password, if the stamp or the operator flag is no longer that of `person`.
     async fn set_password(&self, person: &Person, password_hash: &str, stamp: Stamp) -> Result<bool, StoreError>;
 
     /// Makes a person an operator, or ends that.
@@ -99,14 +127,19 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// Gives a person a role in a team, unless they are marked as removed from it. `None` takes the role away.
     async fn set_role(&self, id: PersonId, team: OwnerId, role: Option<Role>) -> Result<(), StoreError>;
 
-    /// Removes a person from a team, or from all with `None`, and replaces their stamp. Somebody from single sign-on is
-    /// marked as removed.
+    /// Takes all roles from a person, and replaces their stamp. Marks of removals stay.
+    async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError>;
+
+    /// Removes a person from a team, and replaces their stamp. With `None`, removes them from all, and erases their
+    /// name and address. Somebody from single sign-on is marked as removed.
     async fn remove_person(&self, person: &Person, team: Option<OwnerId>, stamp: Stamp) -> Result<(), StoreError>;
 
     /// Takes away the mark of [`PeopleStore::remove_person`]. The person has no role there until they sign in again.
     async fn let_back_in(&self, id: PersonId, team: Option<OwnerId>) -> Result<(), StoreError>;
 
     /// Deletes the invitations that a person may no longer make, and the person if nothing is left to know about them.
+    /// Somebody whom the provider gives no role is kept for their keys and shares, since nobody has decided about
+    /// these.
     async fn tidy_person(&self, id: PersonId) -> Result<(), StoreError>;
 
     /// Stores an invitation in place of the team's earlier one for its address. Deletes all that have expired by `now`.
@@ -117,6 +150,14 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// The invitations of a team that haven't expired, sorted by address.
     async fn list_invitations(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Invitation>, StoreError>;
+
+    /// The invitations that a person has made for a team, or for all with `None`, and that haven't expired.
+    async fn invitations_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        now: UnixMs,
+    ) -> Result<Vec<Invitation>, StoreError>;
 
     /// Deletes an invitation. Of all callers, at most one gets true.
     async fn use_invitation(&self, hash: &[u8; 32]) -> Result<bool, StoreError>;

@@ -5,6 +5,7 @@ use stint_idgen::Key;
 
 use super::link_store::StoreError;
 use crate::domain::access::OwnerId;
+use crate::domain::person::PersonId;
 use crate::domain::statistics::subject::Subject;
 use crate::domain::timestamp::UnixMs;
 
@@ -41,7 +42,15 @@ impl Shareable {
 #[async_trait]
 pub trait SharedStatsStore: Send + Sync + std::fmt::Debug + 'static {
     /// Shares statistics under this secret, unless their team shares them already.
-    async fn share(&self, what: &Shareable, secret: &str, now: UnixMs) -> Result<(), StoreError>;
+    async fn share(&self, what: &Shareable, secret: &str, by: Option<PersonId>, now: UnixMs) -> Result<(), StoreError>;
+
+    /// What a person has shared for a team, or for all with `None`: the newest `limit`.
+    async fn shares_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        limit: usize,
+    ) -> Result<Vec<Shareable>, StoreError>;
 
     /// Makes their address stop working.
     async fn stop_sharing(&self, what: &Shareable) -> Result<(), StoreError>;

@@ -1,4 +1,5 @@
-//! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them.
+//! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and end what they
+//! have made. Operators do that for anybody, in all teams.
 
 use std::sync::Arc;
 
@@ -10,27 +11,50 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::extract::parse_field;
+use stint_api::http::html::format::{sentence, time};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::note::Note;
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::state::Api;
 use stint_model::domain::permit::{ManageTeam, Permit};
-use stint_model::domain::person::{PersonId, Rank, Role};
+use stint_model::domain::person::{PersonId, Rank, Role, Team};
 use stint_service::people::PeopleError;
-use stint_service::people::members::{Member, Removal};
+use stint_service::people::leavers::{Access, Ended, Footprint, Leavers};
+use stint_service::people::members::{Intent, Member, Removal};
 
-use super::{Choice, PATH, choices, send_invitation, title};
+use super::{Choice, PATH, choices, everybody, rights, send_invitation, title};
+use crate::keys::KeyRow;
+use crate::sharing;
 
 #[derive(Template)]
 #[template(path = "person.html")]
 struct PersonPage {
     layout: Layout,
     member: Member,
-    /// Their rank. `None` if they were removed.
-    role: Option<&'static str>,
-    /// Their other teams, which only an operator sees.
-    elsewhere: Vec<String>,
+    /// Their roles. Only an operator sees those in other teams.
+    rights: Vec<(&'static str, Option<Team>)>,
+    /// The other teams in which the visitor can change something about them.
+    elsewhere: Vec<Team>,
     choices: Vec<Choice>,
+    groups: Vec<Group>,
+    is_cut: bool,
+    is_sso_only: bool,
+    /// Why the last form has done nothing.
+    refusal: Option<String>,
+}
+
+/// One kind of [`Access`].
+struct Group {
+    title: &'static str,
+    help: &'static str,
+    rows: Vec<AccessRow>,
+}
+
+struct AccessRow {
+    id: String,
+    name: String,
+    details: String,
+    is_ticked: bool,
 }
 
 /// The question before somebody gives up a rank that nobody else has.
@@ -43,14 +67,17 @@ struct LastPage {
     form: ActionForm,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct ActionForm {
     #[serde(rename = "do")]
     action: String,
-    #[serde(default)]
     role: String,
-    #[serde(default)]
     confirmed: String,
+    /// The version of the person that the page showed.
+    seen: Option<String>,
+    /// The access that is ticked.
+    end: Vec<String>,
 }
 
 type Number = Result<Path<i64>, PathRejection>;
@@ -59,14 +86,13 @@ fn person_id(number: Number) -> Result<PersonId, PeopleError> {
     number.map(|Path(id)| PersonId(id)).map_err(|_| PeopleError::NoPerson)
 }
 
+fn leavers(api: &Api) -> Leavers<'_> {
+    Leavers { people: &api.people, keys: &api.keys, shares: &api.shared_stats }
+}
+
 pub(super) async fn show(State(api): State<Arc<Api>>, session: Session, number: Number) -> Result<Response, Problem> {
     let by = session.permit()?;
-    let member = api.people.member(&by, person_id(number)?).await?;
-    let rank = member.person.rank_in(by.caller.owner);
-    let elsewhere = member.person.roles().filter(|(team, _)| by.is_operator() && team.id != by.caller.owner);
-    let elsewhere = elsewhere.map(|(team, _)| team.name.to_string()).collect();
-    let (layout, choices) = (Layout::new(&api, Some(&session), Section::People), choices(&by, rank));
-    Ok(page(StatusCode::OK, &PersonPage { layout, member, role: rank.map(title), elsewhere, choices }))
+    Ok(page(StatusCode::OK, &PersonPage::load(&api, &session, &by, person_id(number)?, &[]).await?))
 }
 
 pub(super) async fn act(
@@ -75,23 +101,22 @@ pub(super) async fn act(
     CheckedForm { session, form }: CheckedForm<ActionForm>,
 ) -> Result<Response, Problem> {
     let (by, id) = (session.permit()?, person_id(number)?);
-    let (people, is_confirmed) = (&api.people, form.confirmed == "yes");
+    let member = api.people.member(&by, id).await?;
+    let intent = Intent { seen: form.seen.as_deref(), is_confirmed: form.confirmed == "yes" };
     let done = match form.action.as_str() {
         "role" => {
             let rank = parse_field("role", &form.role)?;
-            let changed = people.set_rank(&by, id, rank, is_confirmed).await;
+            let changed = api.people.set_rank(&by, id, rank, intent).await;
             changed.map(|person| format!("{} now has the role “{}”.", person.address, title(rank)))
         }
-        action @ ("remove" | "remove-everywhere") => {
-            let removal = if action == "remove" { Removal::FromTeam } else { Removal::Everywhere };
-            let removed = people.remove(&by, id, removal, is_confirmed).await;
-            removed.map(|person| format!("{} is removed, and signed out.", person.address))
-        }
+        "remove" => end(&api, &by, id, &form.end, Some(Removal::FromTeam), intent).await,
+        "remove-everywhere" => end(&api, &by, id, &form.end, Some(Removal::Everywhere), intent).await,
+        "end" => end(&api, &by, id, &form.end, None, intent).await,
         "readmit" => {
-            let readmitted = people.let_back_in(&by, id).await;
-            readmitted.map(|person| format!("{} can sign in again, and is then listed here.", person.address))
+            let readmitted = api.people.let_back_in(&by, id).await;
+            readmitted.map(|person| format!("{} can sign in again, and is then listed here.", person.label()))
         }
-        "reset" => return Ok(reset(&api, &session, &by, id).await?),
+        "reset" => return Ok(reset(&api, &session, &by, member).await?),
         _ => return Err(Problem::field(ProblemKind::InvalidField, "do", "press one of the buttons")),
     };
     match done {
@@ -99,19 +124,123 @@ pub(super) async fn act(
             let layout = Layout::new(&api, Some(&session), Section::People);
             Ok(page(StatusCode::CONFLICT, &LastPage { layout, id: id.0, is_operator: rank == Rank::Operator, form }))
         }
+        Err(error @ PeopleError::Stale) => {
+            let shown = PersonPage::load(&api, &session, &by, id, &form.end).await?;
+            Ok(page(StatusCode::CONFLICT, &PersonPage { refusal: Some(sentence(&error.to_string())), ..shown }))
+        }
         // The visitor may no longer see the list.
-        Ok(_) if by.person == Some(id) => {
+        Ok(_) if by.person == Some(id) && form.action != "end" => {
             Ok(Redirect::to(&format!("{}/ui/account", api.settings.base_path())).into_response())
         }
-        done => Ok(Note::saying(done?).send_to(&api, &session, PATH)),
+        done => Ok(Note::saying(done?).send_to(&api, &session, if member.is_listed { PATH } else { everybody::PATH })),
     }
 }
 
-async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, id: PersonId) -> Result<Response, PeopleError> {
-    let person = api.people.member(by, id).await?.person;
-    if person.is_from_provider() {
+/// Ends what is ticked, and says what was done and what is left.
+async fn end(
+    api: &Api,
+    by: &Permit<ManageTeam>,
+    id: PersonId,
+    ticked: &[String],
+    removal: Option<Removal>,
+    intent: Intent<'_>,
+) -> Result<String, PeopleError> {
+    let Ended { left, count } = leavers(api).end(by, id, ticked, removal, intent).await?;
+    let (who, more) = (left.member.person.label(), if left.is_cut { " or more" } else { "" });
+    let mut sentences = if removal.is_some() { vec![format!("{who} is removed, and signed out.")] } else { Vec::new() };
+    match count {
+        0 if removal.is_some() => {}
+        0 => sentences.push("Nothing was ended: nothing was ticked that still worked.".to_owned()),
+        1 => sentences.push("The ticked item is ended.".to_owned()),
+        _ => sentences.push(format!("The {count} ticked items are ended.")),
+    }
+    let count_left = |is_kind: fn(&Access) -> bool, one: &str, many: &str| {
+        let count = left.access.iter().filter(|access| is_kind(access)).count();
+        (count > 0).then(|| format!("{count}{more} {}", if count == 1 { one } else { many }))
+    };
+    let kinds = [
+        count_left(|it| matches!(it, Access::Account(_)), "account with this address", "accounts with this address"),
+        count_left(|it| matches!(it, Access::Key(_)), "API key", "API keys"),
+        count_left(|it| matches!(it, Access::Share(..)), "share", "shares"),
+    ];
+    let kinds: Vec<String> = kinds.into_iter().flatten().collect();
+    sentences.extend((!kinds.is_empty()).then(|| format!("Not ended: {}.", kinds.join(", "))));
+    Ok(sentences.join(" "))
+}
+
+async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, member: Member) -> Result<Response, PeopleError> {
+    if !member.is_listed {
+        return Err(PeopleError::NoPerson);
+    }
+    if member.person.is_from_provider() {
         return Err(PeopleError::FromProvider);
     }
     // An invitation of somebody who is in the team doesn't change their role.
-    send_invitation(api, session, by, person.address, Rank::Member(Role::Viewer)).await
+    send_invitation(api, session, by, member.person.address, Rank::Member(Role::Viewer)).await
+}
+
+impl PersonPage {
+    async fn load(
+        api: &Api,
+        session: &Session,
+        by: &Permit<ManageTeam>,
+        id: PersonId,
+        ticked: &[String],
+    ) -> Result<Self, Problem> {
+        let Footprint { member, access, is_cut } = leavers(api).footprint(by, id).await?;
+        let mut rights = rights(&member.person);
+        rights.retain(|(_, team)| by.is_operator() || team.as_ref().is_none_or(|team| team.id == by.caller.owner));
+        let elsewhere = rights.iter().filter_map(|(_, team)| team.clone()).filter(|team| team.id != by.caller.owner);
+        Ok(Self {
+            layout: Layout::new(api, Some(session), Section::People),
+            elsewhere: elsewhere.collect(),
+            rights,
+            choices: choices(by, member.rank),
+            member,
+            groups: groups(api, access, ticked),
+            is_cut,
+            is_sso_only: api.people.is_sso_only(),
+            refusal: None,
+        })
+    }
+}
+
+/// The kinds of access that the person has.
+fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
+    let group = |title, help| Group { title, help, rows: Vec::new() };
+    let mut groups = [
+        group(
+            "Accounts with the same address",
+            "A ticked one is removed from all teams. What they made is listed too.",
+        ),
+        group("API keys that they made", "A ticked one is revoked, so programs that use it stop working."),
+        group("Invitations that they made", "These also end by themselves when their maker is removed."),
+        group("Statistics that they shared", "The address of a ticked one stops working."),
+    ];
+    for access in all {
+        let id = access.id();
+        let (kind, name, details) = match access {
+            Access::Account(person) => {
+                let right = |(right, team): (&str, Option<Team>)| match team {
+                    Some(team) => format!("{right} in “{}”", team.name),
+                    None => right.to_owned(),
+                };
+                let roles: Vec<String> = rights(&person).into_iter().map(right).collect();
+                let way = if person.is_from_provider() { "Uses single sign-on" } else { "Has a password" };
+                (0, person.name.to_string(), format!("{way}. {}.", roles.join(", ")))
+            }
+            Access::Key(key) => {
+                let (name, team) = (key.name.to_string(), key.owner_name.clone());
+                let row = KeyRow::from(key);
+                (1, name, format!("For “{team}”, with {}. {}", row.scopes.join(", "), row.dates))
+            }
+            Access::Invitation(open) => {
+                let (role, until) = (open.rank.map_or("New password", title), time(open.expires_at));
+                (2, open.address.to_string(), format!("{role} in “{}”, open until {until}.", open.team.name))
+            }
+            Access::Share(_, shown) => (3, sharing::name(api, &shown), String::new()),
+        };
+        groups[kind].rows.push(AccessRow { is_ticked: ticked.contains(&id), id, name, details });
+    }
+    groups.into_iter().filter(|group| !group.rows.is_empty()).collect()
 }

@@ -40,6 +40,8 @@ pub struct SsoConfig {
     /// The provider's name on the pages.
     #[serde(with = "text::one")]
     pub label: Title,
+    /// Whether passwords and invitations are switched off.
+    pub only: bool,
     /// The scopes to ask for.
     #[serde(with = "text::list")]
     pub scopes: Vec<String>,
@@ -82,7 +84,7 @@ impl SsoConfig {
         let Some(issuer) = &self.issuer else {
             check(
                 "sso.issuer",
-                self.client_id.is_some() || admits_some,
+                self.client_id.is_some() || admits_some || self.only,
                 "is missing, although `sso` has other settings",
             );
             return broken;

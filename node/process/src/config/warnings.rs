@@ -24,7 +24,7 @@ const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_pro
      clicks.queue_size clicks.keep_days clicks.country_database clicks.country_header trace.endpoint trace.one_in";
 /// Settings for single sign-on.
 const SSO_SETTINGS: &str = "sso.issuer sso.client_id sso.client_secret sso.label sso.scopes sso.ca sso.domains \
-     sso.groups sso.groups_claim sso.default_team sso.default_role sso.roles sso.operator_groups";
+     sso.only sso.groups sso.groups_claim sso.default_team sso.default_role sso.roles sso.operator_groups";
 
 impl Role {
     pub(super) fn unused(self) -> Vec<&'static str> {

@@ -9,6 +9,7 @@ use stint_model::domain::access::{ApiKey, Scope, Scopes};
 use stint_model::domain::identity::{Identity, Namespaces};
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
 use stint_model::ports::link_store::StoreError;
@@ -32,6 +33,9 @@ pub enum TeamKeyError {
     /// The team has too many keys.
     #[error("a team can have {MAX_TEAM_KEYS} working keys; revoke some first")]
     TooMany,
+    /// The key isn't as the sender saw it.
+    #[error("this key was rotated since you opened this page; its successor is in the list of API keys")]
+    Stale,
     /// The store didn't respond.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -43,6 +47,11 @@ pub fn may_give(by: &Identity, scopes: Scopes) -> bool {
     by.is_operator() || scopes.iter().all(is_for_links)
 }
 
+/// Changes when a key is rotated, unless it ends within a day anyway. A form sends it back.
+pub fn version(key: &KeyRecord) -> i64 {
+    key.expires_at.map_or(0, UnixMs::get)
+}
+
 impl ManageKeys {
     /// The working keys of the sender's team that the sender may manage, newest first.
     pub async fn of_team(&self, by: &Permit<ManageTeam>) -> Result<Vec<KeyRecord>, StoreError> {
@@ -51,7 +60,20 @@ impl ManageKeys {
         Ok(keys)
     }
 
-    /// One such key.
+    /// The newest working keys that a person has made, and that the sender may manage. For an operator, those of all
+    /// teams.
+    pub(crate) async fn made_by(
+        &self,
+        by: &Permit<ManageTeam>,
+        person: PersonId,
+        limit: usize,
+    ) -> Result<Vec<KeyRecord>, StoreError> {
+        let mut keys = self.store.keys_made_by(person, by.only_team(), self.now(), limit).await?;
+        keys.retain(|key| may_give(by, key.scopes));
+        Ok(keys)
+    }
+
+    /// One of [`ManageKeys::of_team`].
     pub async fn find_in_team(&self, by: &Permit<ManageTeam>, id: i64) -> Result<KeyRecord, TeamKeyError> {
         let works = |key: &KeyRecord| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| self.now() < end);
         let key = self.find_by_id(id).await?.filter(works);
@@ -71,17 +93,24 @@ impl ManageKeys {
         }
         self.check_room(by).await?;
         let (owner_name, namespaces) = (by.team_name.clone(), Namespaces::default());
-        Ok(self.create_as(by, KeySettings { name, owner_name, scopes, namespaces, expires_at }).await?)
+        Ok(self
+            .create_as(by, Some(by.caller.owner), KeySettings { name, owner_name, scopes, namespaces, expires_at })
+            .await?)
     }
 
-    /// Replaces a key of the sender's team. The old one works for one more day at most.
+    /// Replaces a key of the sender's team. The old one works for one more day at most. `seen` is the [`version`] that
+    /// the sender expects.
     pub async fn rotate_in_team(
         &self,
         by: &Permit<ManageTeam>,
         id: i64,
+        seen: Option<i64>,
         expires_at: Option<UnixMs>,
     ) -> Result<(ApiKey, KeyRecord), TeamKeyError> {
-        self.find_in_team(by, id).await?;
+        let key = self.find_in_team(by, id).await?;
+        if seen.is_some_and(|seen| seen != version(&key)) {
+            return Err(TeamKeyError::Stale);
+        }
         self.check_room(by).await?;
         self.rotate_as(by, id, GRACE, expires_at).await?.ok_or(TeamKeyError::NotFound)
     }

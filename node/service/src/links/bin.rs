@@ -13,7 +13,7 @@ use stint_model::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
 use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
 use stint_model::ports::record_store::{BinPage, BinQuery};
 
-use super::{LinkError, ManageLinks, is_own};
+use super::{LinkError, ManageLinks, is_audited};
 use crate::long_reads::ReadError;
 
 /// How many links of a page are read at a time.
@@ -76,7 +76,7 @@ impl ManageLinks {
         }
         let edit = Edit::Restore { by_admin: by.caller.scopes.allow(Scope::Admin) };
         let restoring = Box::pin(self.edit(&link, edit, Expected::Any, by));
-        let restored = if is_own(&link, by) && link.naming.reclaim_until.is_some() {
+        let restored = if !is_audited(&link, by) && link.naming.reclaim_until.is_some() {
             restoring.await?
         } else {
             self.audit.record(by, "link.restore", name.to_owned(), restoring).await?

@@ -15,6 +15,7 @@ impl ManagePeople {
 
     /// Chooses the colour of the sender's team.
     pub async fn choose_color(&self, by: &Permit<ManageTeam>, color: DarkColor) -> Result<(), StoreError> {
-        self.store.set_team_color(by.caller.owner, color).await
+        let details = format!("{color} for `{}`", by.team_name);
+        self.audit.record(by, "team.color", details, self.store.set_team_color(by.caller.owner, color)).await
     }
 }

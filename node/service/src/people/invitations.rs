@@ -14,6 +14,7 @@ use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
 use stint_model::domain::label::Title;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::random_128;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::{Invitation, Inviter, NewPerson};
@@ -22,7 +23,7 @@ use stint_process::shares::Party;
 use super::sign_in::parse_name;
 use super::{MAX_INVITATIONS, MAX_MEMBERS, ManagePeople, PeopleError, SignedIn};
 
-/// How long an invitation works.
+/// How long an invitation works at most.
 const LIFETIME: Duration = Duration::from_hours(7 * 24);
 
 /// The secret in the link of an invitation: 128 random bits. It is shown only once.
@@ -52,6 +53,8 @@ pub enum Step {
 #[derive(Debug, Default)]
 pub(super) struct Authority {
     is_operator: bool,
+    /// Whether a provider gives them these rights, and so can end them unnoticed.
+    is_from_provider: bool,
     /// The teams of which they are an admin.
     teams: Vec<OwnerId>,
 }
@@ -82,23 +85,29 @@ impl Authority {
 
 impl ManagePeople {
     /// Invites somebody to the sender's team, in place of an earlier invitation. For somebody who is in the team, it
-    /// only resets the password. `credential` is that of `by`.
+    /// only resets the password. `credential` and `session_end` are those of `by`.
+    ///
+    /// The provider of single sign-on vouches for somebody only until their session ends. So do their invitations.
     pub async fn invite(
         &self,
         by: &Permit<ManageTeam>,
         credential: &Credential,
+        session_end: UnixMs,
         address: Address,
         rank: Rank,
     ) -> Result<(Secret, Invitation), PeopleError> {
+        if self.is_sso_only() {
+            return Err(PeopleError::SsoOnly);
+        }
         let (team, open) = (by.team(), self.invitations(by).await?);
         let earlier = open.iter().find(|invitation| invitation.address == address);
         if !by.is_operator() && [Some(rank), earlier.and_then(|it| it.rank)].contains(&Some(Rank::Operator)) {
             return Err(PeopleError::OperatorsOnly);
         }
-        let members = self.members(by).await?;
+        let (members, authority) = (self.members(by).await?, self.authority_of(by).await?);
         let member = members.iter().find(|person| person.address == address && !person.is_from_provider());
         match member {
-            Some(person) if !self.authority_of(by).await?.governs(person) => return Err(PeopleError::NotGoverned),
+            Some(person) if !authority.governs(person) => return Err(PeopleError::NotGoverned),
             None if members.len() >= MAX_MEMBERS => return Err(PeopleError::TeamFull),
             _ if earlier.is_none() && open.len() >= MAX_INVITATIONS => return Err(PeopleError::TeamFull),
             _ => {}
@@ -113,8 +122,8 @@ impl ManagePeople {
             Credential::Person { id, .. } => Inviter::Person(*id),
         };
         let secret = Secret(hex::encode(random_128(&*self.entropy)));
-        let invitation =
-            Invitation { hash: hash(&secret.0), team, address, rank, inviter, expires_at: now.plus(LIFETIME) };
+        let expires_at = if authority.is_from_provider { session_end } else { now.plus(LIFETIME) };
+        let invitation = Invitation { hash: hash(&secret.0), team, address, rank, inviter, expires_at };
         self.audit.record(by, action, details, self.store.put_invitation(&invitation, now)).await?;
         Ok((secret, invitation))
     }
@@ -142,7 +151,11 @@ impl ManagePeople {
         if invitation.rank == Some(Rank::Operator) && !by.is_operator() {
             return Err(PeopleError::OperatorsOnly);
         }
-        let details = format!("{address} in `{}`", by.team_name);
+        self.withdraw_as(by, invitation).await
+    }
+
+    pub(super) async fn withdraw_as(&self, by: &Identity, invitation: &Invitation) -> Result<(), PeopleError> {
+        let details = format!("{} in `{}`", invitation.address, invitation.team.name);
         self.audit.record(by, "invitation.withdraw", details, self.use_up(invitation)).await
     }
 
@@ -212,7 +225,7 @@ impl ManagePeople {
         let stamp = self.new_stamp();
         let (id, stamp, rank) = match step {
             Step::Register(rank) => {
-                let new = NewPerson { address: &invitation.address, name, is_operator: false, stamp };
+                let new = NewPerson { address: &invitation.address, name, stamp };
                 (self.store.insert_person(new, hash).await?.ok_or(PeopleError::NoInvitation)?, stamp, *rank)
             }
             Step::Join(rank, person) => (person.id, person.stamp, *rank),
@@ -221,7 +234,13 @@ impl ManagePeople {
                 return if is_set { Ok((person.id, stamp)) } else { Err(PeopleError::NoInvitation) };
             }
         };
-        self.store.set_role(id, invitation.team.id, Some(rank.role())).await?;
+        let role = match (rank, step) {
+            (Rank::Member(role), _) => role,
+            // An operator begins in this team. Their role there counts only once they are no operator any more.
+            (Rank::Operator, Step::Join(_, person)) => person.role_in(invitation.team.id).unwrap_or(Role::Viewer),
+            (Rank::Operator, _) => Role::Viewer,
+        };
+        self.store.set_role(id, invitation.team.id, Some(role)).await?;
         if rank == Rank::Operator {
             self.store.set_operator(id, true).await?;
         }
@@ -235,16 +254,23 @@ impl ManagePeople {
     pub(super) async fn authority_of(&self, by: &Identity) -> Result<Authority, StoreError> {
         match by.person {
             Some(id) => self.authority(Inviter::Person(id)).await,
-            None => Ok(Authority { is_operator: by.is_operator(), teams: Vec::new() }),
+            None => Ok(Authority { is_operator: by.is_operator(), ..Authority::default() }),
         }
     }
 
     async fn authority(&self, inviter: Inviter) -> Result<Authority, StoreError> {
         Ok(match inviter {
-            Inviter::Key(hash) => Authority { is_operator: self.callers.is_operator(hash).await?, teams: Vec::new() },
+            _ if self.is_sso_only() => Authority::default(),
+            Inviter::Key(hash) => {
+                Authority { is_operator: self.callers.is_operator(hash).await?, ..Authority::default() }
+            }
             Inviter::Person(id) => self.store.find_person(id).await?.map_or_else(Authority::default, |person| {
                 let teams = person.roles().filter(|(_, role)| *role == Role::TeamAdmin).map(|(team, _)| team.id);
-                Authority { is_operator: person.is_operator, teams: teams.collect() }
+                Authority {
+                    is_operator: person.is_operator,
+                    is_from_provider: person.is_from_provider(),
+                    teams: teams.collect(),
+                }
             }),
         })
     }

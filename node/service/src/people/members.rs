@@ -1,16 +1,20 @@
 //! The people of a team: listing them, changing their roles, and removing them.
 
-use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::permit::{Administer, ManageTeam, Permit};
 use stint_model::domain::person::{Person, PersonId, Rank, Role};
 use stint_model::ports::link_store::StoreError;
 
 use super::{ManagePeople, PeopleError};
 
-/// A person of the sender's team, and what the sender can do about them.
+/// A person whom the sender may see, and what the sender can do about them.
 #[derive(Clone, Debug)]
 pub struct Member {
     /// Who it is.
     pub person: Person,
+    /// Whether they are one of [`ManagePeople::members`]. Only an operator sees others.
+    pub is_listed: bool,
+    /// What they may do in the sender's team.
+    pub rank: Option<Rank>,
     /// Whether the sender may change or remove them.
     pub may_change: bool,
     /// Whether the sender may reset their password.
@@ -28,7 +32,21 @@ pub enum Removal {
     Everywhere,
 }
 
+/// What the sender knew when they asked for a change.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Intent<'a> {
+    /// The [`Member::version`] that they saw.
+    pub seen: Option<&'a str>,
+    /// Whether they have confirmed that they give up a rank that nobody else has.
+    pub is_confirmed: bool,
+}
+
 impl Member {
+    /// Changes with their rank. A form sends it back.
+    pub fn version(&self) -> &'static str {
+        self.rank.map_or("none", Rank::as_str)
+    }
+
     /// Refuses a change to `rank`, or a removal, that the sender may not make or hasn't confirmed.
     fn check(&self, rank: Option<Rank>, is_confirmed: bool) -> Result<(), PeopleError> {
         match self.last {
@@ -37,18 +55,49 @@ impl Member {
             _ => Ok(()),
         }
     }
+
+    /// The same for a change in the sender's team, which depends on what the person is there.
+    fn check_in_team(&self, rank: Option<Rank>, intent: Intent<'_>) -> Result<(), PeopleError> {
+        if intent.seen.is_some_and(|seen| seen != self.version()) {
+            return Err(PeopleError::Stale);
+        }
+        if self.is_listed { self.check(rank, intent.is_confirmed) } else { Err(PeopleError::NoPerson) }
+    }
+
+    pub(super) fn check_removal(
+        &self,
+        by: &Permit<ManageTeam>,
+        removal: Removal,
+        intent: Intent<'_>,
+    ) -> Result<(), PeopleError> {
+        match removal {
+            Removal::FromTeam => self.check_in_team(None, intent),
+            Removal::Everywhere if by.is_operator() => self.check(None, intent.is_confirmed),
+            Removal::Everywhere => Err(PeopleError::OperatorsOnly),
+        }
+    }
 }
 
 impl ManagePeople {
-    /// The people of the sender's team. An operator also sees all operators, and who was removed from all teams.
+    /// The people of all teams, and those who are in none, sorted by address.
+    pub async fn everybody(&self, _: &Permit<Administer>) -> Result<Vec<Person>, StoreError> {
+        self.store.all_people(None).await
+    }
+
+    /// The people of the sender's team. An operator also sees all operators.
     pub async fn members(&self, by: &Permit<ManageTeam>) -> Result<Vec<Person>, StoreError> {
         self.store.list_people(by.caller.owner, by.is_operator()).await
     }
 
-    /// One of [`ManagePeople::members`].
+    /// One of [`ManagePeople::members`], or for an operator anybody.
     pub async fn member(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Member, PeopleError> {
         let (team, mut others) = (by.caller.owner, self.members(by).await?);
-        let person = others.swap_remove(others.iter().position(|it| it.id == id).ok_or(PeopleError::NoPerson)?);
+        let place = others.iter().position(|it| it.id == id);
+        let person = match place {
+            Some(place) => others.swap_remove(place),
+            None if by.is_operator() => self.store.find_person(id).await?.ok_or(PeopleError::NoPerson)?,
+            None => return Err(PeopleError::NoPerson),
+        };
         let is_admin = |person: &Person| person.role_in(team) == Some(Role::TeamAdmin);
         let last = if by.person != Some(id) {
             None
@@ -59,64 +108,62 @@ impl ManagePeople {
         };
         let may_change = by.is_operator() || !(person.is_operator || person.is_removed);
         let may_reset = !person.is_from_provider() && self.authority_of(by).await?.governs(&person);
-        Ok(Member { person, may_change, may_reset, last })
+        Ok(Member { is_listed: place.is_some(), rank: person.rank_in(team), person, may_change, may_reset, last })
     }
 
-    /// Changes what somebody may do in the sender's team. Any other rank than that of an operator ends being one.
+    /// Changes what somebody may do in the sender's team. Making them an operator leaves their roles as they are, so
+    /// these are what remains when another role ends their operator rights.
     pub async fn set_rank(
         &self,
         by: &Permit<ManageTeam>,
         id: PersonId,
         rank: Rank,
-        is_confirmed: bool,
+        intent: Intent<'_>,
     ) -> Result<Person, PeopleError> {
         let (team, member) = (by.caller.owner, self.member(by, id).await?);
         if rank == Rank::Operator && !by.is_operator() {
             return Err(PeopleError::OperatorsOnly);
         }
-        member.check(Some(rank), is_confirmed)?;
+        member.check_in_team(Some(rank), intent)?;
         let person = member.person;
         if person.is_from_provider() {
             return Err(PeopleError::FromProvider);
         }
         let changing = async {
-            if person.is_operator && rank != Rank::Operator {
+            let Rank::Member(role) = rank else { return self.store.set_operator(id, true).await };
+            self.store.set_role(id, team, Some(role)).await?;
+            if person.is_operator {
                 // An unused invitation must not make them one again.
                 self.store.withdraw_invitations(&person.address, None).await?;
+                self.store.set_operator(id, false).await?;
             }
-            self.store.set_role(id, team, Some(rank.role())).await?;
-            if by.is_operator() { self.store.set_operator(id, rank == Rank::Operator).await } else { Ok(()) }
+            Ok(())
         };
         let details = format!("{} is {} in `{}`", person.account(), rank.as_str(), by.team_name);
         self.change(by, ("person.role", details), id, changing).await?;
         Ok(person)
     }
 
-    /// Removes somebody, and ends their sessions. Their links and the API keys that they made stay with the team.
-    pub async fn remove(
+    /// Removes somebody, after [`Member::check_removal`], and ends their sessions. Their links stay with the team.
+    pub(super) async fn remove(
         &self,
         by: &Permit<ManageTeam>,
-        id: PersonId,
+        person: &Person,
         removal: Removal,
-        is_confirmed: bool,
-    ) -> Result<Person, PeopleError> {
-        let member = self.member(by, id).await?;
-        if removal == Removal::Everywhere && !by.is_operator() {
-            return Err(PeopleError::OperatorsOnly);
-        }
-        member.check(None, is_confirmed)?;
-        let person = member.person;
+    ) -> Result<(), StoreError> {
         let team = (removal == Removal::FromTeam && !person.is_operator).then_some(by.caller.owner);
+        let stays_elsewhere = person.roles().any(|(other, _)| Some(other.id) != team);
         let removing = async {
-            if !person.is_from_provider() {
-                // An unused invitation must not bring them back.
-                self.store.withdraw_invitations(&person.address, team).await?;
-            }
-            self.store.remove_person(&person, team, self.new_stamp()).await
+            // An unused invitation must not bring them back: into this team, or, if it was their last, into any.
+            self.store.withdraw_invitations(&person.address, team.filter(|_| stays_elsewhere)).await?;
+            self.store.remove_person(person, team, self.new_stamp()).await
         };
-        let from = team.map_or_else(|| "all teams".to_owned(), |_| format!("`{}`", by.team_name));
-        self.change(by, ("person.remove", format!("{} from {from}", person.account())), id, removing).await?;
-        Ok(person)
+        let from = match team {
+            Some(_) => format!("`{}`", by.team_name),
+            None if person.is_from_provider() => format!("all teams, and listed as `{}`", person.erased_name()),
+            None => "all teams".to_owned(),
+        };
+        self.change(by, ("person.remove", format!("{} from {from}", person.account())), person.id, removing).await
     }
 
     /// Undoes the removal of somebody from single sign-on. They get their roles when they next sign in.

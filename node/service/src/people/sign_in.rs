@@ -34,6 +34,9 @@ impl ManagePeople {
     /// # Errors
     /// [`PeopleError::WrongPassword`], which takes the same time whether the address is known or not.
     pub async fn sign_in(&self, party: Party, address: &str, password: &str) -> Result<SignedIn, PeopleError> {
+        if self.is_sso_only() {
+            return Err(PeopleError::SsoOnly);
+        }
         let address: Address = address.parse().map_err(|_| PeopleError::WrongPassword)?;
         let person = {
             let _turn = self.strangers_lookups.acquire().await;
@@ -44,15 +47,19 @@ impl ManagePeople {
         Ok(SignedIn { credential: credential.ok_or(PeopleError::WrongPassword)?, lifetime: SESSION_LIFETIME })
     }
 
-    /// Changes the sender's name.
-    pub async fn rename(&self, by: &Identity, name: &str) -> Result<(), PeopleError> {
+    /// Changes the sender's name. `seen` is the one that they expect to have.
+    pub async fn rename(&self, by: &Identity, seen: Option<&str>, name: &str) -> Result<(), PeopleError> {
         let (person, name) = (self.own_account(by).await?, parse_name(name)?);
+        if seen.is_some_and(|seen| seen != person.name.as_str()) {
+            return Err(PeopleError::Stale);
+        }
         // The history of a link has only names, so the audit log says who had which.
         let entry = ("person.rename", format!("from `{}` to `{name}`", person.name));
         Ok(self.change(by, entry, person.id, self.store.rename_person(person.id, &name)).await?)
     }
 
-    /// Changes the sender's password, which ends all their sessions. Returns what a new session must contain.
+    /// Changes the sender's password, which ends all their sessions and the links that reset it. Returns what a new
+    /// session must contain.
     pub async fn change_password(&self, by: &Identity, old: &str, new: &str) -> Result<Credential, PeopleError> {
         let (person, party) = (self.own_account(by).await?, Party::Owner(by.caller.owner));
         self.check_password(party, Some(&person), old).await?;

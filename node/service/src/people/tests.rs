@@ -1,14 +1,15 @@
 //! People from single sign-on, and what depends on time. The tests of the pages have the other rules.
 
-use stint_model::domain::access::{ApiKeyHash, Scope};
-use stint_model::domain::permit::ManageTeam;
+use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope};
+use stint_model::domain::admission::SsoPolicy;
+use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::entropy::OsEntropy;
 use stint_process::shares::Party;
 use stint_storage::sqlite::SqliteStore;
 use tempfile::TempDir;
 
-use super::members::Removal;
+use super::members::{Intent, Removal};
 use super::*;
 use crate::keys::ConfiguredKeys;
 use crate::passwords::NO_PASSWORD;
@@ -41,7 +42,7 @@ impl Site {
     async fn new() -> Self {
         let (dir, clock) = (tempfile::tempdir().unwrap(), Arc::new(ManualClock::default()));
         let store = SqliteStore::open(&dir.path().join("stint.db")).await.unwrap().stores();
-        let known = Arc::new(KnownPeople::new(store.people.clone(), clock.clone()));
+        let known = Arc::new(KnownPeople::new(store.people.clone(), SsoPolicy::default(), clock.clone()));
         let keys = ConfiguredKeys { admin: Some(ApiKeyHash::of("admin")), file: None };
         let callers = IdentifyCallers::new(keys, None, Some(known.clone()));
         let audit = AuditLog { store: Some(store.audit), clock: clock.clone() };
@@ -60,9 +61,21 @@ impl Site {
         self.people.admit(vouched(subject, roles)).await.unwrap().credential
     }
 
+    async fn remove(&self, by: &Permit<ManageTeam>, id: PersonId, removal: Removal) {
+        let member = self.people.member(by, id).await.unwrap();
+        member.check_removal(by, removal, Intent::default()).unwrap();
+        self.people.remove(by, &member.person, removal).await.unwrap();
+    }
+
     async fn invite(&self) -> String {
         let (by, address) = (self.manager(&admin_key()).await, "editor@example.com".parse().unwrap());
-        self.people.invite(&by, &admin_key(), address, Rank::TEAM_ADMIN).await.unwrap().0.expose().to_owned()
+        self.people
+            .invite(&by, &admin_key(), UnixMs::MAX, address, Rank::TEAM_ADMIN)
+            .await
+            .unwrap()
+            .0
+            .expose()
+            .to_owned()
     }
 }
 
@@ -102,7 +115,7 @@ async fn the_same_address_never_links_two_people() {
         assert_ne!(site.identity(other).await.unwrap().person, viewer.person);
     }
     let by = site.manager(&admin_key()).await;
-    let changed = site.people.set_rank(&by, viewer.person.unwrap(), Rank::TEAM_ADMIN, true).await;
+    let changed = site.people.set_rank(&by, viewer.person.unwrap(), Rank::TEAM_ADMIN, Intent::default()).await;
     assert!(matches!(changed, Err(PeopleError::FromProvider)), "{changed:?}");
 }
 
@@ -115,7 +128,7 @@ async fn a_removal_outlasts_sign_ins_until_somebody_lets_the_person_back_in() {
     let team_admin = site.manager(&site.admit("2", &admin).await).await;
     let team = async |roles: &[(&str, Role)]| site.identity(&site.admit("1", roles).await).await.unwrap().team();
 
-    site.people.remove(&team_admin, id, Removal::FromTeam, false).await.unwrap();
+    site.remove(&team_admin, id, Removal::FromTeam).await;
     assert_eq!(team(&roles).await.name.as_str(), "press", "a team admin removes only from their own team");
     assert!(matches!(site.people.admit(vouched("1", &only_shop)).await, Err(PeopleError::Removed)));
     site.people.let_back_in(&team_admin, id).await.unwrap();
@@ -125,11 +138,11 @@ async fn a_removal_outlasts_sign_ins_until_somebody_lets_the_person_back_in() {
     let session = site.admit("1", &roles).await;
     let id = site.identity(&session).await.unwrap().person.unwrap();
     let operator = site.manager(&admin_key().in_team(team_admin.team())).await;
-    site.people.remove(&operator, id, Removal::Everywhere, false).await.unwrap();
+    site.remove(&operator, id, Removal::Everywhere).await;
     assert_eq!(site.identity(&session).await, None);
     let promoted = Vouched { is_operator: true, ..vouched("1", &roles) };
     assert!(matches!(site.people.admit(promoted).await, Err(PeopleError::Removed)));
-    assert!(matches!(site.people.let_back_in(&team_admin, id).await, Err(PeopleError::OperatorsOnly)));
+    assert!(matches!(site.people.let_back_in(&team_admin, id).await, Err(PeopleError::NoPerson)));
     site.people.let_back_in(&operator, id).await.unwrap();
     assert_eq!(team(&roles).await.name.as_str(), "shop");
 }

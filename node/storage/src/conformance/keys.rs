@@ -2,7 +2,7 @@
 
 use stint_model::domain::access::{ApiKeyHash, OwnerId, Scope, Scopes};
 use stint_model::domain::identity::Namespaces;
-use stint_model::ports::key_store::{KeyRecord, NewKey};
+use stint_model::ports::key_store::{KeyRecord, Maker, NewKey};
 
 use super::{Store, at};
 
@@ -10,6 +10,8 @@ fn new_key(text: &str, owner: &str) -> NewKey {
     NewKey {
         name: format!("the key {text} 🔑").parse().unwrap(),
         owner_name: owner.parse().unwrap(),
+        owner: None,
+        maker: Maker::Unknown,
         scopes: [Scope::LinksRead, Scope::Ids].into_iter().collect(),
         namespaces: Namespaces::from_stored((owner == "ann").then_some("orders,orders.*")),
         hash: ApiKeyHash::of(text),

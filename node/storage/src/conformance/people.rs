@@ -9,7 +9,7 @@ use super::{Store, at};
 
 async fn vouch(store: &dyn Store, address: &str, stamp: i64) -> Option<PersonId> {
     let (address, name) = (&address.parse().unwrap(), &"Editor".parse().unwrap());
-    let new = NewPerson { address, name, is_operator: false, stamp: Stamp(stamp) };
+    let new = NewPerson { address, name, stamp: Stamp(stamp) };
     store.stores().people.put_vouched(new, "issuer", "subject").await.unwrap()
 }
 
@@ -39,6 +39,8 @@ pub(crate) async fn a_person_from_single_sign_on_stays_removed_until_let_back_in
     assert_eq!(role_after(Some(Role::Viewer)).await, Some(Role::Viewer));
 
     store.stores().people.remove_person(&person, None, Stamp(4)).await.unwrap();
+    let erased = found(store, id).await;
+    assert_eq!((erased.address.as_str(), erased.name.to_string()), ("", format!("Removed person {}", id.0)));
     assert_eq!(vouch(store, "new@example.com", 5).await, None);
     store.stores().people.let_back_in(id, None).await.unwrap();
     assert!(vouch(store, "new@example.com", 5).await.is_some());

@@ -4,10 +4,12 @@ use async_trait::async_trait;
 use stint_model::domain::access::{ApiKeyHash, OwnerId, Scopes};
 use stint_model::domain::identity::Namespaces;
 use stint_model::domain::label::Title;
+use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::key_store::{KeyRecord, KeyStore, NewKey};
+use stint_model::ports::key_store::{KeyRecord, KeyStore, Maker, NewKey};
 use stint_model::ports::link_store::StoreError;
 
+use super::teams::put_team;
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::moment;
 
@@ -88,23 +90,32 @@ impl<S: Statements> KeyStore for Portable<S> {
     }
 
     async fn insert_key(&self, key: NewKey) -> Result<KeyRecord, StoreError> {
-        let owner = text(key.owner_name.as_str());
-        let insert = "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO NOTHING";
-        self.0.write::<()>("create an owner", insert, &[owner]).await?;
+        let owner = match key.owner {
+            Some(owner) => owner,
+            None => put_team(&self.0, &key.owner_name).await?.id,
+        };
+        let (person, other_key) = match key.maker {
+            Maker::Person(id) => (Some(id.0), None),
+            Maker::Key(id) => (None, Some(id)),
+            Maker::Unknown => (None, None),
+        };
         let insert = concat!(
-            "INSERT INTO api_keys (owner_id, name, hash, scopes, created_at, namespaces, expires_at)
-             SELECT id, $2, $3, $4, $5, $6, $7 FROM owners WHERE name = $1 RETURNING ",
+            "INSERT INTO api_keys (owner_id, name, hash, scopes, created_at, namespaces, expires_at, made_by)
+             VALUES ($1, $2, $3, $4, $5, $6, $7, coalesce($8, (SELECT made_by FROM api_keys WHERE id = $9)))
+             RETURNING ",
             columns!()
         );
         let namespaces = key.namespaces.to_stored();
         let values = [
-            owner,
+            number(owner.0),
             text(key.name.as_str()),
             Value::Bytes(&key.hash.0),
             number(key.scopes.bits()),
             number(key.created_at.get()),
             Value::Text(namespaces.as_deref()),
             Value::Number(key.expires_at.map(UnixMs::get)),
+            Value::Number(person),
+            Value::Number(other_key),
         ];
         record(self.0.write("save an API key", insert, &values).await?.ok_or(StoreError::Corrupt { what: "owners" })?)
     }
@@ -123,6 +134,23 @@ impl<S: Statements> KeyStore for Portable<S> {
         );
         let values = [number(owner.0), number(at.get()), number(limit)];
         self.0.read("list the API keys of a team", list, &values).await?.into_iter().map(record).collect()
+    }
+
+    async fn keys_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        at: UnixMs,
+        limit: usize,
+    ) -> Result<Vec<KeyRecord>, StoreError> {
+        let list = concat!(
+            "SELECT ",
+            columns!(),
+            " FROM api_keys WHERE made_by = $1 AND owner_id = coalesce($2, owner_id) AND revoked_at IS NULL
+              AND (expires_at IS NULL OR expires_at > $3) ORDER BY id DESC LIMIT $4"
+        );
+        let values = [number(person.0), Value::Number(team.map(|team| team.0)), number(at.get()), number(limit)];
+        self.0.read("list the API keys of a person", list, &values).await?.into_iter().map(record).collect()
     }
 
     async fn expire_key(&self, id: i64, at: UnixMs) -> Result<(), StoreError> {

@@ -9,8 +9,9 @@ use stint_model::domain::label::Title;
 use stint_model::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::StoreError;
-use stint_model::ports::people_store::{Invitation, Inviter, NewPerson, PeopleStore};
+use stint_model::ports::people_store::{Holding, Invitation, Inviter, NewPerson, PeopleStore};
 
+use super::teams::{self, team};
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::moment;
 
@@ -33,7 +34,7 @@ macro_rules! invitations_where {
     ($condition:literal) => {
         concat!(
             "SELECT hash, owner_id, name AS owner_name, address, role, inviter_id, inviter_key, expires_at
-             FROM invitations JOIN owners ON owners.id = owner_id WHERE expires_at > $2 AND ",
+             FROM invitations JOIN owners ON owners.id = owner_id WHERE removed_at IS NULL AND expires_at > $2 AND ",
             $condition,
             " ORDER BY address"
         )
@@ -66,10 +67,6 @@ struct InvitationRow {
     inviter_id: Option<i64>,
     inviter_key: Option<String>,
     expires_at: i64,
-}
-
-fn team((id, name): (i32, String)) -> Team {
-    Team { id: OwnerId(id.into()), name: Title::from_stored(name) }
 }
 
 /// The rows of one person follow each other.
@@ -135,25 +132,29 @@ impl<S: Statements> PeopleStore for Portable<S> {
     }
 
     async fn teams(&self) -> Result<Vec<Team>, StoreError> {
-        let list = "SELECT id, name FROM owners WHERE id > 0 ORDER BY name";
+        let list = "SELECT id, name FROM owners WHERE id > 0 AND removed_at IS NULL ORDER BY name";
         Ok(self.0.read("list teams", list, &[]).await?.into_iter().map(team).collect())
     }
 
     async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError> {
-        let find = "SELECT id, name FROM owners WHERE id = $1";
+        let find = "SELECT id, name FROM owners WHERE id = $1 AND removed_at IS NULL";
         Ok(self.0.read("find a team", find, &[number(id.0)]).await?.pop().map(|row| team(row).name))
     }
 
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError> {
-        let name = [text(name.as_str())];
-        // An insert uses up a number even if the team exists, and single sign-on asks for it at each sign-in.
-        if let Some(row) = self.0.read("find a team", "SELECT id, name FROM owners WHERE name = $1", &name).await?.pop()
-        {
-            return Ok(team(row));
-        }
-        let insert = "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO UPDATE SET name = excluded.name
-                      RETURNING id, name";
-        self.0.write("create a team", insert, &name).await?.map(team).ok_or(StoreError::Corrupt { what: "owners" })
+        teams::put_team(&self.0, name).await
+    }
+
+    async fn rename_team(&self, team: &Team, name: &Title) -> Result<bool, StoreError> {
+        teams::rename_team(&self.0, team, name).await
+    }
+
+    async fn holdings(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Holding>, StoreError> {
+        teams::holdings(&self.0, team, now).await
+    }
+
+    async fn remove_team(&self, team: OwnerId, now: UnixMs) -> Result<bool, StoreError> {
+        teams::remove_team(&self.0, team, now).await
     }
 
     async fn has_passwords(&self) -> Result<bool, StoreError> {
@@ -171,25 +172,29 @@ impl<S: Statements> PeopleStore for Portable<S> {
         Ok(people(self.0.read("find a person", find, &[text(address.as_str())]).await?)?.pop())
     }
 
+    async fn find_vouched(&self, issuer: &str, subject: &str) -> Result<Option<Person>, StoreError> {
+        let find = people_where!("issuer = $1 AND subject = $2");
+        Ok(people(self.0.read("find a person", find, &[text(issuer), text(subject)]).await?)?.pop())
+    }
+
+    async fn all_people(&self, address: Option<&Address>) -> Result<Vec<Person>, StoreError> {
+        let list = people_where!("address = coalesce($1, address)");
+        people(self.0.read("list people", list, &[Value::Text(address.map(Address::as_str))]).await?)
+    }
+
     async fn list_people(&self, team: OwnerId, for_operator: bool) -> Result<Vec<Person>, StoreError> {
         let list = people_where!(
             "people.id IN (SELECT own.person_id FROM memberships AS own WHERE own.owner_id = $1)
-             OR ($2 AND (is_operator OR is_removed))"
+             OR ($2 AND is_operator)"
         );
         people(self.0.read("list people", list, &[number(team.0), Value::Flag(for_operator)]).await?)
     }
 
     async fn insert_person(&self, new: NewPerson<'_>, password_hash: &str) -> Result<Option<PersonId>, StoreError> {
-        let insert = "INSERT INTO people (address, name, is_operator, stamp, password_hash, is_removed)
-                      VALUES ($1, $2, $3, $4, $5, false) ON CONFLICT DO NOTHING RETURNING id";
-        let NewPerson { address, name, is_operator, stamp } = new;
-        let values = [
-            text(address.as_str()),
-            text(name.as_str()),
-            Value::Flag(is_operator),
-            number(stamp.0),
-            text(password_hash),
-        ];
+        let insert = "INSERT INTO people (address, name, stamp, password_hash, is_operator, is_removed)
+                      VALUES ($1, $2, $3, $4, false, false) ON CONFLICT DO NOTHING RETURNING id";
+        let NewPerson { address, name, stamp } = new;
+        let values = [text(address.as_str()), text(name.as_str()), number(stamp.0), text(password_hash)];
         Ok(self.0.write("save a person", insert, &values).await?.map(|(id,)| PersonId(id)))
     }
 
@@ -199,19 +204,11 @@ impl<S: Statements> PeopleStore for Portable<S> {
         issuer: &str,
         subject: &str,
     ) -> Result<Option<PersonId>, StoreError> {
-        let put = "INSERT INTO people (address, name, is_operator, stamp, issuer, subject, is_removed)
-                   VALUES ($1, $2, $3, $4, $5, $6, false) ON CONFLICT (issuer, subject) DO UPDATE
-                   SET address = excluded.address, name = excluded.name, is_operator = excluded.is_operator
-                   WHERE NOT people.is_removed RETURNING id";
-        let NewPerson { address, name, is_operator, stamp } = new;
-        let values = [
-            text(address.as_str()),
-            text(name.as_str()),
-            Value::Flag(is_operator),
-            number(stamp.0),
-            text(issuer),
-            text(subject),
-        ];
+        let put = "INSERT INTO people (address, name, stamp, issuer, subject, is_operator, is_removed)
+                   VALUES ($1, $2, $3, $4, $5, false, false) ON CONFLICT (issuer, subject) DO UPDATE
+                   SET address = excluded.address, name = excluded.name WHERE NOT people.is_removed RETURNING id";
+        let NewPerson { address, name, stamp } = new;
+        let values = [text(address.as_str()), text(name.as_str()), number(stamp.0), text(issuer), text(subject)];
         Ok(self.0.write("save a person", put, &values).await?.map(|(id,)| PersonId(id)))
     }
 
@@ -221,6 +218,8 @@ impl<S: Statements> PeopleStore for Portable<S> {
     }
 
     async fn set_password(&self, person: &Person, password_hash: &str, stamp: Stamp) -> Result<bool, StoreError> {
+        let resets = "DELETE FROM invitations WHERE address = $1 AND role IS NULL";
+        run(&self.0, "withdraw invitations", resets, &[text(person.address.as_str())]).await?;
         let update = "UPDATE people SET password_hash = $4, stamp = $5
                       WHERE id = $1 AND stamp = $2 AND is_operator = $3 RETURNING id";
         let values = [
@@ -234,7 +233,7 @@ impl<S: Statements> PeopleStore for Portable<S> {
     }
 
     async fn set_operator(&self, id: PersonId, is_operator: bool) -> Result<(), StoreError> {
-        let update = "UPDATE people SET is_operator = $2 WHERE id = $1";
+        let update = "UPDATE people SET is_operator = $2 WHERE id = $1 AND NOT is_removed";
         run(&self.0, "change a role", update, &[number(id.0), Value::Flag(is_operator)]).await
     }
 
@@ -249,14 +248,23 @@ impl<S: Statements> PeopleStore for Portable<S> {
         run(&self.0, "change a role", put, &[number(id.0), number(team.0), text(role.as_str())]).await
     }
 
+    async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError> {
+        const END: &str = "end the rights of a person";
+        let values = [number(id.0), number(stamp.0)];
+        run(&self.0, END, "UPDATE people SET is_operator = false, stamp = $2 WHERE id = $1", &values).await?;
+        run(&self.0, END, "DELETE FROM memberships WHERE person_id = $1 AND role IS NOT NULL", &values[..1]).await
+    }
+
     async fn remove_person(&self, person: &Person, team: Option<OwnerId>, stamp: Stamp) -> Result<(), StoreError> {
         const REMOVE: &str = "remove a person";
         let id = number(person.id.0);
         match (team, person.is_from_provider()) {
             (None, false) => run(&self.0, REMOVE, "DELETE FROM people WHERE id = $1", &[id]).await?,
             (None, true) => {
-                let mark = "UPDATE people SET is_removed = true, is_operator = false WHERE id = $1";
-                run(&self.0, REMOVE, mark, &[id]).await?;
+                let mark = "UPDATE people SET is_removed = true, is_operator = false, address = '', name = $2
+                            WHERE id = $1";
+                run(&self.0, REMOVE, mark, &[id, text(&person.erased_name())]).await?;
+                run(&self.0, REMOVE, "DELETE FROM memberships WHERE person_id = $1", &[id]).await?;
             }
             (Some(team), false) => self.set_role(person.id, team, None).await?,
             (Some(team), true) => {
@@ -275,7 +283,9 @@ impl<S: Statements> PeopleStore for Portable<S> {
             let delete = "DELETE FROM memberships WHERE person_id = $1 AND owner_id = $2 AND role IS NULL";
             return run(&self.0, LET_IN, delete, &[id, number(team.0)]).await;
         }
-        run(&self.0, LET_IN, "DELETE FROM people WHERE id = $1 AND is_removed", &[id]).await
+        let roles = "DELETE FROM memberships WHERE person_id IN (SELECT id FROM people WHERE id = $1 AND is_removed)";
+        run(&self.0, LET_IN, roles, &[id]).await?;
+        run(&self.0, LET_IN, "UPDATE people SET is_removed = false WHERE id = $1", &[id]).await
     }
 
     async fn tidy_person(&self, id: PersonId) -> Result<(), StoreError> {
@@ -288,7 +298,10 @@ impl<S: Statements> PeopleStore for Portable<S> {
                   WHERE own.person_id = $1 AND own.role = 'admin' AND NOT is_removed))";
         run(&self.0, "withdraw invitations", withdraw, &id).await?;
         let forget = "DELETE FROM people WHERE id = $1 AND NOT is_operator AND NOT is_removed
-                      AND NOT EXISTS (SELECT 1 FROM memberships WHERE person_id = $1)";
+                      AND NOT EXISTS (SELECT 1 FROM memberships WHERE person_id = $1)
+                      AND (password_hash IS NOT NULL OR NOT EXISTS (
+                          SELECT 1 FROM api_keys WHERE made_by = $1 AND revoked_at IS NULL
+                          UNION ALL SELECT 1 FROM shared_statistics WHERE made_by = $1))";
         run(&self.0, "forget a person", forget, &id).await
     }
 
@@ -327,6 +340,17 @@ impl<S: Statements> PeopleStore for Portable<S> {
 
     async fn list_invitations(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Invitation>, StoreError> {
         let (list, values) = (invitations_where!("owner_id = $1"), [number(team.0), number(now.get())]);
+        self.0.read("list invitations", list, &values).await?.into_iter().map(invitation).collect()
+    }
+
+    async fn invitations_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        now: UnixMs,
+    ) -> Result<Vec<Invitation>, StoreError> {
+        let list = invitations_where!("inviter_id = $1 AND owner_id = coalesce($3, owner_id)");
+        let values = [number(person.0), number(now.get()), Value::Number(team.map(|team| team.0))];
         self.0.read("list invitations", list, &values).await?.into_iter().map(invitation).collect()
     }
 

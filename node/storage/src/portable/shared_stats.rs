@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use stint_model::domain::access::OwnerId;
+use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
@@ -11,14 +12,28 @@ use crate::columns::key;
 
 #[async_trait]
 impl<S: Statements> SharedStatsStore for Portable<S> {
-    async fn share(&self, what: &Shareable, secret: &str, now: UnixMs) -> Result<(), StoreError> {
+    async fn share(&self, what: &Shareable, secret: &str, by: Option<PersonId>, now: UnixMs) -> Result<(), StoreError> {
         // After a hand-over, the row is that of the former team.
-        let put = "INSERT INTO shared_statistics (key, owner_id, secret, tag, created_at) VALUES ($1, $2, $3, $4, $5)
-                   ON CONFLICT (key) DO UPDATE SET owner_id = $2, secret = $3, created_at = $5
+        let put = "INSERT INTO shared_statistics (key, owner_id, secret, tag, created_at, made_by)
+                   VALUES ($1, $2, $3, $4, $5, $6)
+                   ON CONFLICT (key) DO UPDATE SET owner_id = $2, secret = $3, created_at = $5, made_by = $6
                    WHERE shared_statistics.owner_id <> $2";
         let tag = Value::Text(if let About::Tag(tag) = &what.about { Some(tag) } else { None });
-        let values = [number(what.subject().number()), number(what.owner.0), text(secret), tag, number(now.get())];
+        let by = Value::Number(by.map(|person| person.0));
+        let values = [number(what.subject().number()), number(what.owner.0), text(secret), tag, number(now.get()), by];
         self.0.write::<()>("share statistics", put, &values).await.map(drop)
+    }
+
+    async fn shares_made_by(
+        &self,
+        person: PersonId,
+        team: Option<OwnerId>,
+        limit: usize,
+    ) -> Result<Vec<Shareable>, StoreError> {
+        let list = "SELECT key, owner_id, tag FROM shared_statistics
+                    WHERE made_by = $1 AND owner_id = coalesce($2, owner_id) ORDER BY created_at DESC LIMIT $3";
+        let values = [number(person.0), Value::Number(team.map(|team| team.0)), number(limit)];
+        self.0.read("list the shares of a person", list, &values).await?.into_iter().map(shareable).collect()
     }
 
     async fn stop_sharing(&self, what: &Shareable) -> Result<(), StoreError> {

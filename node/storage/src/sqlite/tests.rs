@@ -11,7 +11,7 @@ use stint_model::domain::label::Tags;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::key_store::NewKey;
+use stint_model::ports::key_store::{Maker, NewKey};
 use stint_model::ports::link_store::{
     CreateOutcome, Edit, FenceStore as _, Idempotency, LinkChange, LinkStore as _, ListQuery, NewLink, VisitOutcome,
 };
@@ -93,6 +93,8 @@ async fn everything_survives_reopening() {
     let (name, hash) = ("a".parse().unwrap(), ApiKeyHash::of("a"));
     let new = NewKey {
         owner_name: "ann".parse().unwrap(),
+        owner: None,
+        maker: Maker::Unknown,
         name,
         scopes,
         namespaces: Namespaces::default(),

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::says;
+use super::{is_open, says};
 use crate::support::people::{PASSWORD, token};
 use crate::support::{Browser, Client, TestNode};
 
@@ -110,4 +110,53 @@ async fn a_team_admin_can_neither_make_nor_change_an_operator() {
     }
     assert_eq!(operator.open("/ui/teams").await.status, 200);
     assert_eq!(admin.open("/ui/teams").await.status, 403, "the team `admin` makes nobody an operator");
+}
+
+#[tokio::test]
+async fn somebody_who_loses_their_last_team_does_not_return_by_an_older_invitation() {
+    let node = TestNode::start().await;
+    let mut shop = Browser::in_new_team(&node.client(), &node.key, "shop").await;
+    let mut press = Browser::in_new_team(&node.client(), &node.key, "press").await;
+    let mut sales = Browser::in_new_team(&node.client(), &node.key, "sales").await;
+    shop.add("leaver@example.com", "editor").await;
+    press.add("leaver@example.com", "editor").await;
+    let (older, page) = (sales.invite("leaver@example.com", "admin").await, shop.page_of("leaver@example.com").await);
+    shop.submit(&page, &[("do", "remove")]).await;
+    assert!(is_open(&shop, &older).await, "they are still a colleague");
+    press.submit(&page, &[("do", "remove")]).await;
+    assert!(!is_open(&shop, &older).await);
+    sales.add("leaver@example.com", "viewer").await;
+}
+
+#[tokio::test]
+async fn a_new_password_ends_the_links_that_reset_it() {
+    let node = TestNode::start().await;
+    let mut shop = Browser::in_new_team(&node.client(), &node.key, "shop").await;
+    let mut press = Browser::in_new_team(&node.client(), &node.key, "press").await;
+    let mut person = shop.add("person@example.com", "editor").await;
+    let reset = shop.invite("person@example.com", "editor").await;
+    let joining = press.invite("person@example.com", "editor").await;
+    person.submit("/ui/account/password", &[("old", PASSWORD), ("new", "another password")]).await;
+    assert!(!is_open(&shop, &reset).await);
+    assert_eq!(person.accept(&joining, "", "another password").await.status, 303);
+
+    let first = shop.invite("person@example.com", "editor").await;
+    let second = press.invite("person@example.com", "editor").await;
+    assert_eq!(person.accept(&first, "", PASSWORD).await.status, 303);
+    assert!(!is_open(&shop, &second).await);
+}
+
+#[tokio::test]
+async fn an_operator_who_gets_a_role_elsewhere_is_no_more_than_before() {
+    let node = TestNode::start().await;
+    let mut shop = Browser::in_new_team(&node.client(), &node.key, "shop").await;
+    let mut press = Browser::in_new_team(&node.client(), &node.key, "press").await;
+    for (address, first) in [("promoted@example.com", "viewer"), ("invited@example.com", "operator")] {
+        let (mut person, page) = (shop.add(address, first).await, shop.page_of(address).await);
+        shop.submit(&page, &[("do", "role"), ("role", "operator")]).await;
+        assert_eq!(person.open("/ui/teams").await.status, 200);
+        press.submit(&page, &[("do", "role"), ("role", "editor")]).await;
+        assert!(person.is_signed_in().await && !super::creates(&mut person).await, "{address}");
+        says(&shop.open(&page).await, 200, "Viewer in “<bdi>shop</bdi>”");
+    }
 }

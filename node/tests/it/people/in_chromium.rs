@@ -1,7 +1,9 @@
-//! Two colleagues, each in their own Chromium.
+//! Colleagues who join and leave, in Chromium.
 
+use super::is_open;
+use super::leavers::{make_key, share, works};
 use crate::support::people::PASSWORD;
-use crate::support::{Chromium, TestNode, eventually};
+use crate::support::{Browser, Chromium, TestNode, eventually};
 
 /// Invites somebody from the page "People". Returns the path of the invitation.
 async fn invite(browser: &Chromium, address: &str, role: &str) -> String {
@@ -78,4 +80,51 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     editor.sees("I have no password").await;
     assert_eq!(admin.end(&["/settings"]).await, [""; 0]);
     assert_eq!(editor.end(&[]).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_operator_finds_a_leaver_ends_their_access_and_tidies_up_the_teams() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    Browser::in_new_team(&client, &node.key, "fair").await.add("leaver@example.com", "viewer").await;
+    let mut shop = Browser::in_new_team(&client, &node.key, "shop").await;
+    let (mut leaver, colleague) =
+        (shop.add("leaver@example.com", "admin").await, shop.add("stays@example.com", "admin").await);
+    let laptop = make_key(&mut leaver, "laptop", "links:read").await;
+    let newsletter = make_key(&mut leaver, "newsletter", "links:read").await;
+    let (invitation, shared) = (leaver.invite("friend@example.com", "admin").await, share(&mut leaver, "spring").await);
+
+    let operator = Chromium::start(&format!("http://{}", node.node.address)).await;
+    operator.open("/login?with=key&next=/ui/people").await;
+    operator.sign_in(&node.key).await;
+    operator.press("All people").await;
+    operator.fill("Find a person", "leaver@").await;
+    operator.press("Search").await;
+    operator.sees("1 person.").await;
+    operator.press("leaver").await;
+    for text in ["End their access", "Viewer in “fair”", "Team admin in “shop”", "newsletter", "friend@example.com"]
+    {
+        operator.sees(text).await;
+    }
+    operator.tick("laptop").await;
+    operator.tick("links with the tag").await;
+    operator.press("Remove from all teams").await;
+    operator
+        .sees("leaver@example.com is removed, and signed out. The 2 ticked items are ended. Not ended: 1 API key.")
+        .await;
+    assert!(!leaver.is_signed_in().await && !works(&client, &laptop).await && works(&client, &newsletter).await);
+    assert!(!is_open(&leaver, &invitation).await && leaver.open(&shared).await.status == 404);
+    assert_eq!(leaver.sign_in_as("leaver@example.com", PASSWORD).await.status, 401);
+
+    operator.press("All teams").await;
+    operator.press("fair").await;
+    operator.press("Remove team").await;
+    operator.sees("The team “fair” is removed").await;
+    operator.press("shop").await;
+    operator.sees("this one has people and API keys").await;
+    operator.fill("Name", "store").await;
+    operator.press("Rename team").await;
+    operator.sees("is now called “store”").await;
+    assert!(colleague.open("/ui/people").await.text().contains("People of <bdi>store</bdi>"));
+    assert_eq!(operator.end(&[]).await, [""; 0]);
 }

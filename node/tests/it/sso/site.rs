@@ -12,7 +12,7 @@ use crate::support::{Browser, Client, Response, command, eventually, free_addres
 
 /// It has characters that must be encoded.
 pub(super) const SECRET: &str = "the client's secret: 100% +~/= of it";
-const ADMIN_KEY: &str = "stint_the_key_of_the_admin";
+pub(super) const ADMIN_KEY: &str = "stint_the_key_of_the_admin";
 const RULES: [(&str, &str); 9] = [
     ("STINT_SSO__CLIENT_ID", "stint"),
     ("STINT_SSO__CLIENT_SECRET", SECRET),

@@ -1,0 +1,172 @@
+//! Everything that gives somebody access: their accounts, and the API keys, invitations and shares that they have made.
+//! One request ends the chosen ones.
+//!
+//! **Invariant: the sender sees and ends only what they could end elsewhere too.** For a team admin, that is what
+//! belongs to their team.
+
+use std::collections::HashSet;
+
+use stint_model::domain::permit::{ManageTeam, Permit};
+use stint_model::domain::person::{Person, PersonId};
+use stint_model::ports::key_store::KeyRecord;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::Invitation;
+use stint_model::ports::shared_stats::{About, Shareable};
+
+use super::members::{Intent, Member, Removal};
+use super::{ManagePeople, PeopleError};
+use crate::keys::ManageKeys;
+use crate::shared_stats::{ShareStats, Shown};
+
+/// How many keys, invitations and shares of one account are listed, each. Ending these shows the next ones.
+pub const MAX_LISTED: usize = 200;
+
+/// Finds and ends the access of a person.
+#[derive(Clone, Copy, Debug)]
+pub struct Leavers<'a> {
+    /// Their accounts and invitations.
+    pub people: &'a ManagePeople,
+    /// Their keys.
+    pub keys: &'a ManageKeys,
+    /// Their shares.
+    pub shares: &'a ShareStats,
+}
+
+/// Something that gives access besides a person's own account.
+#[derive(Clone, Debug)]
+pub enum Access {
+    /// Another account with the same address. It may be somebody else's. Ending it removes it from all teams.
+    Account(Person),
+    /// An API key that one of the accounts has made.
+    Key(KeyRecord),
+    /// An open invitation that one of them has made.
+    Invitation(Invitation),
+    /// Statistics that one of them has shared.
+    Share(Shareable, Shown),
+}
+
+/// A person, and what else gives them access.
+#[derive(Clone, Debug)]
+pub struct Footprint {
+    /// The person.
+    pub member: Member,
+    /// Their other access.
+    pub access: Vec<Access>,
+    /// Whether there may be more than is listed.
+    pub is_cut: bool,
+}
+
+/// What a request has done.
+#[derive(Clone, Debug)]
+pub struct Ended {
+    /// The person as they were, and the access that wasn't chosen.
+    pub left: Footprint,
+    /// How many of the chosen things were ended.
+    pub count: usize,
+}
+
+impl Access {
+    /// How a form chooses it.
+    pub fn id(&self) -> String {
+        match self {
+            Self::Account(person) => format!("account-{}", person.id.0),
+            Self::Key(key) => format!("key-{}", key.id),
+            Self::Invitation(invitation) => format!("invitation-{}", hex::encode(&invitation.hash[..8])),
+            Self::Share(what, _) => format!("share-{}", what.subject().number()),
+        }
+    }
+}
+
+impl Leavers<'_> {
+    /// A person, and their access as far as the sender may end it.
+    pub async fn footprint(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Footprint, PeopleError> {
+        let member = self.people.member(by, id).await?;
+        let mut footprint = Footprint { member, access: Vec::new(), is_cut: false };
+        if !footprint.member.may_change {
+            return Ok(footprint);
+        }
+        let mut makers = vec![id];
+        if by.is_operator() && !footprint.member.person.is_erased() {
+            let namesakes = self.people.store.all_people(Some(&footprint.member.person.address)).await?;
+            for other in namesakes.into_iter().filter(|other| other.id != id) {
+                makers.push(other.id);
+                footprint.access.push(Access::Account(other));
+            }
+        }
+        for maker in makers {
+            self.add_made(by, maker, &mut footprint).await?;
+        }
+        Ok(footprint)
+    }
+
+    /// Ends the access with the `chosen` IDs, and then removes the person if there is a `removal`.
+    ///
+    /// # Errors
+    /// [`PeopleError`]. Nothing was ended, unless the store failed. The person is removed last, so that their page
+    /// still has what is left then.
+    pub async fn end(
+        &self,
+        by: &Permit<ManageTeam>,
+        id: PersonId,
+        chosen: &[String],
+        removal: Option<Removal>,
+        intent: Intent<'_>,
+    ) -> Result<Ended, PeopleError> {
+        let mut left = self.footprint(by, id).await?;
+        if let Some(removal) = removal {
+            left.member.check_removal(by, removal, intent)?;
+        }
+        let chosen: HashSet<&String> = chosen.iter().collect();
+        let ending: Vec<Access> = left.access.extract_if(.., |access| chosen.contains(&access.id())).collect();
+        for access in &ending {
+            if let Access::Account(other) = access {
+                self.people.member(by, other.id).await?.check_removal(by, Removal::Everywhere, intent)?;
+            }
+        }
+        // The accounts are first in the list, and must outlast what they have made.
+        for access in ending.iter().rev() {
+            self.end_one(by, access).await?;
+        }
+        match removal {
+            Some(removal) => self.people.remove(by, &left.member.person, removal).await?,
+            None if ending.is_empty() => {}
+            None => self.people.store.tidy_person(id).await?,
+        }
+        Ok(Ended { left, count: ending.len() })
+    }
+
+    async fn add_made(&self, by: &Permit<ManageTeam>, maker: PersonId, to: &mut Footprint) -> Result<(), StoreError> {
+        let keys = self.keys.made_by(by, maker, MAX_LISTED).await?;
+        let invitations = self.people.store.invitations_made_by(maker, by.only_team(), self.people.now()).await?;
+        let shares = self.shares.store.shares_made_by(maker, by.only_team(), MAX_LISTED).await?;
+        to.is_cut |= keys.len().max(invitations.len()).max(shares.len()) >= MAX_LISTED;
+        to.access.extend(keys.into_iter().map(Access::Key));
+        to.access.extend(invitations.into_iter().take(MAX_LISTED).map(Access::Invitation));
+        for what in shares {
+            let shown = self.shares.find(what.clone()).await?;
+            to.access.extend(shown.map(|shown| Access::Share(what, shown)));
+        }
+        Ok(())
+    }
+
+    async fn end_one(&self, by: &Permit<ManageTeam>, access: &Access) -> Result<(), PeopleError> {
+        match access {
+            Access::Account(person) => self.people.remove(by, person, Removal::Everywhere).await?,
+            Access::Key(key) => drop(self.keys.revoke_as(by, key.id).await?),
+            Access::Invitation(invitation) => match self.people.withdraw_as(by, invitation).await {
+                // It was used or withdrawn a moment ago, which must not stop the rest.
+                Err(PeopleError::NoInvitation) => {}
+                withdrawn => withdrawn?,
+            },
+            Access::Share(what, _) => {
+                let details = match what.about {
+                    About::Link(key) => self.shares.stats.lists.codec.code(key).as_str().to_owned(),
+                    About::Tag(_) => "a tag".to_owned(),
+                };
+                let stopping = self.shares.store.stop_sharing(what);
+                self.shares.audit.record(by, "statistics.stop_sharing", details, stopping).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! Creates, renames and removes teams, and switches between them.
+//!
+//! **Invariant: renaming or removing a team changes nobody's rights in another one.** So a team keeps its name while
+//! the settings of single sign-on use it, and only an empty one can be removed.
+
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::admission::team_number;
+use stint_model::domain::identity::Credential;
+use stint_model::domain::label::Title;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::person::{REMOVED_TEAM, Team};
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::Holding;
+
+use super::{ManagePeople, PeopleError};
+
+/// A team, and what keeps an operator from changing it.
+#[derive(Clone, Debug)]
+pub struct TeamState {
+    /// The team.
+    pub team: Team,
+    /// Why it can't be renamed.
+    pub against_renaming: Option<Obstacle>,
+    /// Why it can't be removed.
+    pub against_removal: Option<Obstacle>,
+}
+
+/// Why a team can't be renamed or removed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Obstacle {
+    /// It is the team `admin`.
+    #[error("the admin key works for this team, so it stays as it is")]
+    BuiltIn,
+    /// The next sign-in would create another team with the old name, and move its people there.
+    #[error(
+        "the settings of single sign-on use this team’s name; first write #{0} in its place in sso.default_team and \
+         sso.roles, and restart the nodes"
+    )]
+    NamedBySso(i64),
+    /// The next sign-in would bring it back.
+    #[error("single sign-on gives roles in this team; first take it out of sso.default_team and sso.roles")]
+    UsedBySso,
+    /// It isn't empty.
+    #[error("only an empty team can be removed, and this one has {}", words(.0))]
+    NotEmpty(Vec<Holding>),
+}
+
+fn words(holdings: &[Holding]) -> String {
+    let word = |holding: &Holding| match holding {
+        Holding::People => "people",
+        Holding::Keys => "API keys",
+        Holding::Links => "links",
+        Holding::Bin => "links in the bin",
+        Holding::Domain => "a place among the teams of a domain",
+    };
+    match holdings.iter().map(word).collect::<Vec<_>>().split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        only => only.map_or_else(String::new, |(last, _)| (*last).to_owned()),
+    }
+}
+
+impl ManagePeople {
+    /// All teams, sorted by name.
+    pub async fn teams(&self, _: &Permit<Administer>) -> Result<Vec<Team>, StoreError> {
+        self.store.teams().await
+    }
+
+    /// The name of an owner.
+    pub async fn team_name(&self, id: OwnerId) -> Result<Option<Title>, StoreError> {
+        self.store.team_name(id).await
+    }
+
+    /// One of [`ManagePeople::teams`].
+    pub async fn team(&self, _: &Permit<Administer>, id: OwnerId) -> Result<TeamState, PeopleError> {
+        let team = self.find_team(id).await?.ok_or(PeopleError::NoTeam)?;
+        let in_settings = &self.known.sso.teams;
+        let is_named = in_settings.contains(&team.name);
+        let (against_renaming, against_removal) = if id == OwnerId::ADMIN {
+            (Some(Obstacle::BuiltIn), Some(Obstacle::BuiltIn))
+        } else if is_named || in_settings.iter().any(|name| team_number(name) == Some(id)) {
+            (is_named.then_some(Obstacle::NamedBySso(id.0)), Some(Obstacle::UsedBySso))
+        } else {
+            let holdings = self.store.holdings(id, self.now()).await?;
+            (None, (!holdings.is_empty()).then_some(Obstacle::NotEmpty(holdings)))
+        };
+        Ok(TeamState { team, against_renaming, against_removal })
+    }
+
+    /// Creates a team.
+    ///
+    /// # Errors
+    /// [`PeopleError::TeamNameTaken`], also if the names differ only in case.
+    pub async fn create_team(&self, by: &Permit<Administer>, name: &Title) -> Result<Team, PeopleError> {
+        self.check_free(name, None).await?;
+        Ok(self.audit.record(by, "team.create", format!("`{name}`"), self.store.put_team(name)).await?)
+    }
+
+    /// Renames a team. `seen` is the name that the sender expects it to have.
+    pub async fn rename_team(
+        &self,
+        by: &Permit<Administer>,
+        id: OwnerId,
+        seen: Option<&str>,
+        name: &Title,
+    ) -> Result<(), PeopleError> {
+        let TeamState { team, against_renaming, .. } = self.team(by, id).await?;
+        if seen.is_some_and(|seen| seen != team.name.as_str()) {
+            return Err(PeopleError::Stale);
+        }
+        against_renaming.map_or(Ok(()), Err)?;
+        self.check_free(name, Some(id)).await?;
+        let renaming = async { self.store.rename_team(&team, name).await?.then_some(()).ok_or(PeopleError::Stale) };
+        let outcome = self.audit.record(by, "team.rename", format!("from `{}` to `{name}`", team.name), renaming).await;
+        self.known.forget_all();
+        outcome
+    }
+
+    /// Removes an empty team, with its invitations and shares. Operators who work in it are signed out.
+    pub async fn remove_team(&self, by: &Permit<Administer>, id: OwnerId) -> Result<Team, PeopleError> {
+        let TeamState { team, against_removal, .. } = self.team(by, id).await?;
+        against_removal.map_or(Ok(()), Err)?;
+        let removing = async { self.store.remove_team(id, self.now()).await?.then_some(()).ok_or(PeopleError::Stale) };
+        let outcome = self.audit.record(by, "team.remove", format!("team {} `{}`", id.0, team.name), removing).await;
+        self.known.forget_all();
+        outcome.map(|()| team)
+    }
+
+    /// What a session must contain to work in another team.
+    pub async fn switch(&self, credential: &Credential, id: OwnerId) -> Result<Credential, PeopleError> {
+        let switched = credential.in_team(self.find_team(id).await?.ok_or(PeopleError::NotInTeam)?);
+        self.callers.check(&switched).await?.map(|_| switched).ok_or(PeopleError::NotInTeam)
+    }
+
+    pub(super) async fn find_team(&self, id: OwnerId) -> Result<Option<Team>, StoreError> {
+        Ok(self.store.team_name(id).await?.filter(|_| id != OwnerId::ANONYMOUS).map(|name| Team { id, name }))
+    }
+
+    /// Refuses the name of another team than `own`, and names that mean something else.
+    async fn check_free(&self, name: &Title, own: Option<OwnerId>) -> Result<(), PeopleError> {
+        let (teams, lower) = (self.store.teams().await?, name.as_str().to_lowercase());
+        let is_reserved = lower == "anonymous" || lower.starts_with(REMOVED_TEAM) || team_number(name).is_some();
+        let is_used = teams.iter().any(|team| Some(team.id) != own && team.name.as_str().to_lowercase() == lower);
+        if is_reserved || is_used { Err(PeopleError::TeamNameTaken) } else { Ok(()) }
+    }
+}

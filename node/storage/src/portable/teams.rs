@@ -1,0 +1,93 @@
+//! Creates, renames and removes teams.
+
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::label::Title;
+use stint_model::domain::person::{REMOVED_TEAM, Team};
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::people_store::Holding;
+
+use super::{Statements, number, text};
+
+/// A query with one row for each [`Holding`] of the team `$1` at the time `$2`.
+macro_rules! holdings {
+    () => {
+        "SELECT 'people' WHERE EXISTS (
+             SELECT 1 FROM memberships JOIN people ON people.id = person_id
+             WHERE owner_id = $1 AND role IS NOT NULL AND NOT is_operator AND NOT is_removed)
+         UNION ALL SELECT 'keys' WHERE EXISTS (
+             SELECT 1 FROM api_keys
+             WHERE owner_id = $1 AND revoked_at IS NULL AND (expires_at IS NULL OR expires_at > $2))
+         UNION ALL SELECT 'links' WHERE EXISTS (SELECT 1 FROM links WHERE owner_id = $1 AND url IS NOT NULL)
+         UNION ALL SELECT 'bin' WHERE EXISTS (SELECT 1 FROM link_bin WHERE owner_id = $1)
+         UNION ALL SELECT 'domain' WHERE EXISTS (
+             SELECT 1 FROM short_domains WHERE (',' || teams || ',') LIKE ('%,' || CAST($1 AS text) || ',%'))"
+    };
+}
+
+/// The team in a row of `owners`.
+pub(super) fn team((id, name): (i32, String)) -> Team {
+    Team { id: OwnerId(id.into()), name: Title::from_stored(name) }
+}
+
+/// A removed team comes back if something is made under the name that it was given then.
+pub(super) async fn put_team(database: &impl Statements, name: &Title) -> Result<Team, StoreError> {
+    let name = [text(name.as_str())];
+    // An insert uses up a number even if the team exists, and single sign-on asks for it at each sign-in.
+    let find = "SELECT id, name FROM owners WHERE name = $1 AND removed_at IS NULL";
+    if let Some(row) = database.read("find a team", find, &name).await?.pop() {
+        return Ok(team(row));
+    }
+    let insert =
+        "INSERT INTO owners (name) VALUES ($1) ON CONFLICT (name) DO UPDATE SET removed_at = NULL RETURNING id, name";
+    database.write("create a team", insert, &name).await?.map(team).ok_or(StoreError::Corrupt { what: "owners" })
+}
+
+pub(super) async fn rename_team(database: &impl Statements, team: &Team, name: &Title) -> Result<bool, StoreError> {
+    let update = "UPDATE owners SET name = $3 WHERE id = $1 AND name = $2
+                  AND NOT EXISTS (SELECT 1 FROM owners AS other WHERE other.name = $3 AND other.id <> $1) RETURNING id";
+    let values = [number(team.id.0), text(team.name.as_str()), text(name.as_str())];
+    Ok(database.write::<(i32,)>("rename a team", update, &values).await?.is_some())
+}
+
+pub(super) async fn holdings(
+    database: &impl Statements,
+    team: OwnerId,
+    now: UnixMs,
+) -> Result<Vec<Holding>, StoreError> {
+    let values = [number(team.0), number(now.get())];
+    let rows: Vec<(String,)> = database.read("find what a team has", holdings!(), &values).await?;
+    let all = [
+        ("people", Holding::People),
+        ("keys", Holding::Keys),
+        ("links", Holding::Links),
+        ("bin", Holding::Bin),
+        ("domain", Holding::Domain),
+    ];
+    Ok(all.into_iter().filter(|(name, _)| rows.iter().any(|(row,)| row == name)).map(|(_, holding)| holding).collect())
+}
+
+pub(super) async fn remove_team(database: &impl Statements, team: OwnerId, now: UnixMs) -> Result<bool, StoreError> {
+    const REMOVE: &str = "remove a team";
+    let mark = concat!(
+        "UPDATE owners SET removed_at = $2, name = $3 WHERE id = $1 AND NOT EXISTS (",
+        holdings!(),
+        ") RETURNING id"
+    );
+    let name = format!("{REMOVED_TEAM}{}", team.0);
+    let values = [number(team.0), number(now.get()), text(&name)];
+    if database.write::<(i32,)>(REMOVE, mark, &values).await?.is_none() {
+        return Ok(false);
+    }
+    for delete in [
+        "DELETE FROM invitations WHERE owner_id = $1",
+        "DELETE FROM shared_statistics WHERE owner_id = $1",
+        "DELETE FROM memberships WHERE owner_id = $1",
+    ] {
+        database.write::<()>(REMOVE, delete, &values[..1]).await?;
+    }
+    // A key that has only expired could still be rotated.
+    let revoke = "UPDATE api_keys SET revoked_at = $2 WHERE owner_id = $1 AND revoked_at IS NULL";
+    database.write::<()>(REMOVE, revoke, &values[..2]).await?;
+    Ok(true)
+}

@@ -1,0 +1,109 @@
+//! A person's page lists what they have made, and ends what is ticked.
+
+use serde_json::json;
+
+use super::{audited, is_open, says};
+use crate::support::people::{between, secret};
+use crate::support::{Browser, Client, Response, TestNode};
+
+/// The names beside the boxes of a person's page, and the values of these.
+pub(crate) fn boxes(page: &Response) -> Vec<(String, String)> {
+    let one = |rest: &str| {
+        let name = rest.split_once("<bdi>").unwrap().1.split('<').next().unwrap();
+        (name.to_owned(), rest.split('"').next().unwrap().to_owned())
+    };
+    page.text().split("type=\"checkbox\" name=\"end\" value=\"").skip(1).map(one).collect()
+}
+
+/// Makes an API key on the page. Returns its secret.
+pub(crate) async fn make_key(browser: &mut Browser, name: &str, scope: &str) -> String {
+    secret(&browser.submit_and_follow("/ui/keys", &[("name", name), ("scope", scope)]).await)
+}
+
+/// Shares the statistics of a tag. Returns the path at which everybody sees them.
+pub(super) async fn share(browser: &mut Browser, tag: &str) -> String {
+    let page = browser.submit_and_follow("/ui/shared", &[("do", "share"), ("tag", tag)]).await;
+    format!("/ui/shared/{}", between(&page, "/ui/shared/", '"'))
+}
+
+pub(super) async fn works(client: &Client, key: &str) -> bool {
+    client.with_key(Some(key)).get("/api/v1/links").await.status == 200
+}
+
+/// An operator, who works for another team, removes somebody with all but one of their keys.
+pub(super) async fn end_what_is_ticked(client: &Client, key: &str) {
+    let mut team = Browser::in_new_team(client, key, "leavers").await;
+    let mut leaver = team.add("leaver@example.com", "operator").await;
+    let (mut operator, visitor) = (Browser::signed_in(client, key).await, team.another());
+    let others = make_key(&mut team, "others", "links:read").await;
+    let (kept, own) = (make_key(&mut leaver, "kept", "links:read").await, make_key(&mut leaver, "own", "admin").await);
+    let new_key = json!({ "name": "indirect", "owner": "elsewhere", "scopes": ["links:read"] });
+    let indirect = client.with_key(Some(&own)).post("/api/v1/keys", &new_key).await.json();
+    let (invitation, shared) = (leaver.invite("friend@example.com", "admin").await, share(&mut leaver, "fair").await);
+    let page = team.page_of("leaver@example.com").await;
+    team.submit(&page, &[("do", "role"), ("role", "admin")]).await;
+
+    let all = operator.open("/ui/people/all?q=+LEAVER").await;
+    says(&all, 200, &format!("href=\"{page}\""));
+    says(&all, 200, "Team admin in “<bdi>leavers</bdi>”");
+    let boxes = boxes(&operator.open(&page).await);
+    let names: Vec<_> = boxes.iter().map(|(name, _)| name.as_str()).collect();
+    assert_eq!(names, ["indirect", "own", "kept", "friend@example.com", "links with the tag “fair”"]);
+    for action in ["role", "reset", "remove"] {
+        let refused = operator.submit(&page, &[("do", action), ("role", "admin")]).await;
+        assert_eq!(refused.status, 404, "they aren't in the operator's team: {action}");
+    }
+
+    let done = operator.submit_and_follow(&page, &[("do", "end"), ("end", &boxes[3].1)]).await;
+    says(&done, 200, "The ticked item is ended. Not ended: 3 API keys, 1 share.");
+    assert!(!is_open(&visitor, &invitation).await && leaver.is_signed_in().await);
+    assert_eq!(visitor.open(&shared).await.status, 200);
+
+    let fields: [(&str, &str); 4] =
+        [("do", "remove-everywhere"), ("end", &boxes[0].1), ("end", &boxes[1].1), ("end", &boxes[4].1)];
+    let done = operator.submit_and_follow(&page, &fields).await;
+    says(&done, 200, "is removed, and signed out. The 3 ticked items are ended. Not ended: 1 API key.");
+    assert!(!works(client, &own).await && !works(client, indirect["key"].as_str().unwrap()).await);
+    assert!(works(client, &kept).await && works(client, &others).await && !leaver.is_signed_in().await);
+    assert_eq!(visitor.open(&shared).await.status, 404);
+    says(&operator.open("/ui/people/all?q=leaver").await, 200, "Nobody has this");
+    let log = audited(client, 5).await;
+    let actions: Vec<_> = log.iter().map(|line| line.split(' ').nth(1).unwrap()).collect();
+    assert_eq!(
+        actions,
+        ["invitation.withdraw", "statistics.stop_sharing", "key.revoke", "key.revoke", "person.remove"]
+    );
+}
+
+#[tokio::test]
+async fn an_operator_ends_a_person_and_the_ticked_things_at_once() {
+    let node = TestNode::start().await;
+    end_what_is_ticked(&node.client(), &node.key).await;
+}
+
+#[tokio::test]
+async fn a_team_admin_sees_and_ends_only_what_belongs_to_the_team() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    let mut shop = Browser::in_new_team(&client, &node.key, "shop").await;
+    let mut press = Browser::in_new_team(&client, &node.key, "press").await;
+    let mut admin = shop.add("admin@example.com", "admin").await;
+    let mut in_shop = shop.add("both@example.com", "admin").await;
+    let mut in_press = press.add("both@example.com", "operator").await;
+    let here = make_key(&mut in_shop, "here", "links:read").await;
+    let powerful = make_key(&mut in_shop, "powerful", "admin").await;
+    let there = make_key(&mut in_press, "there", "links:read").await;
+    let (invitation, shared) = (in_press.invite("new@example.com", "viewer").await, share(&mut in_press, "fair").await);
+    let page = shop.page_of("both@example.com").await;
+    press.submit(&page, &[("do", "role"), ("role", "admin")]).await;
+
+    let seen = admin.open(&page).await;
+    assert_eq!(boxes(&seen).iter().map(|(name, _)| name).collect::<Vec<_>>(), ["here"]);
+    assert!(!seen.text().contains("<bdi>press"), "{seen:?}");
+    let all = boxes(&shop.open(&page).await);
+    let fields: Vec<_> = all.iter().map(|(_, value)| ("end", value.as_str())).chain([("do", "remove")]).collect();
+    assert_eq!(fields.len(), 6);
+    assert_eq!(admin.submit(&page, &fields).await.status, 303);
+    assert!(!works(&client, &here).await && works(&client, &powerful).await && works(&client, &there).await);
+    assert!(is_open(&admin, &invitation).await && admin.open(&shared).await.status == 200);
+}
