@@ -86,7 +86,9 @@ impl Chains {
             added: HashMap::new(),
             chains: Self::default(),
         };
-        pointers.values().for_each(|pointer| resolver.follow(pointer));
+        for pointer in pointers.values() {
+            resolver.follow(pointer);
+        }
         Ok(resolver.chains)
     }
 
@@ -169,13 +171,13 @@ impl Resolver<'_> {
 
     /// Decides about a row whose target leads to `end`. Returns where the row's own names then lead.
     fn decide(&mut self, pointer: &Pointer, end: End) -> End {
-        let (line, url) = (pointer.own.line, pointer.own.request.text("url").unwrap_or_default());
+        let (number, url) = (pointer.own.line, pointer.own.request.text("url").unwrap_or_default());
         let is_circle = matches!(end, End::Circle);
         let (problem, cause) = match end {
             End::Link(link) if self.add_names(pointer, &link) => {
                 let first = self.chains.first_rows.entry(link.line).or_insert(link.line);
-                *first = line.min(*first);
-                self.chains.verdicts.insert(line, Verdict::NameOf(Arc::clone(&link)));
+                *first = number.min(*first);
+                self.chains.verdicts.insert(number, Verdict::NameOf(Arc::clone(&link)));
                 return End::Link(link);
             }
             End::Link(link) if !is_protected(&link.request) => {
@@ -187,7 +189,7 @@ impl Resolver<'_> {
                     return End::Nowhere;
                 }
                 let own = pointer.own.with_target(&target);
-                self.chains.verdicts.insert(line, Verdict::Target(target));
+                self.chains.verdicts.insert(number, Verdict::Target(target));
                 return End::Link(own);
             }
             End::Circle => ("link-loop", "the row leads into a circle of short URLs, and never to a final target"),
@@ -205,7 +207,7 @@ impl Resolver<'_> {
             // The server knows whether it has such a link.
             End::Nowhere => return End::Nowhere,
         };
-        self.chains.verdicts.insert(line, Verdict::Refused(Refusal::new(422, problem, cause)));
+        self.chains.verdicts.insert(number, Verdict::Refused(Refusal::new(422, problem, cause)));
         if is_circle { End::Circle } else { End::Nowhere }
     }
 

@@ -92,10 +92,10 @@ impl<'a> Forecast<'a> {
     }
 
     /// 201 or 200, or why the link doesn't get a name.
-    fn take_names(&mut self, link: &Record, url: Option<&TargetUrl>, line: u64, unit: &str) -> Result<u16, String> {
-        let (mut names, domain) = (link.link_names(), link.text("domain"));
+    fn take_names(&mut self, request: &Record, url: Option<&TargetUrl>, line: u64, unit: &str) -> Result<u16, String> {
+        let (mut names, domain) = (request.link_names(), request.text("domain"));
         let Some(alias) = names.next() else { return Ok(201) };
-        let wanted = self.describe(link, url, line);
+        let wanted = self.describe(request, url, line);
         let found = *self.names.entry(self.hasher.hash_one((domain, alias))).or_insert(wanted);
         let taken =
             |name: &str, by: Link, how: &str| format!("{unit} {} has the name {} too{how}", by.line, quote(name));
@@ -121,17 +121,17 @@ impl<'a> Forecast<'a> {
         status
     }
 
-    fn describe(&self, link: &Record, url: Option<&TargetUrl>, line: u64) -> Link {
-        let given = |field: &str| link.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
+    fn describe(&self, request: &Record, url: Option<&TargetUrl>, line: u64) -> Link {
+        let given = |field: &str| request.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
         let values = ["max_visits", "password", "disabled", "forward_query", "forward_path", "rules"].map(given);
-        let times = ["valid_from", "expires_at"].map(|field| time(link, field));
-        let tags = link.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+        let times = ["valid_from", "expires_at"].map(|field| time(request, field));
+        let tags = request.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
         let tags = Some(tags.collect::<BTreeSet<_>>()).filter(|tags| !tags.is_empty());
-        let [title, notes] = ["title", "notes"].map(|field| link.text(field).map(|text| self.hasher.hash_one(text)));
+        let [title, notes] = ["title", "notes"].map(|field| request.text(field).map(|text| self.hasher.hash_one(text)));
         Link {
             line,
             target: url.map(|url| self.hasher.hash_one(url)),
-            settings: self.hasher.hash_one((values, times, link.restored("password_hash"))),
+            settings: self.hasher.hash_one((values, times, request.restored("password_hash"))),
             labels: [title, notes, tags.map(|tags| self.hasher.hash_one(tags))],
         }
     }

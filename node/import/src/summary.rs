@@ -171,8 +171,8 @@ impl fmt::Display for Summary {
         let Self { created, reused, further_names, refused, incomplete, .. } = self;
         let total = created + reused + refused;
         let lines = if total == 1 { "line" } else { "lines" };
-        let (reused, refused) = (reused.saturating_sub(*further_names), refused.saturating_sub(*incomplete));
-        write!(f, "imported {total} {lines}: {created} created, {reused} reused, {refused} refused")?;
+        let (known, refused) = (reused.saturating_sub(*further_names), refused.saturating_sub(*incomplete));
+        write!(f, "imported {total} {lines}: {created} created, {known} reused, {refused} refused")?;
         if *further_names > 0 {
             write!(f, ", {further_names} as {}", if *further_names == 1 { "a further name" } else { "further names" })?;
         }

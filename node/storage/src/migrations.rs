@@ -62,6 +62,9 @@ mod tests {
             "13 3574fc90de1a02b4 3843e956de194287",
             "14 7effc041537882b9 bbe445fee038be81",
             "15 0b085c25cdb6df41 3b4aa2cbacedfc96",
+            "16 ec03c76b5c4fdbc4 bfcbb48450cfa15e",
+            "17 c5ab19e05dfc318a 1ee590707cc0678a",
+            "18 f3e0918f76122133 a45a036eb358041f",
         ];
         let in_sqlite = [
             "1 cf69946e1fca237b 3205e0ceb4697b4b",
@@ -78,6 +81,9 @@ mod tests {
             "13 361a201e51128b60 6cce81bbdf7eb75f",
             "14 0d3007c9e62d824b 2b74665c3237f870",
             "15 3fae75bb2d9c66a5 787067647521821b",
+            "16 571b2189586a1af5 5147716de37434bd",
+            "17 4e385f8f564284fb f5f5274a94f3a8f7",
+            "18 bfb90d9f0ecb89d9 49c5735c646e4490",
         ];
         for (migrations, expected) in [(postgres(), in_postgres), (sqlite(), in_sqlite)] {
             assert_eq!(migrations.iter().map(fingerprint).collect::<Vec<_>>(), expected);

@@ -90,7 +90,7 @@ impl Existing {
     }
 
     /// Decides about the pointer of an edit. There is nothing to insert if its name already leads to the link.
-    pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, CreateOutcome> {
+    pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, Box<CreateOutcome>> {
         let by_key = || self.links.get(&pointer.key);
         let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.neighbours()));
         if holder.is_some_and(|holder| is_same_link(holder, pointer)) {
@@ -98,7 +98,7 @@ impl Existing {
         }
         let (outcomes, inserts) = self.decide(std::slice::from_ref(pointer));
         let refused = outcomes.into_iter().find(|outcome| !matches!(outcome, CreateOutcome::Created(_)));
-        refused.map_or(Ok(inserts), Err)
+        refused.map_or(Ok(inserts), |outcome| Err(Box::new(outcome)))
     }
 
     fn decide_one<'a>(&mut self, new: &'a NewLink, inserts: &mut Inserts<'a>) -> CreateOutcome {

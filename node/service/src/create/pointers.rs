@@ -93,7 +93,7 @@ impl CreateLinks {
         let names: Vec<Alias> = rename.iter().chain(&others).map(|name| name.to.clone()).collect();
         let edit =
             |pointers| Edit::Name { pointers, rename: rename.clone(), others: others.clone(), change: change.clone() };
-        let named = self.edit_names(by, link, &names, false, edit).await.map_err(|error| match &error {
+        let edited = self.edit_names(by, link, &names, false, edit).await.map_err(|error| match &error {
             CreateError::AliasTaken(name) | CreateError::SimilarAlias(name) | CreateError::BelowOtherLink(name)
                 if others.iter().any(|other| other.to == *name) =>
             {
@@ -106,7 +106,7 @@ impl CreateLinks {
             // This only caches the new name, so that it redirects even if the primary fails.
             let _ = self.resolve.key_on(link.domain(), name.as_str()).await;
         }
-        Ok(named)
+        Ok(edited)
     }
 
     /// Those of the names that the link doesn't list, each once.

@@ -16,16 +16,16 @@ use super::{Located, Named, ResolveLinks, possible_name};
 use crate::short_domains::ShortDomains;
 
 impl ResolveLinks {
-    /// The link with this code or alias among `names`, if it is in this node's memory. `newest` is the newest domain
+    /// The link with this code or alias in the set `among`, if it is in this node's memory. `newest` is the newest domain
     /// that the node knew of when it looked the visitor's host up.
-    pub fn in_memory(&self, names: NameSet, newest: Option<DomainId>, name: &str) -> Option<Arc<Link>> {
-        if names.overlap().is_some() {
+    pub fn in_memory(&self, among: NameSet, newest: Option<DomainId>, name: &str) -> Option<Arc<Link>> {
+        if among.overlap().is_some() {
             return None;
         }
         let memory = self.tiers.local();
-        let own = names.domain.and_then(|domain| with_name_on(domain, name, |name| memory.alias(name)));
+        let own = among.domain.and_then(|domain| with_name_on(domain, name, |name| memory.alias(name)));
         let named = memory.link(own.or_else(|| self.key_in_memory(name))?)?;
-        if !named.place.is_in(names) || named.place.depends_on() > newest {
+        if !named.place.is_in(among) || named.place.depends_on() > newest {
             return None;
         }
         match named.naming.points_to {

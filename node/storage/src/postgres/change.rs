@@ -70,7 +70,7 @@ async fn edit_link(
     };
     for (index, pointer) in edit.new_pointers().iter().enumerate() {
         if let Err(outcome) = create_pointer(&mut transaction, pointer).await? {
-            return Ok(Err(EditRefusal::Pointer(index, Box::new(outcome))));
+            return Ok(Err(EditRefusal::Pointer(index, outcome)));
         }
     }
     write(&mut transaction, &before, &after).await?;

@@ -108,7 +108,7 @@ impl PgStore {
 pub(super) async fn create_pointer(
     connection: &mut PgConnection,
     pointer: &NewLink,
-) -> Result<Result<(), CreateOutcome>, sqlx::Error> {
+) -> Result<Result<(), Box<CreateOutcome>>, sqlx::Error> {
     match existing::find(connection, std::slice::from_ref(pointer), Earlier::None).await?.decide_pointer(pointer) {
         Ok(inserts) => insert::run(connection, &inserts).await.map(|_| Ok(())),
         Err(refusal) => Ok(Err(refusal)),

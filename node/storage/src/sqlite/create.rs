@@ -46,7 +46,7 @@ impl SqliteStore {
 pub(super) async fn create_pointer(
     transaction: &mut Transact<'_>,
     pointer: &NewLink,
-) -> Result<Result<(), CreateOutcome>, StoreError> {
+) -> Result<Result<(), Box<CreateOutcome>>, StoreError> {
     match find_existing(transaction, std::slice::from_ref(pointer)).await?.decide_pointer(pointer) {
         Ok(inserts) => insert(transaction, &inserts).await.map(Ok),
         Err(refusal) => Ok(Err(refusal)),

@@ -132,7 +132,7 @@ async fn edit_link(
     };
     for (index, pointer) in edit.new_pointers().iter().enumerate() {
         if let Err(outcome) = create_pointer(transaction, pointer).await? {
-            return Ok(Err(EditRefusal::Pointer(index, Box::new(outcome))));
+            return Ok(Err(EditRefusal::Pointer(index, outcome)));
         }
     }
     write_change(transaction, &before, &after).await?;
