@@ -27,7 +27,7 @@ async fn refusal(dir: &Path, settings: &[(&'static str, &str)]) -> String {
 }
 
 async fn repaired(dir: tempfile::TempDir, key: String, old: &HashSet<String>) {
-    let node = crate::support::open(dir.path(), &[], true).await.expect("the repair works");
+    let node = Box::pin(crate::support::open(dir.path(), &[], true)).await.expect("the repair works");
     let node = TestNode { node, dir, key };
     let new = fill(&node.client(), "after").await;
     assert_eq!(new.len(), 300);

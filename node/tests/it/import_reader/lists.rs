@@ -18,7 +18,9 @@ fn a_redirects_file_keeps_what_a_link_can_do_and_refuses_the_rest() {
                 /f https://example.net/f 200\n/g https://example.net/g 302 Role=admin\n\
                 /h/:year https://example.net/:year\n/i /nowhere\n";
     let mut expected = ["a", "b", "c", "d", "a"].map(link);
-    expected.iter_mut().for_each(|link| link["forward_query"] = true.into());
+    for link in &mut expected {
+link["forward_query"] = true.into();
+}
     expected[2]["forward_path"] = true.into();
     expected[4]["restore"] = json!({ "former_codes": ["e"] });
     let links = read(file);

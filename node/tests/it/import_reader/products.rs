@@ -198,12 +198,12 @@ fn sink_keeps_its_options_and_its_hash_is_no_password() {
 fn golink_passes_on_paths_and_its_templates_are_refused() {
     let line =
         |short: &str, long: &str| json!({ "Short": short, "Long": long, "LastEdit": "", "Owner": "a@example.net" });
-    let lines = [
+    let rows = [
         line("On-Call", "https://example.net/rota"),
         line("q", "https://example.net/{{.Path}}"),
         line("oc", "http://go/oncall"),
     ];
-    let links = read(lines.map(|line| line.to_string()).join("\n"));
+    let links = read(rows.map(|line| line.to_string()).join("\n"));
     let mut expected = json!({ "url": "https://example.net/rota", "alias": "On-Call", "forward_query": true,
         "forward_path": true, "restore": {} });
     assert_eq!(links[0], expected);
