@@ -124,7 +124,16 @@ impl Leavers<'_> {
             }
         }
         // The accounts are first in the list, and must outlast what they have made.
-        for access in ending.iter().rev() {
+        let (accounts, made) = ending.split_at(ending.partition_point(|access| matches!(access, Access::Account(_))));
+        for access in made.iter().rev() {
+            self.end_one(by, access).await?;
+        }
+        if left.is_cut {
+            // What didn't fit into the list is left too.
+            left = self.footprint(by, id).await?;
+            left.access.retain(|access| !chosen.contains(&access.id()));
+        }
+        for access in accounts {
             self.end_one(by, access).await?;
         }
         match removal {

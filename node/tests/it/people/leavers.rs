@@ -107,3 +107,21 @@ async fn a_team_admin_sees_and_ends_only_what_belongs_to_the_team() {
     assert!(!works(&client, &here).await && works(&client, &powerful).await && works(&client, &there).await);
     assert!(is_open(&admin, &invitation).await && admin.open(&shared).await.status == 200);
 }
+
+#[tokio::test]
+async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    let mut operator = Browser::in_new_team(&client, &node.key, "shop").await;
+    let mut leaver = operator.add("leaver@example.com", "operator").await;
+    let oldest = client.with_key(Some(&make_key(&mut leaver, "oldest", "admin").await));
+    for number in 0..200 {
+        let key = json!({ "name": format!("key {number}"), "owner": "shop", "scopes": ["links:read"] });
+        assert_eq!(oldest.post("/api/v1/keys", &key).await.status, 201);
+    }
+    let page = operator.page_of("leaver@example.com").await;
+    let all = boxes(&operator.open(&page).await);
+    let ticked = all.iter().map(|(_, value)| ("end", value.as_str()));
+    let fields: Vec<_> = ticked.chain([("do", "remove-everywhere")]).collect();
+    says(&operator.submit_and_follow(&page, &fields).await, 200, "200 ticked items are ended. Not ended: 1 API key.");
+}
