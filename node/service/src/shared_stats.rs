@@ -12,6 +12,7 @@ use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Denied, Permit, WriteLinks};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::key_store::Maker;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
 
@@ -70,7 +71,7 @@ impl ShareStats {
         let (what, now) = (what.checked(by)?, UnixMs::from_clock(self.audit.clock.unix_ms()));
         let secret = hex::encode(random_128(&*self.entropy));
         let (action, change) = if is_shared {
-            ("statistics.share", self.store.share(&what, &secret, by.person, now))
+            ("statistics.share", self.store.share(&what, &secret, Maker::from(&**by), now))
         } else {
             ("statistics.stop_sharing", self.store.stop_sharing(&what))
         };

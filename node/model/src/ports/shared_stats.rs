@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use stint_idgen::Key;
 
+use super::key_store::Maker;
 use super::link_store::StoreError;
 use crate::domain::access::OwnerId;
 use crate::domain::person::PersonId;
@@ -42,7 +43,7 @@ impl Shareable {
 #[async_trait]
 pub trait SharedStatsStore: Send + Sync + std::fmt::Debug + 'static {
     /// Shares statistics under this secret, unless their team shares them already.
-    async fn share(&self, what: &Shareable, secret: &str, by: Option<PersonId>, now: UnixMs) -> Result<(), StoreError>;
+    async fn share(&self, what: &Shareable, secret: &str, by: Maker, now: UnixMs) -> Result<(), StoreError>;
 
     /// What a person has shared for a team, or for all with `None`: the newest `limit`.
     async fn shares_made_by(

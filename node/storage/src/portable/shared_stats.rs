@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::person::PersonId;
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::key_store::Maker;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_stats::{About, Shareable, SharedStatsStore};
 
@@ -12,15 +13,28 @@ use crate::columns::key;
 
 #[async_trait]
 impl<S: Statements> SharedStatsStore for Portable<S> {
-    async fn share(&self, what: &Shareable, secret: &str, by: Option<PersonId>, now: UnixMs) -> Result<(), StoreError> {
+    async fn share(&self, what: &Shareable, secret: &str, by: Maker, now: UnixMs) -> Result<(), StoreError> {
         // After a hand-over, the row is that of the former team.
         let put = "INSERT INTO shared_statistics (key, owner_id, secret, tag, created_at, made_by)
-                   VALUES ($1, $2, $3, $4, $5, $6)
-                   ON CONFLICT (key) DO UPDATE SET owner_id = $2, secret = $3, created_at = $5, made_by = $6
+                   VALUES ($1, $2, $3, $4, $5, coalesce($6, (SELECT made_by FROM api_keys WHERE id = $7)))
+                   ON CONFLICT (key) DO UPDATE
+                   SET owner_id = $2, secret = $3, created_at = $5, made_by = excluded.made_by
                    WHERE shared_statistics.owner_id <> $2";
         let tag = Value::Text(if let About::Tag(tag) = &what.about { Some(tag) } else { None });
-        let by = Value::Number(by.map(|person| person.0));
-        let values = [number(what.subject().number()), number(what.owner.0), text(secret), tag, number(now.get()), by];
+        let (person, api_key) = match by {
+            Maker::Person(id) => (Some(id.0), None),
+            Maker::Key(id) => (None, Some(id)),
+            Maker::Unknown => (None, None),
+        };
+        let values = [
+            number(what.subject().number()),
+            number(what.owner.0),
+            text(secret),
+            tag,
+            number(now.get()),
+            Value::Number(person),
+            Value::Number(api_key),
+        ];
         self.0.write::<()>("share statistics", put, &values).await.map(drop)
     }
 

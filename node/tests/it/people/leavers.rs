@@ -125,3 +125,18 @@ async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
     let fields: Vec<_> = ticked.chain([("do", "remove-everywhere")]).collect();
     says(&operator.submit_and_follow(&page, &fields).await, 200, "200 ticked items are ended. Not ended: 1 API key.");
 }
+
+#[tokio::test]
+async fn a_share_that_was_made_with_a_key_is_listed_for_the_maker_of_the_key() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    let mut operator = Browser::in_new_team(&client, &node.key, "shop").await;
+    let mut leaver = operator.add("leaver@example.com", "operator").await;
+    let mut with_key = Browser::signed_in(&client, &make_key(&mut leaver, "own", "admin").await).await;
+    let shared = share(&mut with_key, "fair").await;
+    let page = operator.page_of("leaver@example.com").await;
+    let all = boxes(&operator.open(&page).await);
+    assert_eq!(all.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["own", "links with the tag “fair”"]);
+    assert_eq!(operator.submit(&page, &[("do", "remove-everywhere"), ("end", &all[1].1)]).await.status, 303);
+    assert_eq!(operator.another().open(&shared).await.status, 404);
+}
