@@ -100,7 +100,7 @@ impl ManageShortDomains {
             Some(domain) => keep_choice(domain.inherits_names, request.inherits_names)?,
             None if request.expected.is_some() => return Err(DomainError::Missing),
             None if self.domains.all().len() >= MAX_DOMAINS => return Err(DomainError::TooMany),
-            None => self.choose(by, host, request.inherits_names).await?,
+            None => self.choose(by, host, None, request.inherits_names).await?,
         };
         let (action, details) = match before {
             Some(_) => ("short-domain.change", host.as_str().to_owned()),

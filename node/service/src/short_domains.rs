@@ -72,12 +72,12 @@ pub enum DomainError {
         "`{1}` sends some of its visitors to `{0}`, so they could be sent in a circle; first change where it sends them"
     )]
     SendsVisitors(String, String),
-    /// The link with this name would lead to itself on the new host.
+    /// This speaks against a new host that inherits names, and the sender hasn't chosen.
     #[error(
-        "the link `{0}` would lead to itself on this host; say whether the host inherits the names of the first domain, \
-         with `inherits_names` or --inherits-names: false if it has never served Stint"
+        "{0}; say whether the host inherits the names of the first domain, with `inherits_names` or --inherits-names: \
+         false if it has never served Stint"
     )]
-    WouldLoop(String),
+    MustChoose(String),
     /// The settings aren't those that the sender has seen.
     #[error("this domain was changed in the meantime; look at it, and try again")]
     Stale,

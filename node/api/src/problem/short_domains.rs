@@ -24,7 +24,7 @@ impl From<DomainError> for Problem {
             | DomainError::OlderNodes
             | DomainError::HasNames(_)
             | DomainError::HostHasNames(_)
-            | DomainError::WouldLoop(_)
+            | DomainError::MustChoose(_)
             | DomainError::Stale => Self::new(ProblemKind::DomainChangeRefused, detail),
             DomainError::Store(error) => error.into(),
         }

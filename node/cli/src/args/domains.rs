@@ -123,7 +123,7 @@ pub struct DomainArgs {
     #[arg(long)]
     pub port: Option<u16>,
     /// For a new domain: whether the names that the first domain has now answer on it; false if it has never served
-    /// Stint [default: true, unless a link would lead to itself]
+    /// Stint [default: true, unless a name could be in the way]
     #[arg(long, value_name = "BOOL")]
     pub inherits_names: Option<bool>,
     /// Print the domain as JSON

@@ -22,7 +22,7 @@ impl ManageShortDomains {
             keep_choice(before.inherits_names, inherits_names)?
         } else {
             self.check_new_host(host, Some(&domain))?;
-            self.choose(by, host, inherits_names).await?
+            self.choose(by, host, Some(&domain), inherits_names).await?
         };
         if before.is_some_and(|before| before.is_ready) {
             return Ok(SavedDomain { domain, created: false });

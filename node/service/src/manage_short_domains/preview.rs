@@ -104,22 +104,44 @@ impl ManageShortDomains {
         Ok(HostPreview { inherited, inherits_more: next.is_some(), leading_there, taken, is_complete })
     }
 
-    /// Whether a new host inherits names. If the operator hasn't said, it does, unless a link would then lead to itself.
+    /// Whether a new host, which may be another one `of` a domain, inherits names. If the operator hasn't said, it does,
+    /// unless such a name could be in the way.
     pub(super) async fn choose(
         &self,
         by: &Permit<Administer>,
         host: &DomainName,
+        of: Option<&ShortDomain>,
         inherits_names: Option<bool>,
     ) -> Result<bool, DomainError> {
         if let Some(inherits_names) = inherits_names {
             return Ok(inherits_names);
         }
         // A search that is busy or slow must not stop a registration.
-        let (leading, _) = self.leading_to(by, host).await.unwrap_or_default();
-        match leading.iter().find(|leading| leading.loops()) {
-            Some(leading) => Err(DomainError::WouldLoop(self.name_of(&leading.link))),
-            None => Ok(true),
+        let conflict = self.first_conflict(by, host, of).await.unwrap_or_default();
+        conflict.map_or(Ok(true), |conflict| Err(DomainError::MustChoose(conflict)))
+    }
+
+    /// What speaks against a host that inherits names, in words.
+    async fn first_conflict(
+        &self,
+        by: &Permit<Administer>,
+        host: &DomainName,
+        of: Option<&ShortDomain>,
+    ) -> Result<Option<String>, ReadError> {
+        let (leading, has_all_leading) = self.leading_to(by, host).await?;
+        if let Some(first) = leading.first()
+            && let Some(then) = &first.then
+        {
+            let to = if first.loops() { "itself".to_owned() } else { format!("the link `{}`", self.name_of(then)) };
+            return Ok(Some(format!("the link `{}` would lead to {to} on this host", self.name_of(&first.link))));
         }
+        let (names, has_all_names) = self.names_of(by, of).await?;
+        let takers = self.inherited_links(&names).await?;
+        if let Some((name, _)) = names.iter().zip(&takers).find(|(_, taker)| taker.is_some()) {
+            return Ok(Some(format!("on this host, a link of the first domain would hide the name `{name}`")));
+        }
+        let is_complete = has_all_leading && has_all_names;
+        Ok((!is_complete).then(|| "there are too many links to check all for conflicts".to_owned()))
     }
 
     /// The links whose target is on the host, and whether these are all.

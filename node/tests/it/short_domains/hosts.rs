@@ -211,3 +211,22 @@ async fn yourls_finds_a_link_on_the_called_domain_after_a_hand_over_to_a_team_th
         assert_eq!(call("url-stats").await["link"]["url"], expected);
     }
 }
+
+#[tokio::test]
+async fn a_circle_of_links_and_a_hidden_name_need_a_choice() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    for (alias, url) in [("ping", "https://go.example/pong"), ("pong", "https://go.example/ping")] {
+        admin.create(&json!({ "url": url, "alias": alias })).await;
+    }
+    let refused = admin.put(&path_of(GO), &json!({})).await.problem(409, "domain-change-refused");
+    assert!(refused.contains("would lead to the link"), "{refused}");
+
+    register(&admin, GO, &json!({ "inherits_names": false })).await;
+    admin.create(&link(None, Some("sale"), "first")).await;
+    admin.create(&link(Some(GO), Some("sale"), "go")).await;
+    let refused = add_host(&admin, GO, WWW, None).await.problem(409, "domain-change-refused");
+    assert!(refused.contains("would hide the name `sale`"), "{refused}");
+    assert_eq!(add_host(&admin, GO, WWW, Some(false)).await.status, 201);
+    assert_eq!(visit(&admin, WWW, "sale").await, "go");
+}

@@ -54,7 +54,7 @@ pub(crate) struct ShortDomainSettings {
     /// Where visitors of expired and used-up links are sent. By default, they get 410.
     pub(crate) expired_url: Option<String>,
     /// Only for a new domain: whether the names that the first domain has now answer on its host, and stay taken there.
-    /// Send false if the host has never served Stint. The default is true, unless a link would then lead to itself.
+    /// Send false if the host has never served Stint. The default is true, unless such a name could be in the way.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inherits_names: Option<bool>,
 }

@@ -39,7 +39,7 @@ pub(crate) struct PreviewHostRequest {
 #[schema(examples(json!({ "inherits_names": false })))]
 pub(crate) struct OtherHostRequest {
     /// Whether the names that the first domain has now answer on the host, even if its domain has them too. Send false
-    /// if the host has never served Stint. The default is true, unless a link would then lead to itself.
+    /// if the host has never served Stint. The default is true, unless such a name could be in the way.
     inherits_names: Option<bool>,
 }
 
