@@ -100,7 +100,10 @@ impl ManageShortDomains {
             Some(domain) => keep_choice(domain.inherits_names, request.inherits_names)?,
             None if request.expected.is_some() => return Err(DomainError::Missing),
             None if self.domains.all().len() >= MAX_DOMAINS => return Err(DomainError::TooMany),
-            None => self.choose(by, host, None, request.inherits_names).await?,
+            None => {
+                self.check_new_host(host, None)?;
+                self.choose(by, host, None, request.inherits_names).await?
+            }
         };
         let (action, details) = match before {
             Some(_) => ("short-domain.change", host.as_str().to_owned()),
@@ -207,6 +210,10 @@ impl ManageShortDomains {
             return Err(DomainError::Setting("name", format!("use at most {MAX_NAME_LENGTH} characters")));
         }
         for (setting, url) in [("home_url", home_url), ("unknown_url", unknown_url), ("expired_url", expired_url)] {
+            if setting != "unknown_url" && url.as_ref().is_some_and(|url| url.as_str().contains(REQUESTED_PATH)) {
+                let advice = format!("{REQUESTED_PATH} works only in the URL for unknown codes");
+                return Err(DomainError::Setting(setting, advice));
+            }
             if let Some(why) = url.as_ref().and_then(|url| self.objection(host, url)) {
                 return Err(DomainError::Setting(setting, why));
             }

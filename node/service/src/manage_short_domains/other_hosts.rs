@@ -61,6 +61,9 @@ impl ManageShortDomains {
         if let Some(domain) = self.domains.by_host(host.as_str()) {
             return Err(DomainError::HostTaken(host.as_str().to_owned(), domain.readable_host()));
         }
+        if let Some(domain) = self.domains.all().iter().find(|domain| sends_to(&domain.settings, host)) {
+            return Err(DomainError::SendsVisitors(host.as_str().to_owned(), domain.readable_host()));
+        }
         let Some(of) = of else { return Ok(()) };
         if !of.is_ready {
             return Err(DomainError::NotReady(of.readable_host()));
@@ -68,10 +71,7 @@ impl ManageShortDomains {
         if of.other_hosts.len() >= MAX_OTHER_HOSTS {
             return Err(DomainError::TooManyHosts);
         }
-        match self.domains.all().iter().find(|domain| sends_to(&domain.settings, host)) {
-            Some(domain) => Err(DomainError::SendsVisitors(host.as_str().to_owned(), domain.readable_host())),
-            None => Ok(()),
-        }
+        Ok(())
     }
 }
 

@@ -230,3 +230,17 @@ async fn a_circle_of_links_and_a_hidden_name_need_a_choice() {
     assert_eq!(add_host(&admin, GO, WWW, Some(false)).await.status, 201);
     assert_eq!(visit(&admin, WWW, "sale").await, "go");
 }
+
+#[tokio::test]
+async fn a_fallback_host_cannot_become_a_domain_and_only_unknown_codes_pass_their_path() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    register(&admin, GO, &json!({ "unknown_url": "https://old.example/{path}" })).await;
+    let refused = admin.put(&path_of("old.example"), &json!({})).await.problem(422, "invalid-field");
+    assert!(refused.contains("in a circle"), "{refused}");
+    for field in ["home_url", "expired_url"] {
+        let refused = admin.put(&path_of(GO), &json!({ field: "https://old.example/{path}" })).await;
+        refused.problem(422, "invalid-field");
+        assert_eq!(refused.json()["field"], field);
+    }
+}
