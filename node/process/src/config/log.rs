@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
@@ -34,6 +35,9 @@ pub struct TraceConfig {
     /// The URL for traces that OpenTelemetry's variables name.
     #[serde(skip)]
     standard_url: Option<String>,
+    /// Why the collector that these variables name can't be used.
+    #[serde(skip)]
+    obstacle: Option<&'static str>,
     /// `OTEL_SERVICE_NAME`, or `service.name` in `OTEL_RESOURCE_ATTRIBUTES`.
     #[serde(skip)]
     pub service_name: Option<String>,
@@ -45,6 +49,12 @@ impl TraceConfig {
         self.endpoint.as_ref().map(|endpoint| with_path(endpoint.as_str())).or_else(|| self.standard_url.clone())
     }
 
+    /// Says so if OpenTelemetry's variables ask for traces that aren't sent.
+    pub(super) fn warning(&self) -> Option<String> {
+        let obstacle = self.obstacle.filter(|_| self.endpoint.is_none())?;
+        Some(format!("no traces are sent, because {obstacle}; set trace.endpoint to an OTLP/HTTP collector"))
+    }
+
     /// Reads OpenTelemetry's variables. Platforms set them for all programs, so a collector that Stint can't use is no
     /// error.
     pub(super) fn add_defaults(&mut self, variables: &[(String, String)]) {
@@ -54,14 +64,22 @@ impl TraceConfig {
         };
         let attribute =
             || get("RESOURCE_ATTRIBUTES")?.split(',').find_map(|it| it.trim().strip_prefix("service.name="));
-        self.service_name = get("SERVICE_NAME").or_else(attribute).map(str::to_owned);
+        self.service_name = get("SERVICE_NAME")
+            .map(str::to_owned)
+            .or_else(|| Some(percent_decode_str(attribute()?).decode_utf8_lossy().into_owned()));
         let protocol = get("EXPORTER_OTLP_TRACES_PROTOCOL").or_else(|| get("EXPORTER_OTLP_PROTOCOL"));
-        let is_wanted = protocol.is_none_or(|protocol| protocol == "http/protobuf")
-            && get("TRACES_EXPORTER").is_none_or(|exporters| exporters.contains("otlp"))
+        let is_wanted = get("TRACES_EXPORTER").is_none_or(|exporters| exporters.contains("otlp"))
             && !get("SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let whole = get("EXPORTER_OTLP_TRACES_ENDPOINT").map(str::to_owned);
         let url = whole.or_else(|| get("EXPORTER_OTLP_ENDPOINT").map(with_path));
-        self.standard_url = url.filter(|url| is_wanted && url.parse::<WebUrl>().is_ok());
+        let Some(url) = url.filter(|_| is_wanted) else { return };
+        if protocol.is_some_and(|protocol| protocol != "http/protobuf") {
+            self.obstacle = Some("OTEL_EXPORTER_OTLP_PROTOCOL isn't http/protobuf");
+        } else if url.parse::<WebUrl>().is_err() {
+            self.obstacle = Some("OTEL_EXPORTER_OTLP_ENDPOINT isn't a URL with http:// or https://");
+        } else {
+            self.standard_url = Some(url);
+        }
     }
 }
 

@@ -56,6 +56,7 @@ impl Loaded {
     /// The warnings for this role and configuration, one line each.
     pub fn warnings(&self, role: Role) -> Vec<String> {
         let mut warnings = self.unused(role);
+        warnings.extend(self.config.trace.warning());
         match role {
             Role::Dev => {}
             Role::Serve => warnings.extend(self.serve_warnings()),

@@ -67,7 +67,8 @@ fn row(argument: &Arg) -> String {
             write!(meaning, "{} `{}`", if number == 0 { ":" } else { "," }, value.get_name()).unwrap();
             meaning.extend(value.get_help().map(|help| format!(" ({help})")));
         }
-        meaning.extend(argument.get_default_values().iter().map(|value| format!(" [default: {}]", value.display())));
+        let defaults = argument.get_default_values().iter().filter(|_| !argument.is_hide_default_value_set());
+        meaning.extend(defaults.map(|value| format!(" [default: {}]", value.display())));
     }
     if argument.is_required_set() && !argument.is_positional() {
         meaning += " [required]";

@@ -19,8 +19,8 @@ fn a_redirects_file_keeps_what_a_link_can_do_and_refuses_the_rest() {
                 /h/:year https://example.net/:year\n/i /nowhere\n";
     let mut expected = ["a", "b", "c", "d", "a"].map(link);
     for link in &mut expected {
-link["forward_query"] = true.into();
-}
+        link["forward_query"] = true.into();
+    }
     expected[2]["forward_path"] = true.into();
     expected[4]["restore"] = json!({ "former_codes": ["e"] });
     let links = read(file);

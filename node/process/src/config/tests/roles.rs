@@ -274,3 +274,17 @@ fn links_need_a_key_if_other_machines_can_create_them() {
         assert_eq!(loaded.config.anonymous_create(Role::Dev), expected, "{environment:?}");
     }
 }
+
+#[test]
+fn a_collector_that_can_not_be_used_is_named_in_a_warning() {
+    let (endpoint, url) = ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318");
+    let about_traces = |environment: &[(&str, &str)]| {
+        serve(environment).1.into_iter().find(|it| it.starts_with("no traces")).unwrap_or_default()
+    };
+    assert!(about_traces(&[(endpoint, "collector:4318")]).contains("isn't a URL"));
+    assert!(about_traces(&[(endpoint, url), ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")]).contains("isn't http/protobuf"));
+    assert_eq!(about_traces(&[(endpoint, "collector:4318"), ("OTEL_SDK_DISABLED", "true")]), "");
+    assert_eq!(about_traces(&[(endpoint, url)]), "");
+    let named = Case { environment: &[("OTEL_RESOURCE_ATTRIBUTES", "a=b,service.name=go%20links")], ..Case::default() };
+    assert_eq!(named.load().config.trace.service_name.as_deref(), Some("go links"));
+}
