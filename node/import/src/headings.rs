@@ -23,6 +23,8 @@ const WORDS: [(&str, Sign, &str); 5] = [
 ];
 /// Whole headings of columns in which "no" protects a link.
 const OPENING: &str = "live islive public ispublic published online aktiv";
+/// Words that make a start or an end of a word such as `from` or `to`.
+const WORKING: &str = "valid good active available live visible gültig gueltig aktiv";
 
 /// The cells that protect a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +75,12 @@ pub(super) fn protection(heading: &str) -> Option<(Sign, &'static str)> {
     let has_word = |known: &str| words.iter().any(|word| is_among(word, known));
     if has_word("max maximum limit") && has_part(&heading, "uses usage click visit view hit redirect scan") {
         return Some((Sign::Number, "max_visits"));
+    }
+    if has_word(WORKING) && has_word("to till til through thru bis") {
+        return Some((Sign::Date, "expires_at"));
+    }
+    if has_word(WORKING) && has_word("from after since ab") {
+        return Some((Sign::FutureDate, "valid_from"));
     }
     WORDS.into_iter().find(|(known, ..)| has_word(known)).map(|(_, sign, fields)| (sign, fields))
 }

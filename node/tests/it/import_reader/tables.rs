@@ -119,6 +119,9 @@ fn a_harmless_word_in_a_heading_does_not_hide_protection() {
         ("Coupon expires", "2021-02-03", "expires_at"),
         ("promoEnd", "2021-02-03", "expires_at"),
         ("Campaign start", "2031-02-03", "valid_from"),
+        ("Valid through", "2021-02-03", "expires_at"),
+        ("Aktion gültig bis", "2021-02-03", "expires_at"),
+        ("Available from", "2031-02-03", "valid_from"),
         ("Customer PIN", "8642", "password"),
         ("secret_key", "9f2b", "password"),
         ("Max uses", "3", "max_visits"),
@@ -127,9 +130,15 @@ fn a_harmless_word_in_a_heading_does_not_hide_protection() {
         let stop = read_with(file(column, cell), &options).unwrap_err();
         assert_has(stop, &["line 2", &format!("'{column}=FIELD' (such as {field})")]);
     }
-    for (column, cell) in
-        [("Campaign start", "2021-02-03"), ("Front end", "web"), ("Pin title", "Hats"), ("Max fee", "3")]
-    {
+    for (column, cell) in [
+        ("Campaign start", "2021-02-03"),
+        ("Front end", "web"),
+        ("Pin title", "Hats"),
+        ("Max fee", "3"),
+        ("Available from", "2021-02-03"),
+        ("Visible to", "sales"),
+        ("Sent to", "2021-02-03"),
+    ] {
         assert_eq!(read_with(file(column, cell), &options).unwrap().len(), 1, "{column}");
     }
 }
