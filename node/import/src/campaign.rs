@@ -1,6 +1,6 @@
 //! Adds the cells of columns such as `utm_source` to a target.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use stint_model::domain::target_url::around_query;
@@ -19,10 +19,22 @@ pub(super) fn parameter(heading: &str) -> String {
 }
 
 /// The URL with more of a query, before its fragment.
-pub(super) fn with_query(url: &str, more: &str) -> String {
+fn with_query(url: &str, more: &str) -> String {
     let (path, query, fragment) = around_query(url);
     let between = if query.is_empty() || query.ends_with('&') { "" } else { "&" };
     if more.is_empty() { url.to_owned() } else { format!("{path}?{query}{between}{more}{fragment}") }
+}
+
+/// The URL with the parameters of the query `own`, in place of those with the same names.
+pub(super) fn overridden(url: &str, own: &str) -> String {
+    if own.is_empty() {
+        return url.to_owned();
+    }
+    let (path, query, fragment) = around_query(url);
+    let names: HashSet<_> = own.split('&').map(|part| part.split('=').next()).collect();
+    let stays = |part: &&str| !part.is_empty() && !names.contains(&part.split('=').next());
+    let parts: Vec<_> = query.split('&').filter(stays).chain([own]).collect();
+    format!("{path}?{}{fragment}", parts.join("&"))
 }
 
 /// The target with these parameters. One that it has already keeps its value.

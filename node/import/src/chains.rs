@@ -18,7 +18,7 @@ use stint_model::domain::target_url::around_query;
 
 pub(super) use self::search::Search;
 use self::search::{Budget, Link, Pointer};
-use super::campaign::with_query;
+use super::campaign::overridden;
 use super::options::Options;
 use super::reader::Reader;
 use super::record::Record;
@@ -182,7 +182,7 @@ impl Resolver<'_> {
             }
             End::Link(link) if !is_protected(&link.request) => {
                 let (_, query, fragment) = around_query(url);
-                let mut target = with_query(link.request.text("url").unwrap_or_default(), query);
+                let mut target = overridden(link.request.text("url").unwrap_or_default(), query);
                 // A browser keeps the fragment, unless the next URL has one.
                 target.push_str(if target.contains('#') { "" } else { fragment });
                 if !self.budget.take(2 * target.len() + pointer.own.size) {

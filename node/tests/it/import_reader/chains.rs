@@ -54,6 +54,14 @@ fn a_row_that_cannot_be_a_name_gets_the_final_target_and_keeps_its_protection() 
 }
 
 #[test]
+fn the_query_of_a_row_replaces_parameters_of_the_final_target() {
+    let file = "end,END?utm_campaign=may&id=7#top\na,/end?utm_campaign=june\nb,/end,sesame\n";
+    let links = rows(file, &with_domains(None));
+    assert_eq!(links[1]["url"], format!("{URL}?id=7&utm_campaign=june#top"));
+    assert_eq!(links[2]["url"], format!("{URL}?utm_campaign=may&id=7#top"));
+}
+
+#[test]
 fn circles_and_ways_around_protection_are_refused() {
     let links = rows("a,/b\nb,/a\nc,/a\nd,/d\nend,END,,1\ne,/end?x=1\nf,/end,sesame\n", &with_domains(None));
     links[..4].iter().for_each(|link| assert_has(link, &["column \"url\"", "circle"]));
