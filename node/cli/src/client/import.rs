@@ -276,7 +276,8 @@ fn proves_no_link_was_created(error: &anyhow::Error) -> bool {
 /// Describes how far a stopped import got, and how to continue it.
 fn how_to_continue(line: u64, resumable: bool) -> String {
     let done = match line {
-        0 => "nothing was imported yet".to_owned(),
+        // The server may have carried out a request whose answer never came.
+        0 => "the first links may have been imported".to_owned(),
         line => format!("everything up to line {line} was imported"),
     };
     let how = if resumable {

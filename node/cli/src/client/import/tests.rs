@@ -43,5 +43,13 @@ fn the_error_of_a_stopped_import_tells_how_to_continue() {
     let expected = "cannot read the input: bad disk; everything up to line 7 was imported; \
                     run the same command again to continue";
     assert_eq!(error, expected);
-    assert!(how_to_continue(0, false).starts_with("nothing was imported yet"));
+}
+
+#[test]
+fn a_first_request_without_an_answer_may_have_created_links() {
+    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+    let mut console = Console { stdout: &mut stdout, stderr: &mut stderr, progress: false };
+    let cause = ClientError::TimedOut { server: "http://a".to_owned(), deadline: Duration::from_secs(30) };
+    let error = import(None).finish(Some(Err(cause.into())), &mut console).unwrap_err().to_string();
+    assert!(error.contains("within 30 s; the first links may have been imported; it can't be continued"), "{error}");
 }
