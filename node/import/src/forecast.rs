@@ -7,12 +7,16 @@ use serde_json::Value;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
+use super::headings::is_among;
 use super::names::check_on;
 use super::options::Options;
 use super::record::Record;
 use super::row::{Outcome, Refusal, Row, quote};
 
 const TAKEN: &str = "/docs/problems/alias-taken";
+/// The fields of a create request. The server refuses others.
+const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
+                      forward_query forward_path rules reuse restore";
 
 pub(super) struct Forecast<'a> {
     options: &'a Options,
@@ -44,6 +48,9 @@ impl<'a> Forecast<'a> {
 
     pub(super) fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
         let made = |status| Outcome::Made { status, code: String::new(), short_url: String::new() };
+        if let Some(name) = link.names().find(|name| !is_among(name, FIELDS)) {
+            return Outcome::Refused(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
+        }
         let url = match self.check(link) {
             Ok(url) => url,
             Err((field, refusal)) => return Outcome::Refused(Refusal { column: row.column_of(field), ..refusal }),

@@ -75,3 +75,14 @@ fn a_word_after_a_url_is_its_name_only_if_the_user_says_so() {
         assert_eq!(read(url), [json!({ "url": url })]);
     }
 }
+
+#[test]
+fn a_preview_foresees_that_the_server_refuses_an_unknown_field() {
+    let lines = [
+        json!({ "url": "https://example.net/a", "title": "A" }),
+        json!({ "url": "https://example.net/b", "titel": "B" }),
+    ];
+    let said = report(format!("{}\n{}\n", lines[0], lines[1]));
+    assert_has(&said, &["line 2: unknown field `titel`"]);
+    assert!(!said.contains("line 1"), "{said}");
+}
