@@ -32,7 +32,7 @@ async fn repaired(dir: tempfile::TempDir, key: String, old: &HashSet<String>) {
     let new = fill(&node.client(), "after").await;
     assert_eq!(new.len(), 300);
     assert!(new.is_disjoint(old), "no code is issued twice");
-    let node = node.restart().await;
+    let node = Box::pin(node.restart()).await;
     assert_eq!(fill(&node.client(), "later").await.len(), 300, "later starts need no repair");
 }
 

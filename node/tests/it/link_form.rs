@@ -33,7 +33,8 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
         browser.sees("Your short link is ready").await;
         let path = format!("/api/v1/links/{name}");
         let mut expected = node.client().get(&path).await.json();
-        let rules = json!([{ "url": "https://example.com/iphone", "devices": ["ios"] }, { "url": "https://example.com/at", "countries": ["AT"] }]);
+        let rules = json!([{ "url": "https://example.com/iphone?utm_campaign=Fr%C3%BCh%2026", "devices": ["ios"] },
+            { "url": "https://example.com/at?utm_campaign=Fr%C3%BCh%2026", "countries": ["AT"] }]);
         let made = json!({ "url": "https://example.com/sale?a=%2f&utm_campaign=Fr%C3%BCh%2026", "title": "Sale", "tags": ["a", "b"],
             "max_visits": 7, "has_password": true, "rules": rules,
             "expires_at": "2031-02-02T23:30:00.000Z", "valid_from": "2019-12-31T15:00:00.000Z" });
@@ -46,6 +47,9 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
         browser.type_keys("\u{e007}").await;
         browser.sees("Saved").await;
         expected["url"] = json!("https://example.com/sale?a=%2f&utm_campaign=Fr%C3%BCh%2026&utm_source=poster");
+        for rule in expected["rules"].as_array_mut().unwrap() {
+            rule["url"] = json!(format!("{}&utm_source=poster", rule["url"].as_str().unwrap()));
+        }
         expected["version"] = json!(2);
         assert_eq!(node.client().get(&path).await.json(), expected, "nothing else has changed");
     }
@@ -179,12 +183,12 @@ async fn only_forms_from_own_pages_are_kept_and_what_was_confirmed_is_asked_agai
     let node = TestNode::start().await;
     let (browser, _) = Browser::of_shop(&node.client()).await;
     let form = [("csrf", "old"), ("do", "disable"), ("all", "yes"), ("reason", "typed"), ("confirmed", "yes")];
-    for (sender, kept, refused) in [(browser.another(), 401, 303), (browser, 403, 403)] {
+    for (sender, kept) in [(browser.another(), 401), (browser, 403)] {
         let page = sender.send("/ui/links", &[("sec-fetch-site", "same-origin")], &form).await;
         assert!(page.status == kept && page.text().contains("name=\"reason\" value=\"typed\""), "{page:?}");
         assert!(!page.text().contains("confirmed"), "{page:?}");
         let unknown = sender.send("/ui/links", &[], &form).await;
-        assert!(unknown.status == refused && !unknown.text().contains("typed"), "{unknown:?}");
+        assert!(unknown.status == 303 && !unknown.text().contains("typed"), "{unknown:?}");
     }
 }
 

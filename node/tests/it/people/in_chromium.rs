@@ -116,7 +116,7 @@ async fn an_operator_finds_a_leaver_ends_their_access_and_tidies_up_the_teams() 
     assert!(!is_open(&leaver, &invitation).await && leaver.open(&shared).await.status == 404);
     assert_eq!(leaver.sign_in_as("leaver@example.com", PASSWORD).await.status, 401);
 
-    operator.press("All teams").await;
+    operator.open("/ui/teams").await;
     operator.press("fair").await;
     operator.press("Remove team").await;
     operator.sees("The team “fair” is removed").await;

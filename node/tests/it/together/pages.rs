@@ -148,7 +148,8 @@ async fn a_link_that_is_deleted_in_the_pages_can_be_restored_or_deleted_for_good
 
     Browser::signed_in(&node.visitor(), &node.key).await.submit("/ui/links", &delete).await;
     let withheld = first.open("/ui/bin").await;
-    assert!(withheld.text().contains("only an operator can") && !withheld.text().contains("value=\"restore\""));
+    assert!(withheld.text().contains("only an operator can") && withheld.text().contains("disabled value=\"sale\""));
+    assert!(!withheld.text().contains(">Restore</button>"));
     assert_eq!(first.submit("/ui/bin", &act("erase", "4")).await.header("location"), "/ui/bin#done");
     assert_shows(&first.open(PAGE).await, 410, &["This link was deleted", "no other link ever gets its code"]);
 }
