@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use stint_idgen::allocator::{Command, PoolAction};
 use tokio::io::AsyncWriteExt as _;
 
@@ -27,7 +27,8 @@ impl AdminLog {
     /// Records a command. `outcome` is `requested` before it runs. If the file can't be written, the line is logged.
     pub(crate) async fn record(&self, command: &(impl Serialize + Sync), outcome: &str) {
         let Some(file) = &self.file else { return };
-        let line = json!({ "at_ms": self.clock.unix_ms(), "command": command, "outcome": outcome });
+        let mut line = json!({ "at_ms": self.clock.unix_ms(), "command": command, "outcome": outcome });
+        hide_keys(&mut line);
         let append = async {
             let mut file = tokio::fs::File::options().create(true).append(true).open(file).await?;
             file.write_all(format!("{line}\n").as_bytes()).await?;
@@ -40,6 +41,18 @@ impl AdminLog {
     }
 }
 
+/// Removes the secrets of scrambled namespaces, which commands to create and import them have.
+fn hide_keys(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.remove("key");
+            fields.values_mut().for_each(hide_keys);
+        }
+        Value::Array(items) => items.iter_mut().for_each(hide_keys),
+        _ => {}
+    }
+}
+
 /// Whether the command comes from an operator. Nodes send those for `links` by themselves.
 pub(crate) fn is_administrative(command: &Command) -> bool {
     match command {
@@ -47,7 +60,9 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::CreateOrderedNamespace { name, .. }
         | Command::UpdateNamespace { name, .. }
         | Command::RaiseFloor { namespace: name, .. } => !name.is_links(),
-        Command::Repair
+        Command::CreateShapedNamespace { .. }
+        | Command::Pattern { .. }
+        | Command::Repair
         | Command::Pause { .. }
         | Command::Resume { .. }
         | Command::RaiseLimit { .. }

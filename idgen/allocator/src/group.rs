@@ -31,7 +31,7 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, PatternStatus, Reply, WorkerPools};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -381,6 +381,10 @@ impl Allocator for Group {
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
         Ok(self.namespace_report(name))
+    }
+
+    async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
+        Ok(self.pattern_status(name))
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {

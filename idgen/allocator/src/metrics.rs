@@ -88,6 +88,16 @@ impl<K: Ord> GaugePer<K> {
         gauges.entry(key).or_insert_with_key(|key| (self.register)(key)).set(value);
     }
 
+    /// Sets these gauges, and all others to "not a number".
+    pub(crate) fn set_all(&self, values: BTreeMap<K, f64>) {
+        for (_, gauge) in self.gauges.lock().iter().filter(|(key, _)| !values.contains_key(key)) {
+            gauge.set(f64::NAN);
+        }
+        for (key, value) in values {
+            self.set(key, value);
+        }
+    }
+
     /// Sets all gauges to "not a number", which means that this member doesn't know the values.
     pub fn clear(&self) {
         for gauge in self.gauges.lock().values() {

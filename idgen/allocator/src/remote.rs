@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
 use self::roster::Roster;
@@ -191,7 +191,7 @@ impl RemoteAllocator {
                 let (mut headers, seen) = (self.headers(), *self.seen.lock());
                 Position::put_into(seen, &mut headers);
                 let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
-                    Err(error @ CallError::NoSuchCall { .. }) if path == path::NAMESPACE => {
+                    Err(error @ CallError::NoSuchCall { .. }) if [path::NAMESPACE, path::PATTERN].contains(&path) => {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
                     }
                     Ok(answer) => {
@@ -280,6 +280,14 @@ impl Allocator for RemoteAllocator {
             Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
                 namespace_in_status(self, name).await
             }
+            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        }
+    }
+
+    async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
+        match self.ask(path::PATTERN, encoded(name), self.patience.min(STATUS_PATIENCE)).await {
+            // A group has no patterns while one of its members is that old.
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => Ok(None),
             answer => serde_json::from_slice(&answer?).map_err(unreadable),
         }
     }

@@ -34,6 +34,7 @@ pub(crate) mod path {
     pub(crate) const ORIGIN: &str = "/allocator/origin";
     pub(crate) const AUDIT: &str = "/allocator/audit";
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";
+    pub(crate) const PATTERN: &str = "/allocator/pattern";
     pub(crate) const EXPORT: &str = "/allocator/export";
 }
 

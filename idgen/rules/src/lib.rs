@@ -13,6 +13,7 @@
 //! - [`lease`]: a worker lease as its holder sees it
 //! - [`pool`]: a node's reserved IDs, issued without a lock
 //! - [`range`]: half-open ranges of IDs
+//! - [`scramble`]: IDs with a fixed number of digits, in no visible order
 //! - [`snowflake`]: the layout of Snowflake IDs, their epoch, and ranges of worker IDs
 //! - `permutation`: FF1 encryption, which hides the order of link keys in their codes
 
@@ -27,6 +28,7 @@ pub mod lane;
 pub mod lease;
 pub mod pool;
 pub mod range;
+pub mod scramble;
 pub mod snowflake;
 
 mod permutation;

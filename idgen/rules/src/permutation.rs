@@ -12,7 +12,8 @@ use crate::CodeKey;
 
 const ROUNDS: u8 = 10;
 
-/// The permutations of `[0, RADIX^length)` for the lengths 7 to 10 with one key. Cloning is cheap.
+/// The permutations of `[0, RADIX^length)` with one key: for 7 to 10 digits of Base62, or 6 to 18 decimal ones. Cloning
+/// is cheap.
 ///
 /// This is FF1 for numbers whose halves fit into 32 bits, so that each round takes one AES block and 64-bit arithmetic.
 /// Every redirect needs it. Tests compare it with NIST's samples and with the general implementation of the crate `fpe`.
@@ -39,7 +40,7 @@ impl<const RADIX: u32> Permutation<RADIX> {
 
     /// The value of the code at `position`. This is algorithm 7 of the standard.
     ///
-    /// The caller must keep `position` below `RADIX^length`, and `length` within 7 to 10.
+    /// The caller must keep `position` below `RADIX^length`, and `length` within the limits above.
     pub(crate) fn permute(&self, length: u32, position: u64) -> u64 {
         let rounds = self.rounds(length);
         let (mut high, mut low) = (position / rounds.spans[1], position % rounds.spans[1]);

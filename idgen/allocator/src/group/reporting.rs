@@ -77,13 +77,10 @@ impl Group {
         metrics.entries_written.absolute(self.disk.entries_written());
         metrics.audit_violations.absolute(self.state.audit().violations());
         metrics.stamps_refused.absolute(self.proposer.stamps.refused());
-        let used: Vec<_> = self.state.read(|replica| {
-            let namespaces = replica.state.namespaces();
-            namespaces.map(|it| (it.name.clone(), it.spec.used_ratio(it.floor, it.totals.granted))).collect()
-        });
-        for (namespace, used) in used {
-            metrics.namespace_used.set(namespace, used);
-        }
+        let used = self
+            .state
+            .read(|replica| replica.state.used_ratios().into_iter().map(|(name, used)| (name.clone(), used)).collect());
+        metrics.namespace_used.set_all(used);
         metrics.lag.clear();
         metrics.silence.clear();
         for &member in raft.heartbeat.iter().flat_map(|heard| heard.keys()).filter(|_| leads) {

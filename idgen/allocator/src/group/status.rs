@@ -8,7 +8,7 @@ use bytes::Bytes;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
 use serde::Serialize;
-use stint_idgen::allocator::{self, NamespaceName, State, WorkerPools};
+use stint_idgen::allocator::{NamespaceName, PatternStatus, WorkerPools};
 use tokio::time::{Instant, sleep_until};
 
 use super::super::codec::decode_record;
@@ -63,10 +63,12 @@ impl Group {
 
     /// One namespace, as this member knows it.
     pub(crate) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
-        self.state.read(|replica| {
-            let status = namespace_status(&replica.state, &replica.state.namespace(name)?);
-            Some(NamespaceReport { status, paused: replica.state.is_paused(name) })
-        })
+        self.state.read(|replica| NamespaceReport::of(&replica.state, name))
+    }
+
+    /// The pattern that covers a name, as this member knows it.
+    pub(crate) fn pattern_status(&self, name: &NamespaceName) -> Option<PatternStatus> {
+        self.state.read(|replica| replica.state.pattern_of(name))
     }
 
     /// The full status as JSON. All waiting requests share the next status whose creation began after they arrived.
@@ -92,7 +94,8 @@ impl Group {
     pub(super) fn full_status(&self) -> ClusterStatus {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (last_applied_index, worker_leases, namespaces) = self.state.read(|replica| {
-            let namespaces = replica.state.namespaces().map(|namespace| namespace_status(&replica.state, &namespace));
+            let namespaces =
+                replica.state.namespaces().map(|namespace| NamespaceStatus::of(&replica.state, &namespace));
             let last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
             (last_applied_index, replica.state.worker_totals().live, namespaces.collect())
         });
@@ -142,11 +145,6 @@ impl Availability for Group {
             None => self.leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
         }
     }
-}
-
-fn namespace_status(state: &State, namespace: &allocator::NamespaceStatus<'_>) -> NamespaceStatus {
-    let allocator::NamespaceStatus { name, spec, floor, totals } = *namespace;
-    NamespaceStatus { name: name.clone(), spec, floor, totals, ordered: state.is_ordered(name) }
 }
 
 /// The members, and how far the leader believes each to be.

@@ -7,9 +7,10 @@ use async_trait::async_trait;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, RecentGrants,
-    Reply, WorkerPools,
+    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, PatternStatus,
+    RecentGrants, Reply, Shape, State, WorkerPools,
 };
+use stint_idgen::scramble::ScrambleKey;
 
 /// Audit records in the order in which they are committed. An error ends the stream.
 pub type AuditStream = BoxStream<'static, Result<AuditRecord, CoordinationError>>;
@@ -52,6 +53,14 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
         namespace_in_status(self, name).await
+    }
+
+    /// The pattern that covers this name, as known to the member that responds, whether the namespace exists or not.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
+        Ok(self.status_and_condition().await?.1.pattern_of(name).cloned())
     }
 
     /// What a new group needs to replace this one. Any single member can answer.
@@ -197,15 +206,32 @@ pub struct Condition {
     /// For each running member, the free space on the disk with its data.
     #[serde(default)]
     pub free_bytes: BTreeMap<u64, u64>,
+    /// The namespaces whose IDs aren't plain counters.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shapes: BTreeMap<NamespaceName, Shape>,
+    /// The patterns of namespaces, sorted by prefix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub patterns: Vec<PatternStatus>,
 }
 
 impl Condition {
     /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
     pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
 
-    /// Adds to a namespace's status whether it is paused.
+    /// Adds to a namespace's status whether it is paused, its shape and its pattern. It adds no key.
     pub fn report(&self, status: NamespaceStatus) -> NamespaceReport {
-        NamespaceReport { paused: self.paused.contains(&status.name), status }
+        NamespaceReport {
+            paused: self.paused.contains(&status.name),
+            shape: self.shapes.get(&status.name).cloned(),
+            key: None,
+            pattern: self.pattern_of(&status.name).map(|pattern| pattern.prefix.clone()),
+            status,
+        }
+    }
+
+    /// The pattern that covers this name.
+    pub fn pattern_of(&self, name: &NamespaceName) -> Option<&PatternStatus> {
+        self.patterns.iter().find(|pattern| pattern.covers(name))
     }
 }
 
@@ -217,6 +243,28 @@ pub struct NamespaceReport {
     pub status: NamespaceStatus,
     /// Whether it grants no IDs until an operator names its floor.
     pub paused: bool,
+    /// What its IDs look like. `None` if they are plain counters.
+    #[serde(default)]
+    pub shape: Option<Shape>,
+    /// The secret of a scrambled namespace. Only [`Allocator::namespace`] returns it.
+    #[serde(default)]
+    pub key: Option<ScrambleKey>,
+    /// The prefix of the pattern that covers it.
+    #[serde(default)]
+    pub pattern: Option<NamespaceName>,
+}
+
+impl NamespaceReport {
+    /// What `state` knows of a namespace. `None` if there is no such namespace.
+    pub fn of(state: &State, name: &NamespaceName) -> Option<Self> {
+        Some(Self {
+            status: NamespaceStatus::of(state, &state.namespace(name)?),
+            paused: state.is_paused(name),
+            shape: state.shape(name).cloned(),
+            key: state.scramble_key(name),
+            pattern: state.pattern_of(name).map(|pattern| pattern.prefix),
+        })
+    }
 }
 
 /// What a new group needs to replace another one.
@@ -306,6 +354,11 @@ pub struct NamespaceStatus {
 }
 
 impl NamespaceStatus {
+    pub(crate) fn of(state: &State, namespace: &stint_idgen::allocator::NamespaceStatus<'_>) -> Self {
+        let stint_idgen::allocator::NamespaceStatus { name, spec, floor, totals } = *namespace;
+        Self { name: name.clone(), spec, floor, totals, ordered: state.is_ordered(name) }
+    }
+
     /// How many IDs nodes can still receive, within the quota.
     pub fn left(&self) -> u64 {
         let in_quota = self.spec.quota.map_or(u64::MAX, |quota| quota.saturating_sub(self.totals.granted));

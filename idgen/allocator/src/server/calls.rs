@@ -146,6 +146,7 @@ fn max_body(path: &str) -> Option<usize> {
         | path::MEMBERS
         | path::ORIGIN
         | path::NAMESPACE
+        | path::PATTERN
         | path::EXPORT
         | path::AUDIT => Some(MAX_REQUEST),
         _ => None,
@@ -219,7 +220,8 @@ async fn submit(
 /// Answers the other calls of a node or an operator.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
     if !was_passed_on
-        && let Some(path) = [path::STATUS, path::NAMESPACE, path::EXPORT].into_iter().find(|known| *known == path)
+        && let Some(path) =
+            [path::STATUS, path::NAMESPACE, path::PATTERN, path::EXPORT].into_iter().find(|known| *known == path)
         && let Some(answer) = group.leaders_answer(path, body).await
     {
         return Ok(answer);
@@ -244,6 +246,7 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),
             report => Ok(json(&report)),
         },
+        path::PATTERN => Ok(json(&group.pattern_status(&decode_record(body).map_err(Refusal::unreadable)?))),
         path::EXPORT => Ok(encode_record(&group.export().await?).into()),
         path::ORIGIN => {
             let OriginRequest { namespace, id } = decode_record(body).map_err(Refusal::unreadable)?;

@@ -1,23 +1,27 @@
 //! The commands of the allocator, and their encoding.
 
+mod pattern;
 mod pool;
 mod v1;
 
 use serde::{Deserialize, Serialize};
 
+use super::export::Part;
 use super::wire::{self, DecodeError};
-use super::{GrantId, ImportStep, LeaseId, NamespaceName, NamespaceSpec};
+use super::{GrantId, ImportStep, LeaseId, NamespaceName, NamespaceSpec, Period, Shape};
+use crate::scramble::ScrambleKey;
 use crate::snowflake::{Epoch, WorkerId};
 
+pub use pattern::PatternAction;
 pub use pool::PoolAction;
 pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-pub const ENTRY_VERSION: u8 = 7;
+pub const ENTRY_VERSION: u8 = 8;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 6;
+const COMMAND_VERSION: u8 = 7;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -186,6 +190,62 @@ pub enum Command {
     ResetTime,
     /// Adds a part of another group's export to a new group. Repeating it does no harm.
     Import(ImportStep),
+    /// Like [`Command::CreateNamespace`], for IDs that aren't plain counters. The other commands that create namespaces
+    /// or get counters refuse such a namespace, so that older nodes issue no wrong IDs.
+    CreateShapedNamespace {
+        /// Its name.
+        name: NamespaceName,
+        /// What its IDs look like.
+        shape: Shape,
+        /// The secret of a scrambled namespace. If the namespace exists, it keeps its own.
+        key: Option<ScrambleKey>,
+        /// The maximum number of IDs to grant in total. `None` means no quota.
+        quota: Option<u64>,
+        /// The largest number of IDs in one grant.
+        max_block: u64,
+    },
+    /// [`Command::Grant`] for a scrambled namespace.
+    GrantScrambled {
+        /// The namespace to take the counters from.
+        namespace: NamespaceName,
+        /// The number of counters requested, at least 1.
+        want: u64,
+        /// The holder that sends the request.
+        holder: HolderId,
+        /// The holder's name for people.
+        label: String,
+        /// The request's number.
+        request: u64,
+    },
+    /// [`Command::Take`] for a scrambled namespace.
+    TakeScrambled {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// The number of counters, at least 1.
+        count: u64,
+    },
+    /// [`Command::Take`] for a periodic namespace. Its refusal names the state's time if that is outside the period, so
+    /// the sender needs no clock.
+    TakeInPeriod {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// The number of IDs, at least 1.
+        count: u64,
+        /// The period that the sender believes to be the current one.
+        period: Period,
+    },
+    /// Creates or changes a pattern, whose namespaces begin at their first use.
+    Pattern {
+        /// The pattern without its `*`, such as `tickets.`.
+        prefix: NamespaceName,
+        /// What to do.
+        action: PatternAction,
+    },
+    /// Creates a namespace with the settings of the pattern that covers its name. Repeating it does no harm.
+    BeginNamespace {
+        /// Its name.
+        name: NamespaceName,
+    },
 }
 
 /// Which part of the log is lost.
@@ -226,17 +286,24 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
+            Self::CreateShapedNamespace { .. }
+            | Self::GrantScrambled { .. }
+            | Self::TakeScrambled { .. }
+            | Self::TakeInPeriod { .. }
+            | Self::Pattern { .. }
+            | Self::BeginNamespace { .. }
+            | Self::Import(ImportStep { part: Part::More(_), .. }) => 0,
             Self::Recover(_)
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::RaiseLimit { .. }
             | Self::ResetTime
-            | Self::Import(_) => 0,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 1,
-            Self::Restore | Self::Repair => 2,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 3,
-            Self::SkipAhead { .. } => 4,
-            _ => 5,
+            | Self::Import(_) => 1,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 2,
+            Self::Restore | Self::Repair => 3,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 4,
+            Self::SkipAhead { .. } => 5,
+            _ => 6,
         }
     }
 

@@ -3,14 +3,19 @@
 //! Operators keep exports in files, so every later version must read these fields.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::de::{SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::{Command, NamespaceName, NamespaceSpec, NamespaceTotals};
+use super::{Command, NamespaceName, NamespaceSpec, NamespaceTotals, Shape};
+use crate::scramble::ScrambleKey;
 use crate::snowflake::{Epochs, WorkerRange};
 
 /// How many namespaces one command imports. Each has up to 250 bytes, and a command may have 16 KiB.
 const NAMESPACES_PER_COMMAND: usize = 50;
+/// The same for [`More`], which has up to 350 bytes.
+const MORE_PER_COMMAND: usize = 40;
 
 /// The settings and floors of a group at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +23,44 @@ pub struct Export {
     pub(super) group: ExportedGroup,
     pub(super) namespaces: Vec<ExportedNamespace>,
     pub(super) pools: Vec<ExportedPool>,
+    /// Left out if it is empty, so that older versions can read the export and get the same checksum.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "unless_left_out")]
+    pub(super) more: Vec<More>,
+}
+
+/// What older versions don't have. The log stores the index of the variant, so add new ones at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum More {
+    /// A namespace with a shape. One command imports both, so that it never grants plain counters.
+    Shaped { namespace: ExportedNamespace, shape: Shape, key: Option<ScrambleKey>, needs_floor: bool },
+    /// A pattern, whose template has the prefix as its name. Patterns come after all namespaces.
+    Pattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
+}
+
+/// Binary formats don't name their fields. There, a last field that is left out shows as an error before its list
+/// begins.
+fn unless_left_out<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<More>, D::Error> {
+    struct List<'a> {
+        has_begun: &'a mut bool,
+    }
+
+    impl<'de> Visitor<'de> for List<'_> {
+        type Value = Vec<More>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a list")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<More>, A::Error> {
+            *self.has_begun = true;
+            std::iter::from_fn(|| items.next_element().transpose()).collect()
+        }
+    }
+
+    let (is_binary, mut has_begun) = (!deserializer.is_human_readable(), false);
+    let list = deserializer.deserialize_seq(List { has_begun: &mut has_begun });
+    if is_binary && !has_begun { Ok(Vec::new()) } else { list }
 }
 
 /// What belongs to no namespace or pool.
@@ -67,6 +110,27 @@ pub(super) enum Part {
     Namespaces(Vec<ExportedNamespace>),
     Pool(ExportedPool),
     End,
+    More(Vec<More>),
+}
+
+impl Part {
+    /// The namespaces in this part.
+    pub(super) fn namespaces(&self) -> Vec<&ExportedNamespace> {
+        match self {
+            Self::Namespaces(namespaces) => namespaces.iter().collect(),
+            Self::More(more) => more.iter().filter_map(More::namespace).collect(),
+            Self::Begin(_) | Self::Pool(_) | Self::End => Vec::new(),
+        }
+    }
+}
+
+impl More {
+    const fn namespace(&self) -> Option<&ExportedNamespace> {
+        match self {
+            Self::Shaped { namespace, .. } => Some(namespace),
+            Self::Pattern { .. } => None,
+        }
+    }
 }
 
 impl Export {
@@ -79,6 +143,7 @@ impl Export {
     pub fn import_commands(&self) -> Vec<Command> {
         let mut parts = vec![Part::Begin(self.group.clone())];
         parts.extend(self.namespaces.chunks(NAMESPACES_PER_COMMAND).map(|some| Part::Namespaces(some.to_vec())));
+        parts.extend(self.more.chunks(MORE_PER_COMMAND).map(|some| Part::More(some.to_vec())));
         parts.extend(self.pools.iter().cloned().map(Part::Pool));
         parts.push(Part::End);
         parts.into_iter().map(|part| Command::Import(ImportStep { time_ms: self.time_ms(), part })).collect()

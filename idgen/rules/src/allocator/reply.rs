@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, DecodeError};
-use super::{HolderId, NamespaceName, NamespaceSpec};
+use super::{HolderId, NamespaceName, NamespaceSpec, PatternStatus};
 use crate::IdRange;
 use crate::snowflake::{Epoch, WorkerId, WorkerRange};
 
@@ -130,6 +130,13 @@ pub enum Reply {
     },
     /// The state has this part of the export.
     Imported,
+    /// The pattern after the command.
+    Pattern {
+        /// Its settings and use.
+        status: PatternStatus,
+        /// Whether this command created it.
+        created: bool,
+    },
 }
 
 /// Why a command was refused. A refusal uses no IDs. The allocator can remember it as the reply to a request number.
@@ -276,6 +283,62 @@ pub enum Refusal {
     /// No state can have exported this, or the steps of an import are out of order.
     #[error("the export is invalid")]
     BadExport,
+    /// The command is for plain counters and the namespace has a shape, or it is for another shape.
+    #[error("the namespace `{0}` has another kind of IDs")]
+    OtherShape(NamespaceName),
+    /// No namespace can have this shape, or the key doesn't go with it.
+    #[error("the digits, the time zone or the key don't fit this kind of namespace")]
+    BadShape,
+    /// The state's clock is outside the period of the command. Send it again with the period of this time.
+    #[error("the allocators' time, {now_ms} (Unix ms), is in another period")]
+    OtherPeriod {
+        /// The state's clock, in Unix milliseconds.
+        now_ms: u64,
+    },
+    /// The current period has fewer numbers left than were requested.
+    #[error("the namespace `{namespace}` has {left} numbers left in this period")]
+    PeriodFull {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// How many are left.
+        left: u64,
+        /// When the next period begins, in Unix milliseconds.
+        ends_ms: u64,
+    },
+    /// Numbers of a later period were issued, so it is no longer known how far the current one has got.
+    #[error("the namespace `{namespace}` has already issued numbers of the later period {latest}")]
+    PeriodIsPast {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// The number of that period.
+        latest: u64,
+    },
+    /// There is no pattern with this prefix.
+    #[error("there is no pattern `{0}*`")]
+    UnknownPattern(NamespaceName),
+    /// The pattern with this prefix already exists with other settings.
+    #[error("the pattern `{0}*` already exists with other settings")]
+    PatternDiffers(NamespaceName),
+    /// A name could match both the new pattern and the one with this prefix.
+    #[error("a name could match both this pattern and `{0}*`")]
+    PatternsOverlap(NamespaceName),
+    /// The pattern begins no more namespaces.
+    #[error("the pattern `{prefix}*` has reached its limit of {max_namespaces} namespaces")]
+    PatternFull {
+        /// Its prefix.
+        prefix: NamespaceName,
+        /// Its limit.
+        max_namespaces: u32,
+    },
+    /// The maximum number of patterns is reached.
+    #[error("the limit of {0} patterns is reached")]
+    TooManyPatterns(u32),
+    /// The existing namespaces and the room of other patterns leave too little for this one.
+    #[error("this pattern can have at most {most} namespaces, because the others and their patterns need the rest")]
+    NoRoomForPattern {
+        /// The highest possible limit.
+        most: u32,
+    },
 }
 
 impl Reply {

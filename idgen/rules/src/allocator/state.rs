@@ -15,9 +15,11 @@ mod members;
 mod namespaces;
 mod origins;
 mod pace;
+mod patterns;
 mod pools;
 mod records;
 mod recovery;
+mod shapes;
 mod skips;
 mod snapshot;
 mod workers;
@@ -31,15 +33,18 @@ use super::{Command, GrantId, NamespaceName, NamespaceSpec, NamespaceTotals, Rep
 use holders::Holders;
 use members::Members;
 use namespaces::Namespace;
+use patterns::Pattern;
 use pools::Pools;
 use records::Records;
 use recovery::Recovery;
+use shapes::Shaped;
 use skips::Restores;
 use workers::Workers;
 
 pub use activity::{HolderStatus, RecentGrants};
 pub use members::MAX_MEMBERS;
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
+pub use patterns::{MAX_PATTERNS, PatternStatus};
 pub use pools::{MAX_POOLS, PoolStatus, WorkerPools};
 pub use skips::{forgotten_links, repaired_links};
 pub use workers::{
@@ -87,9 +92,15 @@ pub struct State {
     /// The pools' worker IDs, and the epoch. Snapshots have them next, if any was set.
     #[serde(skip)]
     pools: Pools,
-    /// Snapshots have this at their end, if anything in it was set.
+    /// Snapshots have this next, if anything in it was set.
     #[serde(skip)]
     recovery: Recovery,
+    /// The namespaces whose IDs aren't plain counters. Snapshots end with them and the patterns, if there are any.
+    #[serde(skip)]
+    shaped: BTreeMap<NamespaceName, Shaped>,
+    /// By prefix.
+    #[serde(skip)]
+    patterns: BTreeMap<NamespaceName, Pattern>,
 }
 
 /// The current state of a namespace.
@@ -115,11 +126,13 @@ impl State {
         self.clock_ms = last_ms.max(entry.at_ms);
         self.forget();
         let outcome = match &entry.command {
-            Command::CreateNamespace { name, spec } => self.create_namespace(name, *spec, false),
-            Command::CreateOrderedNamespace { name, spec } => self.create_namespace(name, *spec, true),
-            Command::Take { namespace, count } => self.take_exactly(namespace, *count),
+            Command::CreateNamespace { name, spec } => self.create_namespace(name, *spec, false, None),
+            Command::CreateOrderedNamespace { name, spec } => self.create_namespace(name, *spec, true, None),
+            Command::Take { namespace, count } => {
+                self.check_plain(namespace).and_then(|()| self.take_exactly(namespace, *count))
+            }
             Command::Grant { namespace, want, holder, label, request } => {
-                self.grant((namespace, *want), *holder, label, *request)
+                self.check_plain(namespace).and_then(|()| self.grant((namespace, *want), *holder, label, *request))
             }
             Command::Return { holder, grant, used_to } => self.record_return(*holder, *grant, *used_to),
             Command::RaiseFloor { namespace, floor } => self.raise_floor(namespace, *floor),
@@ -143,6 +156,18 @@ impl State {
             Command::RaiseLimit { namespace, limit } => self.raise_limit(namespace, *limit),
             Command::ResetTime => Ok(self.reset_time(entry.at_ms)),
             Command::Import(step) => self.import(step),
+            Command::CreateShapedNamespace { name, shape, key, quota, max_block } => {
+                self.create_shaped(name, (shape, *key), (*quota, *max_block))
+            }
+            Command::GrantScrambled { namespace, want, holder, label, request } => {
+                self.check_scrambled(namespace).and_then(|()| self.grant((namespace, *want), *holder, label, *request))
+            }
+            Command::TakeScrambled { namespace, count } => {
+                self.check_scrambled(namespace).and_then(|()| self.take_exactly(namespace, *count))
+            }
+            Command::TakeInPeriod { namespace, count, period } => self.take_in_period(namespace, *count, *period),
+            Command::Pattern { prefix, action } => self.apply_to_pattern(prefix, *action),
+            Command::BeginNamespace { name } => self.begin_namespace(name),
         };
         outcome.unwrap_or_else(Reply::Refused)
     }
@@ -170,6 +195,26 @@ impl State {
     /// Whether the namespace is ordered: it grants no blocks, so its IDs rise in the order of the requests.
     pub fn is_ordered(&self, name: &NamespaceName) -> bool {
         self.ordered.contains(name)
+    }
+
+    /// How much of each namespace is used, from 0 to 1; of a periodic one, how much of its last period. The namespaces
+    /// of a pattern have one entry with its prefix: the highest of their values, or how full the pattern is.
+    pub fn used_ratios(&self) -> BTreeMap<&NamespaceName, f64> {
+        let mut ratios = BTreeMap::new();
+        for (prefix, pattern) in &self.patterns {
+            let is_open = pattern.max_namespaces > 0;
+            let used = if is_open { f64::from(pattern.namespaces) / f64::from(pattern.max_namespaces) } else { 0.0 };
+            ratios.insert(prefix, used.min(1.0));
+        }
+        for (name, namespace) in &self.namespaces {
+            let used = self.shape(name).map_or_else(
+                || namespace.spec.used_ratio(namespace.floor, namespace.totals.granted),
+                |shape| shape.used_ratio(&namespace.spec, namespace.floor, namespace.totals.granted),
+            );
+            let highest = ratios.entry(self.covering(name).map_or(name, |(prefix, _)| prefix)).or_insert(used);
+            *highest = highest.max(used);
+        }
+        ratios
     }
 
     /// The next counter that can be granted in the namespace.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::namespaces::SeenNamespaces;
 use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
-use crate::allocator::export::Part;
 use crate::allocator::{Command, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
 
 /// Taken counters get a record when they pass a multiple of this. So the records show how far a namespace has got.
@@ -47,6 +46,7 @@ impl Auditor {
         let mut violations = Vec::new();
         let event = self
             .namespace_event(&entry.command, reply, &mut violations)
+            .or_else(|| self.counter_event(&entry.command, reply, &mut violations))
             .or_else(|| self.worker_event(&entry.command, reply, &mut violations))?;
         let violation = (!violations.is_empty()).then(|| violations.join("; "));
         self.violations += u64::from(violation.is_some());
@@ -62,14 +62,17 @@ impl Auditor {
         let namespaces = &mut self.namespaces;
         match (command, reply) {
             (
-                Command::CreateNamespace { name, .. } | Command::CreateOrderedNamespace { name, .. },
+                Command::CreateNamespace { name, .. }
+                | Command::CreateOrderedNamespace { name, .. }
+                | Command::CreateShapedNamespace { name, .. }
+                | Command::BeginNamespace { name },
                 &Reply::Namespace { spec, created: true },
             ) => {
                 namespaces.create(name, spec, violations);
                 Some(AuditEvent::Namespace { name: name.clone(), spec })
             }
-            (Command::Import(ImportStep { part: Part::Namespaces(imported), .. }), Reply::Imported) => {
-                for namespace in imported {
+            (Command::Import(ImportStep { part, .. }), Reply::Imported) => {
+                for namespace in part.namespaces() {
                     namespaces.import(&namespace.name, namespace.spec, namespace.floor);
                 }
                 None
@@ -87,7 +90,18 @@ impl Auditor {
                 namespaces.change(name, spec, violations);
                 Some(AuditEvent::Namespace { name: name.clone(), spec })
             }
-            (Command::Grant { namespace, want, holder, label, .. }, Reply::Granted(grant)) => {
+            _ => None,
+        }
+    }
+
+    fn counter_event(&mut self, command: &Command, reply: &Reply, violations: &mut Vec<String>) -> Option<AuditEvent> {
+        let namespaces = &mut self.namespaces;
+        match (command, reply) {
+            (
+                Command::Grant { namespace, want, holder, label, .. }
+                | Command::GrantScrambled { namespace, want, holder, label, .. },
+                Reply::Granted(grant),
+            ) => {
                 if namespaces.knows(grant.id) {
                     return None;
                 }
@@ -95,7 +109,12 @@ impl Auditor {
                 Some(AuditEvent::Granted { grant: grant.clone(), label: label.clone() })
             }
             // With a record for each, these would soon displace all other records.
-            (Command::Take { namespace, count }, &Reply::Taken(range)) => {
+            (
+                Command::Take { namespace, count }
+                | Command::TakeScrambled { namespace, count }
+                | Command::TakeInPeriod { namespace, count, .. },
+                &Reply::Taken(range),
+            ) => {
                 namespaces.take(namespace, *count, range, violations);
                 let raised = || AuditEvent::FloorRaised { namespace: namespace.clone(), floor: range.end() };
                 let is_due = range.start() / TAKEN_PER_RECORD != range.end() / TAKEN_PER_RECORD;

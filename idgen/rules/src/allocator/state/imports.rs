@@ -6,9 +6,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::namespaces::Namespace;
+use super::patterns::Pattern;
+use super::shapes::Shaped;
 use super::skips::{Gap, Restores};
 use super::{MAX_NAMESPACES, Pools, State};
-use crate::allocator::export::{ExportedGroup, ExportedNamespace, Part};
+use crate::allocator::export::{ExportedGroup, ExportedNamespace, More, Part};
 use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{Export, ImportStep, NamespaceName, NamespaceTotals, Refusal, Reply};
 
@@ -34,16 +36,24 @@ impl State {
         let Restores { skipped, repaired, .. } = self.restores;
         let epochs = self.pools.epochs.clone();
         let group = ExportedGroup { time_ms, timeline: self.timeline, epochs, skipped, repaired };
-        let namespaces = self.namespaces.iter().map(|(name, namespace)| ExportedNamespace {
-            name: name.clone(),
-            spec: namespace.spec,
-            created_with: self.first_spec(name, namespace),
-            ordered: self.is_ordered(name),
-            paused: self.is_paused(name),
-            floor: namespace.floor,
-            totals: namespace.totals,
-        });
-        Ok(Export { group, namespaces: namespaces.collect(), pools: self.export_pools(time_ms) })
+        let (mut namespaces, mut more) = (Vec::new(), Vec::new());
+        for (name, namespace) in &self.namespaces {
+            let exported = namespace.exported(name, self.is_ordered(name), self.is_paused(name));
+            let namespace = ExportedNamespace { created_with: self.first_spec(name, namespace), ..exported };
+            match self.shaped.get(name).cloned() {
+                None => namespaces.push(namespace),
+                Some(Shaped { shape, key, lost_before_ms }) => {
+                    let needs_floor = namespace.paused && lost_before_ms.is_none();
+                    more.push(More::Shaped { namespace, shape, key, needs_floor });
+                }
+            }
+        }
+        more.extend(self.patterns.iter().map(|(prefix, pattern)| More::Pattern {
+            template: pattern.template.exported(prefix, pattern.ordered, pattern.paused),
+            max_namespaces: pattern.max_namespaces,
+            first_max: pattern.first_max,
+        }));
+        Ok(Export { group, namespaces, pools: self.export_pools(time_ms), more })
     }
 
     pub(super) fn check_no_import(&self) -> Result<(), Refusal> {
@@ -60,6 +70,9 @@ impl State {
             (Some(import), _) if import.time_ms != step.time_ms => return Err(Refusal::GroupIsUsed),
             (Some(Import { is_finished: true, .. }), _) | (Some(_), Part::Begin(_)) => {}
             (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, Gap::of_age(import.age_ms))?,
+            (Some(import), Part::More(some)) => {
+                some.iter().try_for_each(|more| self.import_more(more, Gap::of_age(import.age_ms)))?;
+            }
             (Some(_), Part::Pool(pool)) => self.import_pool(pool)?,
             (Some(import), Part::End) => self.recovery.import = Some(Import { is_finished: true, ..import }),
         }
@@ -68,7 +81,10 @@ impl State {
 
     fn begin_import(&mut self, group: &ExportedGroup) -> Result<(), Refusal> {
         // Nodes create `links` before they find out that this isn't their group.
-        if !self.namespaces.keys().all(NamespaceName::is_links) || self.pools != Pools::default() {
+        if !self.namespaces.keys().all(NamespaceName::is_links)
+            || self.pools != Pools::default()
+            || self.has_shapes_or_patterns()
+        {
             return Err(Refusal::GroupIsUsed);
         }
         let ms = group.time_ms.saturating_sub(self.clock_ms);
@@ -91,6 +107,9 @@ impl State {
     fn import_namespaces(&mut self, exported: &[ExportedNamespace], gap: Gap) -> Result<(), Refusal> {
         let all: Vec<_> = exported.iter().map(Namespace::imported).collect::<Option<_>>().ok_or(Refusal::BadExport)?;
         let new = exported.iter().filter(|it| !self.namespaces.contains_key(&it.name)).count();
+        if new > 0 && !self.patterns.is_empty() {
+            return Err(Refusal::BadExport);
+        }
         if self.namespaces.len() + new > MAX_NAMESPACES as usize {
             return Err(Refusal::TooManyNamespaces(MAX_NAMESPACES));
         }
@@ -109,9 +128,42 @@ impl State {
         }
         Ok(())
     }
+
+    fn import_more(&mut self, more: &More, gap: Gap) -> Result<(), Refusal> {
+        match more {
+            More::Shaped { namespace, .. } if self.shaped.contains_key(&namespace.name) => {}
+            More::Pattern { template, .. } if self.patterns.contains_key(&template.name) => {}
+            More::Shaped { namespace, shape, key, needs_floor } => {
+                let is_periodic = shape.periodic().is_some();
+                let lost_before_ms = (is_periodic && !needs_floor).then_some(self.clock_ms);
+                let shaped = Shaped { shape: shape.clone(), key: *key, lost_before_ms };
+                let is_new = !self.namespaces.contains_key(&namespace.name) && !namespace.name.is_links();
+                if !is_new || !shaped.fits(namespace.spec) || namespace.ordered != is_periodic {
+                    return Err(Refusal::BadExport);
+                }
+                let paused = namespace.paused || is_periodic;
+                self.import_namespaces(&[ExportedNamespace { paused, ..namespace.clone() }], gap)?;
+                self.shaped.insert(namespace.name.clone(), shaped);
+            }
+            &More::Pattern { ref template, max_namespaces, first_max } => {
+                let &ExportedNamespace { name: ref prefix, spec, ordered, paused, floor, .. } = template;
+                let template = Namespace { floor, ..Namespace::new(spec) };
+                let pattern = Pattern { template, ordered, paused, namespaces: 0, max_namespaces, first_max };
+                let mut pattern = self.admit_pattern(prefix, pattern)?;
+                pattern.skip_gap(prefix, gap);
+                self.patterns.insert(prefix.clone(), pattern);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Namespace {
+    fn exported(&self, name: &NamespaceName, ordered: bool, paused: bool) -> ExportedNamespace {
+        let Self { spec, floor, totals, .. } = *self;
+        ExportedNamespace { name: name.clone(), spec, created_with: spec, ordered, paused, floor, totals }
+    }
+
     /// `None` if no state can have such a namespace.
     fn imported(exported: &ExportedNamespace) -> Option<Self> {
         let &ExportedNamespace { spec, created_with, floor, totals, .. } = exported;

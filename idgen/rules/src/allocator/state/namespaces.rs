@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_NAMESPACES, NamespaceStatus, State};
+use super::{NamespaceStatus, State};
 use crate::IdRange;
-use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply};
+use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, Refusal, Reply, Shape};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Namespace {
@@ -30,9 +30,13 @@ impl State {
         name: &NamespaceName,
         spec: NamespaceSpec,
         ordered: bool,
+        shape: Option<&Shape>,
     ) -> Result<Reply, Refusal> {
         self.check_no_import()?;
         if let Some(namespace) = self.namespaces.get(name) {
+            if shape != self.shape(name) {
+                return Err(Refusal::OtherShape(name.clone()));
+            }
             if ordered != self.is_ordered(name) {
                 return Err(if ordered { Refusal::NotOrdered(name.clone()) } else { Refusal::Ordered(name.clone()) });
             }
@@ -46,19 +50,34 @@ impl State {
         if !spec.is_servable() {
             return Err(Refusal::BadSpec);
         }
-        if self.namespaces.len() >= MAX_NAMESPACES as usize {
-            return Err(Refusal::TooManyNamespaces(MAX_NAMESPACES));
-        }
+        self.check_room(name)?;
         let mut namespace = Namespace::new(spec);
         // The database knows which link keys were issued, and nodes refuse a `links` that has skipped without it.
-        if !name.is_links() {
+        if !name.is_links() && shape.and_then(Shape::periodic).is_none() {
             namespace.catch_up(self.restores);
         }
-        self.namespaces.insert(name.clone(), namespace);
-        if ordered {
-            self.ordered.insert(name.clone());
+        Ok(self.add_namespace(name, namespace, ordered, shape.is_none()))
+    }
+
+    /// Adds a namespace that doesn't exist yet. If it `is_plain`, it inherits the floor and the pause of its pattern.
+    pub(super) fn add_namespace(
+        &mut self,
+        name: &NamespaceName,
+        mut namespace: Namespace,
+        ordered: bool,
+        is_plain: bool,
+    ) -> Reply {
+        let prefix = self.covering(name).map(|(prefix, _)| prefix.clone());
+        if let Some(pattern) = prefix.and_then(|prefix| self.patterns.get_mut(&prefix)) {
+            pattern.namespaces += 1;
+            if is_plain && pattern.pass_on(&mut namespace) {
+                self.recovery.paused.insert(name.clone());
+            }
         }
-        Ok(Reply::Namespace { spec, created: true })
+        let spec = namespace.spec;
+        self.namespaces.insert(name.clone(), namespace);
+        self.ordered.extend(ordered.then(|| name.clone()));
+        Reply::Namespace { spec, created: true }
     }
 
     /// The settings that the namespace was created with.
@@ -69,6 +88,7 @@ impl State {
 
     /// All counters keep their IDs.
     pub(super) fn raise_limit(&mut self, name: &NamespaceName, limit: u64) -> Result<Reply, Refusal> {
+        self.check_plain(name)?;
         let spec = &mut self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?.spec;
         if limit > spec.limit {
             self.recovery.first_limits.entry(name.clone()).or_insert(spec.limit);
@@ -97,27 +117,13 @@ impl State {
     pub(super) fn take_exactly(&mut self, name: &NamespaceName, count: u64) -> Result<Reply, Refusal> {
         self.check_not_paused(name)?;
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
-        if count > namespace.spec.counter_limit().saturating_sub(namespace.floor) {
-            return Err(Refusal::Exhausted(name.clone()));
-        }
-        if let Some(quota) = namespace.spec.quota.filter(|quota| count > quota.saturating_sub(namespace.totals.granted))
-        {
-            return Err(Refusal::QuotaReached { namespace: name.clone(), quota });
-        }
-        let range = IdRange::new(namespace.floor, namespace.floor + count).map_err(|_| Refusal::NoIdsRequested)?;
-        namespace.floor = range.end();
-        namespace.totals.granted += count;
-        namespace.totals.used += count;
-        Ok(Reply::Taken(range))
+        namespace.take_exactly(name, count).map(Reply::Taken)
     }
 
     /// Skipped IDs were never granted, so the totals don't change.
     pub(super) fn raise_floor(&mut self, name: &NamespaceName, floor: u64) -> Result<Reply, Refusal> {
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
-        if floor > namespace.spec.counter_limit() {
-            return Err(Refusal::FloorPastLimit { floor });
-        }
-        namespace.floor = namespace.floor.max(floor);
+        namespace.raise_floor(floor)?;
         Ok(Reply::Floor(namespace.floor))
     }
 }
@@ -146,6 +152,29 @@ impl Namespace {
             return Err("a namespace's totals do not add up");
         }
         Ok(())
+    }
+
+    pub(super) fn raise_floor(&mut self, floor: u64) -> Result<(), Refusal> {
+        if floor > self.spec.counter_limit() {
+            return Err(Refusal::FloorPastLimit { floor });
+        }
+        self.floor = self.floor.max(floor);
+        Ok(())
+    }
+
+    /// Takes the next `count` counters, which count as used at once.
+    pub(super) fn take_exactly(&mut self, name: &NamespaceName, count: u64) -> Result<IdRange, Refusal> {
+        if count > self.spec.counter_limit().saturating_sub(self.floor) {
+            return Err(Refusal::Exhausted(name.clone()));
+        }
+        if let Some(quota) = self.spec.quota.filter(|quota| count > quota.saturating_sub(self.totals.granted)) {
+            return Err(Refusal::QuotaReached { namespace: name.clone(), quota });
+        }
+        let range = IdRange::new(self.floor, self.floor + count).map_err(|_| Refusal::NoIdsRequested)?;
+        self.floor = range.end();
+        self.totals.granted += count;
+        self.totals.used += count;
+        Ok(range)
     }
 
     /// Takes the next counters and raises the floor above them: at most `want`, and at most one block.

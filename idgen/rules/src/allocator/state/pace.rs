@@ -9,6 +9,7 @@
 //! so a wrong wall clock can't stop requests or let more of them through.
 //!
 //! `links` isn't held back. Its keys are used only as fast as the database stores links, however large the blocks are.
+//! Nor is a periodic namespace, because a restore pauses it instead of skipping.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -95,12 +96,16 @@ fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceN
         state.namespaces.get(name).map_or(u64::MAX, |it| it.spec.counter_limit().saturating_sub(it.floor))
     };
     match command {
-        Command::Grant { namespace, want, .. } if !namespace.is_links() => {
+        Command::Grant { namespace, want, .. } | Command::GrantScrambled { namespace, want, .. }
+            if !namespace.is_links() =>
+        {
             *want = MAX_IDS_AT_ONCE.min(*want);
             let ids = left(namespace).min(*want);
             Some((namespace, ids))
         }
-        Command::Take { namespace, count } if !namespace.is_links() && *count <= left(namespace) => {
+        Command::Take { namespace, count } | Command::TakeScrambled { namespace, count }
+            if !namespace.is_links() && *count <= left(namespace) =>
+        {
             Some((namespace, *count))
         }
         _ => None,

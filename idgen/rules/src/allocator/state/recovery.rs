@@ -46,9 +46,26 @@ impl State {
     /// A version of log entries that all members can read, because the state shows that the log had such an entry.
     pub fn used_entry_version(&self) -> u8 {
         match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
+            _ if self.has_shapes_or_patterns() => 8,
             (false, _) => 7,
             (true, false) => 6,
             (true, true) => 1,
+        }
+    }
+
+    pub(super) fn has_shapes_or_patterns(&self) -> bool {
+        !(self.shaped.is_empty() && self.patterns.is_empty())
+    }
+
+    /// Ends the pause of a namespace, or begins one that only a floor can end.
+    pub(super) fn set_paused(&mut self, name: &NamespaceName, is_paused: bool) {
+        if is_paused {
+            self.recovery.paused.insert(name.clone());
+        } else {
+            self.recovery.paused.remove(name);
+        }
+        if let Some(shaped) = self.shaped.get_mut(name) {
+            shaped.lost_before_ms = None;
         }
     }
 
@@ -67,6 +84,10 @@ impl State {
         let repaired = if loss == Loss::Unknown { Gap::of_age(self.age_ms(0)) } else { Gap::default() };
         self.restores.add(self.clock_ms, of_age.ids, repaired.ids);
         let gap = Gap { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
+        self.pause_periodic(!matches!(loss, Loss::Unknown | Loss::Rollback { since_ms: 0 }));
+        for (prefix, pattern) in &mut self.patterns {
+            pattern.skip_gap(prefix, gap);
+        }
         for (name, namespace) in &mut self.namespaces {
             if !self.recovery.paused.contains(name) && !namespace.skip_gap(name, gap) {
                 self.recovery.paused.insert(name.clone());
@@ -85,7 +106,7 @@ impl State {
 
     pub(super) fn pause(&mut self, name: &NamespaceName) -> Result<Reply, Refusal> {
         let floor = self.floor(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
-        self.recovery.paused.insert(name.clone());
+        self.set_paused(name, true);
         Ok(Reply::Floor(floor))
     }
 
@@ -94,7 +115,7 @@ impl State {
             return Err(Refusal::FloorTooLow { lowest: stored.spec.id(stored.floor).unwrap_or(stored.spec.limit) });
         }
         let reply = self.raise_floor(name, floor)?;
-        self.recovery.paused.remove(name);
+        self.set_paused(name, false);
         Ok(reply)
     }
 
@@ -113,6 +134,10 @@ impl State {
             self.delay_leases();
         }
         self.restores.at_ms = self.restores.at_ms.min(now_ms);
+        // A restore at a wrong time says nothing about the periods of the lost numbers.
+        for shaped in self.shaped.values_mut() {
+            shaped.lost_before_ms.take_if(|lost_ms| *lost_ms > now_ms);
+        }
         self.holders.reset_time(now_ms);
         self.records.reset_time(now_ms);
         self.end_all_leases();
@@ -133,4 +158,4 @@ impl State {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

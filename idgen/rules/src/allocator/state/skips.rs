@@ -92,7 +92,16 @@ impl State {
         let links = NamespaceName::links();
         for (name, namespace) in &mut self.namespaces {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
-            namespace.skip(forgotten(since_ms, restored), restored);
+            // A skip would take a large part of a period, or lead into a later one.
+            if self.shaped.get(name).is_none_or(|shaped| shaped.shape.periodic().is_none()) {
+                namespace.skip(forgotten(since_ms, restored), restored);
+            }
+        }
+        if restored {
+            self.pause_periodic(false);
+            for (prefix, pattern) in &mut self.patterns {
+                pattern.skip_gap(prefix, Gap::of_age(since_ms));
+            }
         }
         Reply::Skipped
     }
@@ -112,7 +121,12 @@ impl State {
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
         self.restores.add(self.clock_ms, 0, ids);
         for (name, namespace) in &mut self.namespaces {
-            namespace.skip_if_there_is_room(if name.is_links() { repaired_links(self.clock_ms) } else { ids });
+            if self.shaped.get(name).is_none_or(|shaped| shaped.shape.periodic().is_none()) {
+                namespace.skip_if_there_is_room(if name.is_links() { repaired_links(self.clock_ms) } else { ids });
+            }
+        }
+        for (prefix, pattern) in &mut self.patterns {
+            pattern.skip_gap(prefix, Gap { ids, links: 0 });
         }
         reply
     }

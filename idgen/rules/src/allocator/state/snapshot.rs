@@ -12,7 +12,9 @@ use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 6;
+const STATE_VERSION: u8 = 7;
+/// The version without shapes and patterns. It is written until there is one, so that older members can read it.
+const UNSHAPED_VERSION: u8 = 6;
 /// The version without [`Recovery`]. It is written while that is empty, so that older members can read it.
 const UNRECOVERED_VERSION: u8 = 5;
 /// The version without pools and epochs. It is written until one is set, so that older members can read it.
@@ -25,8 +27,11 @@ const UNORDERED_VERSION: u8 = 2;
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
-        if self.recovery != Recovery::default() {
-            wire::encode(STATE_VERSION, &(self, &self.ordered, self.restores, &self.pools, &self.recovery))
+        if self.has_shapes_or_patterns() {
+            let Self { ordered, restores, pools, recovery, shaped, patterns, .. } = self;
+            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns))
+        } else if self.recovery != Recovery::default() {
+            wire::encode(UNSHAPED_VERSION, &(self, &self.ordered, self.restores, &self.pools, &self.recovery))
         } else if self.pools != Pools::default() {
             wire::encode(UNRECOVERED_VERSION, &(self, &self.ordered, self.restores, &self.pools))
         } else if self.restores != Restores::default() {
@@ -59,9 +64,13 @@ impl State {
                     let (state, ordered, restores, pools) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, ..state }
                 }
-                _ => {
+                UNSHAPED_VERSION => {
                     let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, recovery, ..state }
+                }
+                _ => {
+                    let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
+                    Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
                 }
             };
             let again = state.encode();
@@ -93,6 +102,8 @@ impl State {
         self.records.check(self)?;
         self.check_holders()?;
         self.check_recovery()?;
+        self.check_shapes()?;
+        self.check_patterns()?;
         let latest_ms = self.clock_ms.max(self.recovery.leased_at_ms);
         self.workers.check(latest_ms, MAX_WORKER_HOLDERS)?;
         self.pools.check(latest_ms)?;

@@ -341,7 +341,7 @@ fn log_entries_are_pinned() {
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
     }
-    assert_eq!(Stamped::decode(b"\x08\xac"), Err(DecodeError::Newer { found: 8, supported: 7 }));
+    assert_eq!(Stamped::decode(b"\x09\xac"), Err(DecodeError::Newer { found: 9, supported: 8 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -355,13 +355,13 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x07\x09"), Err(DecodeError::Newer { found: 7, supported: 6 }));
+    assert_eq!(Command::decode(b"\x08\x09"), Err(DecodeError::Newer { found: 8, supported: 7 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 
 #[test]
 fn a_damaged_snapshot_never_becomes_a_state_that_breaks_a_rule() {
-    assert_eq!(State::decode(b"\x07"), Err(DecodeError::Newer { found: 7, supported: 6 }));
+    assert_eq!(State::decode(b"\x08"), Err(DecodeError::Newer { found: 8, supported: 7 }));
     for (sample, end) in [SAMPLE, SAMPLE_V1].iter().flat_map(|sample| (0..sample.len()).map(move |end| (sample, end))) {
         assert!(matches!(State::decode(&sample[..end]), Err(DecodeError::Corrupt { .. })), "cut at {end}");
     }

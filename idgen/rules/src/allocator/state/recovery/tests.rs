@@ -9,18 +9,18 @@ const INT32: NamespaceSpec = NamespaceSpec::contiguous(1, 1 << 31, 1 << 30);
 const INT64: NamespaceSpec = NamespaceSpec::contiguous(1, 1 << 63, 1 << 30);
 
 #[derive(Clone)]
-struct Group {
-    state: State,
+pub(in crate::allocator::state) struct Group {
+    pub(in crate::allocator::state) state: State,
     auditor: Auditor,
-    now_ms: u64,
+    pub(in crate::allocator::state) now_ms: u64,
 }
 
-fn name(text: &str) -> NamespaceName {
+pub(in crate::allocator::state) fn name(text: &str) -> NamespaceName {
     text.parse().unwrap()
 }
 
 impl Group {
-    fn empty(now_ms: u64) -> Self {
+    pub(in crate::allocator::state) fn empty(now_ms: u64) -> Self {
         Self { state: State::default(), auditor: Auditor::new(), now_ms }
     }
 
@@ -34,7 +34,7 @@ impl Group {
         group
     }
 
-    fn apply(&mut self, command: Command) -> Reply {
+    pub(in crate::allocator::state) fn apply(&mut self, command: Command) -> Reply {
         let entry = Stamped::decode(&Stamped { at_ms: self.now_ms, command }.encode()).unwrap();
         let reply = self.state.apply(&entry);
         assert_eq!(self.auditor.observe(0, &entry, &reply).and_then(|record| record.violation), None);
@@ -42,13 +42,25 @@ impl Group {
         reply
     }
 
-    fn grant(&mut self, text: &str, holder: u128) -> Result<u64, Refusal> {
+    pub(in crate::allocator::state) fn grant(&mut self, text: &str, holder: u128) -> Result<u64, Refusal> {
         let (holder, label) = (HolderId(holder), String::new());
         match self.apply(Command::Grant { namespace: name(text), want: 100, holder, label, request: 1 }) {
             Reply::Granted(grant) => Ok(grant.range.start()),
             Reply::Refused(refusal) => Err(refusal),
             reply => panic!("{reply:?}"),
         }
+    }
+
+    /// A new group that has imported this one's export, as it travels between processes.
+    pub(in crate::allocator::state) fn imported_at(&self, now_ms: u64) -> Self {
+        let export = self.state.export(self.now_ms).unwrap();
+        let sent: crate::allocator::Export = postcard::from_bytes(&postcard::to_allocvec(&export).unwrap()).unwrap();
+        assert_eq!(sent, export);
+        let mut group = Self::empty(now_ms);
+        for command in sent.import_commands() {
+            assert_eq!([(); 2].map(|()| group.apply(command.clone())), [Reply::Imported, Reply::Imported]);
+        }
+        group
     }
 
     fn lease(&mut self, holder: u128) -> Option<WorkerLease> {

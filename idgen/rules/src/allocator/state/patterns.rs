@@ -1,0 +1,249 @@
+//! Patterns such as `tickets.*`, whose namespaces begin at their first use.
+//!
+//! **Invariant: a new namespace begins where it would be if it had always existed, unused.** A restored copy may lack a
+//! namespace that has issued IDs. So each pattern has an unused namespace as its template, which takes every skip and
+//! pause.
+//!
+//! A pattern has all namespaces whose names begin with its prefix. Its unused room is set aside from
+//! [`MAX_NAMESPACES`], so that nothing else can take it.
+
+use serde::{Deserialize, Serialize};
+
+use super::namespaces::Namespace;
+use super::skips::Gap;
+use super::{MAX_NAMESPACES, State};
+use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, PatternAction, Refusal, Reply};
+
+/// The maximum number of patterns.
+pub const MAX_PATTERNS: u32 = 100;
+
+/// The current state of a pattern.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PatternStatus {
+    /// The pattern without its `*`. It ends with `.`, `-` or `_`.
+    pub prefix: NamespaceName,
+    /// The settings of each namespace that it begins.
+    pub spec: NamespaceSpec,
+    /// Whether they are ordered.
+    pub ordered: bool,
+    /// The counter at which they begin.
+    pub floor: u64,
+    /// Whether they begin paused, until an operator names a floor.
+    pub paused: bool,
+    /// How many namespaces it has.
+    pub namespaces: u32,
+    /// It begins no namespace once it has this many.
+    pub max_namespaces: u32,
+}
+
+impl PatternStatus {
+    /// Whether a pattern can have this prefix. So none covers `links` or `snowflake`.
+    pub fn is_prefix(prefix: &NamespaceName) -> bool {
+        prefix.as_str().ends_with(['.', '-', '_'])
+    }
+
+    /// Whether the pattern has a namespace with this name, if there is one.
+    pub fn covers(&self, name: &NamespaceName) -> bool {
+        covers(&self.prefix, name)
+    }
+
+    /// Checks that the pattern would begin the missing namespace `name`.
+    ///
+    /// # Errors
+    /// The refusal of [`crate::allocator::Command::BeginNamespace`].
+    pub fn check_may_begin(&self, name: &NamespaceName) -> Result<(), Refusal> {
+        // The prefix alone is what a service sends whose tenant is empty by mistake.
+        if !self.covers(name) || *name == self.prefix {
+            return Err(Refusal::UnknownNamespace(name.clone()));
+        }
+        if self.namespaces >= self.max_namespaces {
+            return Err(Refusal::PatternFull { prefix: self.prefix.clone(), max_namespaces: self.max_namespaces });
+        }
+        Ok(())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Pattern {
+    pub(super) template: Namespace,
+    pub(super) ordered: bool,
+    pub(super) paused: bool,
+    pub(super) namespaces: u32,
+    pub(super) max_namespaces: u32,
+    /// The maximum that it was created with, to recognise a late retry of its creation.
+    pub(super) first_max: u32,
+}
+
+impl Pattern {
+    fn status(&self, prefix: &NamespaceName) -> PatternStatus {
+        let Self { template: Namespace { spec, floor, .. }, ordered, paused, namespaces, max_namespaces, .. } = *self;
+        PatternStatus { prefix: prefix.clone(), spec, ordered, floor, paused, namespaces, max_namespaces }
+    }
+
+    const fn room(&self) -> u32 {
+        self.max_namespaces.saturating_sub(self.namespaces)
+    }
+
+    /// Skips the gap, or pauses if there is no room for that.
+    pub(super) fn skip_gap(&mut self, prefix: &NamespaceName, gap: Gap) {
+        self.paused = self.paused || !self.template.skip_gap(prefix, gap);
+    }
+
+    /// Gives the floor to a new namespace, which may have other settings. Returns whether it begins paused.
+    pub(super) fn pass_on(&self, namespace: &mut Namespace) -> bool {
+        let Namespace { spec, floor, .. } = self.template;
+        if floor == spec.start {
+            return self.paused;
+        }
+        let inherited = namespace.spec.counter_from(spec.id(floor).unwrap_or(spec.limit));
+        namespace.floor = namespace.floor.max(inherited.unwrap_or(0));
+        self.paused || inherited.is_none()
+    }
+}
+
+fn covers(prefix: &NamespaceName, name: &NamespaceName) -> bool {
+    name.as_str().starts_with(prefix.as_str())
+}
+
+impl State {
+    /// All patterns, sorted by prefix.
+    pub fn patterns(&self) -> impl Iterator<Item = PatternStatus> {
+        self.patterns.iter().map(|(prefix, pattern)| pattern.status(prefix))
+    }
+
+    /// The pattern that covers this name, whether there is such a namespace or not.
+    pub fn pattern_of(&self, name: &NamespaceName) -> Option<PatternStatus> {
+        self.covering(name).map(|(prefix, pattern)| pattern.status(prefix))
+    }
+
+    /// Patterns don't overlap, so no other prefix is sorted between a name and its own.
+    pub(super) fn covering(&self, name: &NamespaceName) -> Option<(&NamespaceName, &Pattern)> {
+        self.patterns.range(..=name).next_back().filter(|(prefix, _)| covers(prefix, name))
+    }
+
+    fn covered<'a>(&'a self, prefix: &'a NamespaceName) -> impl Iterator<Item = (&'a NamespaceName, &'a Namespace)> {
+        self.namespaces.range(prefix..).take_while(move |(name, _)| covers(prefix, name))
+    }
+
+    /// How many more namespaces there can be besides those for which patterns have room.
+    fn free_room(&self) -> u32 {
+        let existing = u32::try_from(self.namespaces.len()).unwrap_or(u32::MAX);
+        MAX_NAMESPACES.saturating_sub(self.patterns.values().map(Pattern::room).fold(existing, u32::saturating_add))
+    }
+
+    /// Checks that there is room for a new namespace with this name.
+    pub(super) fn check_room(&self, name: &NamespaceName) -> Result<(), Refusal> {
+        let has_room = self.covering(name).is_some_and(|(_, pattern)| pattern.room() > 0) || self.free_room() > 0;
+        if has_room { Ok(()) } else { Err(Refusal::TooManyNamespaces(MAX_NAMESPACES)) }
+    }
+
+    pub(super) fn begin_namespace(&mut self, name: &NamespaceName) -> Result<Reply, Refusal> {
+        self.check_no_import()?;
+        if let Some(namespace) = self.namespaces.get(name) {
+            return Ok(Reply::Namespace { spec: namespace.spec, created: false });
+        }
+        let (prefix, pattern) = self.covering(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
+        pattern.status(prefix).check_may_begin(name)?;
+        let (namespace, ordered) = (pattern.template.clone(), pattern.ordered);
+        Ok(self.add_namespace(name, namespace, ordered, true))
+    }
+
+    pub(super) fn apply_to_pattern(&mut self, prefix: &NamespaceName, action: PatternAction) -> Result<Reply, Refusal> {
+        self.check_no_import()?;
+        let known = self.patterns.get(prefix).cloned();
+        let created = known.is_none();
+        let pattern = match (action, known) {
+            (PatternAction::Create { spec, ordered, max_namespaces }, None) => {
+                let mut template = Namespace::new(spec);
+                template.catch_up(self.restores);
+                let first_max = max_namespaces;
+                self.admit_pattern(
+                    prefix,
+                    Pattern { template, ordered, paused: false, namespaces: 0, max_namespaces, first_max },
+                )?
+            }
+            (PatternAction::Create { spec, ordered, max_namespaces }, Some(known)) => {
+                let has_max = [known.max_namespaces, known.first_max].contains(&max_namespaces);
+                let is_same = has_max && (known.template.spec, known.ordered) == (spec, ordered);
+                is_same.then_some(known).ok_or_else(|| Refusal::PatternDiffers(prefix.clone()))?
+            }
+            (_, None) => return Err(Refusal::UnknownPattern(prefix.clone())),
+            (PatternAction::SetMaxNamespaces(max_namespaces), Some(known)) => {
+                self.within_room(Pattern { max_namespaces, ..known }, self.patterns[prefix].room())?
+            }
+            (PatternAction::Pause, Some(known)) => Pattern { paused: true, ..known },
+            (PatternAction::RaiseFloor(floor), Some(mut known)) => {
+                known.template.raise_floor(floor)?;
+                known
+            }
+            (PatternAction::Resume(floor), Some(known)) => self.resume_pattern(prefix, known, floor)?,
+        };
+        let reply = Reply::Pattern { status: pattern.status(prefix), created };
+        self.patterns.insert(prefix.clone(), pattern);
+        Ok(reply)
+    }
+
+    /// Checks a new pattern, and counts the namespaces that it already has.
+    pub(super) fn admit_pattern(&self, prefix: &NamespaceName, pattern: Pattern) -> Result<Pattern, Refusal> {
+        if !PatternStatus::is_prefix(prefix) || pattern.template.check().is_err() {
+            return Err(Refusal::BadSpec);
+        }
+        if let Some(other) = self.patterns.keys().find(|other| covers(other, prefix) || covers(prefix, other)) {
+            return Err(Refusal::PatternsOverlap(other.clone()));
+        }
+        if self.patterns.len() >= MAX_PATTERNS as usize {
+            return Err(Refusal::TooManyPatterns(MAX_PATTERNS));
+        }
+        let namespaces = u32::try_from(self.covered(prefix).count()).unwrap_or(u32::MAX);
+        self.within_room(Pattern { namespaces, ..pattern }, 0)
+    }
+
+    /// `own_room` is what is set aside for the pattern already.
+    fn within_room(&self, pattern: Pattern, own_room: u32) -> Result<Pattern, Refusal> {
+        let most = pattern.namespaces + own_room + self.free_room();
+        if pattern.max_namespaces > most { Err(Refusal::NoRoomForPattern { most }) } else { Ok(pattern) }
+    }
+
+    fn resume_pattern(&mut self, prefix: &NamespaceName, mut pattern: Pattern, floor: u64) -> Result<Pattern, Refusal> {
+        let spec = pattern.template.spec;
+        let range = |it: NamespaceSpec| (it.start, it.limit, it.stride, it.offset);
+        let paused: Vec<_> = self
+            .covered(prefix)
+            .filter(|(name, it)| self.is_paused(name) && self.shape(name).is_none() && range(it.spec) == range(spec))
+            .map(|(name, it)| (name.clone(), it.floor))
+            .collect();
+        let floors = paused.iter().map(|(_, floor)| *floor).chain(pattern.paused.then_some(pattern.template.floor));
+        if let Some(lowest) = floors.max().filter(|lowest| floor < *lowest) {
+            return Err(Refusal::FloorTooLow { lowest: spec.id(lowest).unwrap_or(spec.limit) });
+        }
+        pattern.template.raise_floor(floor)?;
+        for (name, _) in paused {
+            self.resume(&name, floor)?;
+        }
+        Ok(Pattern { paused: false, ..pattern })
+    }
+
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check_patterns(&self) -> Result<(), &'static str> {
+        let mut all = self.namespaces.len();
+        for (prefix, pattern) in &self.patterns {
+            pattern.template.check()?;
+            let overlaps = self.patterns.range(..prefix).next_back().is_some_and(|(other, _)| covers(other, prefix));
+            if overlaps || !PatternStatus::is_prefix(prefix) || pattern.template.totals != NamespaceTotals::default() {
+                return Err("a pattern is invalid, or overlaps another one");
+            }
+            if self.covered(prefix).count() != pattern.namespaces as usize {
+                return Err("a pattern has another number of namespaces than it says");
+            }
+            all = all.saturating_add(pattern.room() as usize);
+        }
+        if self.patterns.len() > MAX_PATTERNS as usize || all > MAX_NAMESPACES as usize {
+            return Err("there are too many patterns, or they have too much room");
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,149 @@
+//! Creates periodic and scrambled namespaces, and takes numbers of a period.
+//!
+//! **Invariant: only the commands for a shape get counters of a namespace that has it.** A node that knows no shapes
+//! would issue the counters as they are.
+//!
+//! A periodic namespace has one floor for all periods, which only rises. So no clock can make it repeat a number.
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use super::namespaces::Namespace;
+use crate::allocator::stamp::MAX_DRIFT_MS;
+use crate::allocator::{NamespaceName, NamespaceSpec, Period, Periodic, Refusal, Reply, Shape};
+use crate::scramble::ScrambleKey;
+
+/// What a namespace with a shape has besides its [`Namespace`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Shaped {
+    pub(super) shape: Shape,
+    /// Only scrambled namespaces have one.
+    pub(super) key: Option<ScrambleKey>,
+    /// For a periodic namespace that is paused: the Unix millisecond before which all lost numbers were issued, if that
+    /// is known. The pause ends in the first period that begins later.
+    pub(super) lost_before_ms: Option<u64>,
+}
+
+impl Shaped {
+    /// Whether a namespace with these settings can have this shape and key.
+    pub(super) fn fits(&self, spec: NamespaceSpec) -> bool {
+        let is_periodic = self.shape.periodic().is_some();
+        self.shape.spec(spec.quota, spec.max_block) == Some(spec) && self.key.is_none() == is_periodic
+    }
+}
+
+impl State {
+    /// The shape of a namespace. `None` if its IDs are plain counters.
+    pub fn shape(&self, name: &NamespaceName) -> Option<&Shape> {
+        self.shaped.get(name).map(|shaped| &shaped.shape)
+    }
+
+    /// The namespaces that have a shape, sorted by name.
+    pub fn shapes(&self) -> impl Iterator<Item = (&NamespaceName, &Shape)> {
+        self.shaped.iter().map(|(name, shaped)| (name, &shaped.shape))
+    }
+
+    /// The secret of a scrambled namespace.
+    pub fn scramble_key(&self, name: &NamespaceName) -> Option<ScrambleKey> {
+        self.shaped.get(name)?.key
+    }
+
+    pub(super) fn check_plain(&self, name: &NamespaceName) -> Result<(), Refusal> {
+        if self.shaped.contains_key(name) { Err(Refusal::OtherShape(name.clone())) } else { Ok(()) }
+    }
+
+    pub(super) fn check_scrambled(&self, name: &NamespaceName) -> Result<(), Refusal> {
+        if self.scramble_key(name).is_some() { Ok(()) } else { Err(self.lacks_shape(name)) }
+    }
+
+    fn lacks_shape(&self, name: &NamespaceName) -> Refusal {
+        let refusal = if self.namespaces.contains_key(name) { Refusal::OtherShape } else { Refusal::UnknownNamespace };
+        refusal(name.clone())
+    }
+
+    /// A repeated request has another random key. The namespace keeps its first one.
+    pub(super) fn create_shaped(
+        &mut self,
+        name: &NamespaceName,
+        (shape, key): (&Shape, Option<ScrambleKey>),
+        (quota, max_block): (Option<u64>, u64),
+    ) -> Result<Reply, Refusal> {
+        let mut shaped = Shaped { shape: shape.clone(), key, lost_before_ms: None };
+        let spec = shape.spec(quota, max_block).filter(|spec| shaped.fits(*spec) && !name.is_links());
+        let reply =
+            self.create_namespace(name, spec.ok_or(Refusal::BadShape)?, shape.periodic().is_some(), Some(shape))?;
+        if !matches!(reply, Reply::Namespace { created: true, .. }) {
+            return Ok(reply);
+        }
+        // The namespace may have existed in the part of the log that the last restore has lost.
+        let restored_ms = self.restores.at_ms;
+        if let Some(Periodic { unit, .. }) = shape.periodic()
+            && restored_ms > 0
+            && self.clock_ms < restored_ms.saturating_add(unit.longest_ms())
+            && self.recovery.paused.insert(name.clone())
+        {
+            shaped.lost_before_ms = Some(restored_ms);
+        }
+        self.shaped.insert(name.clone(), shaped);
+        Ok(reply)
+    }
+
+    /// Takes the next `count` numbers of the period, or none.
+    pub(super) fn take_in_period(
+        &mut self,
+        name: &NamespaceName,
+        count: u64,
+        period: Period,
+    ) -> Result<Reply, Refusal> {
+        let found = self.shaped.get(name).and_then(|shaped| Some((shaped.shape.periodic()?, shaped.lost_before_ms)));
+        let (Some((periodic, lost_before_ms)), Some(stored)) = (found, self.namespaces.get(name)) else {
+            return Err(self.lacks_shape(name));
+        };
+        if !(period.begins_ms..period.ends_ms).contains(&self.clock_ms) {
+            return Err(Refusal::OtherPeriod { now_ms: self.clock_ms });
+        }
+        if lost_before_ms.is_none_or(|lost_ms| period.begins_ms <= lost_ms.saturating_add(MAX_DRIFT_MS)) {
+            self.check_not_paused(name)?;
+        }
+        let ids = periodic.ids(period.number);
+        if stored.floor > ids.end {
+            return Err(Refusal::PeriodIsPast { namespace: name.clone(), latest: periodic.last_period(stored.floor) });
+        }
+        let mut namespace = Namespace { floor: stored.floor.max(ids.start), ..stored.clone() };
+        let left = ids.end.saturating_sub(namespace.floor);
+        if count > left {
+            return Err(Refusal::PeriodFull { namespace: name.clone(), left, ends_ms: period.ends_ms });
+        }
+        let range = namespace.take_exactly(name, count)?;
+        self.namespaces.insert(name.clone(), namespace);
+        self.set_paused(name, false);
+        Ok(Reply::Taken(range))
+    }
+
+    /// Pauses all periodic namespaces after a loss, because they have no room to skip. If `knows_time`, the clock can be
+    /// trusted, so the lost numbers belong to no later period than the current one.
+    pub(super) fn pause_periodic(&mut self, knows_time: bool) {
+        for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.shape.periodic().is_some()) {
+            let needs_floor = !self.recovery.paused.insert(name.clone()) && shaped.lost_before_ms.is_none();
+            let lost_before_ms = shaped.lost_before_ms.unwrap_or(0).max(self.clock_ms);
+            shaped.lost_before_ms = (knows_time && !needs_floor).then_some(lost_before_ms);
+        }
+    }
+
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check_shapes(&self) -> Result<(), &'static str> {
+        for (name, shaped) in &self.shaped {
+            let is_periodic = shaped.shape.periodic().is_some();
+            if !self.namespaces.get(name).is_some_and(|namespace| shaped.fits(namespace.spec)) {
+                return Err("a namespace with a shape is missing, or has other settings");
+            }
+            if is_periodic != self.is_ordered(name) || (shaped.lost_before_ms.is_some() && !self.is_paused(name)) {
+                return Err("the order or the pause of a namespace doesn't fit its shape");
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;
