@@ -6,6 +6,7 @@
 
 mod catalogue;
 mod failures;
+mod kinds;
 mod links;
 mod mapping;
 mod people;

@@ -16,6 +16,7 @@ pub mod identity;
 pub mod label;
 pub mod link;
 pub mod on_domain;
+pub mod periods;
 pub mod permit;
 pub mod person;
 pub mod rate;

@@ -5,12 +5,14 @@ mod client_text;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use stint_idgen::allocator::{GrantFate, GrantRecord, IdOrigin, NamespaceName, NamespaceSpec, Refusal};
+use stint_idgen::allocator::{GrantFate, GrantRecord, IdOrigin, NamespaceName, Refusal, Shape};
+use stint_idgen::scramble::Scrambler;
 use stint_idgen::snowflake::{self, Epochs, Snowflake};
 use stint_idgen::{IdRange, Key, KeyCodec, Lane, base62};
 use stint_model::domain::access::Scope;
 use stint_model::domain::identity::{ForeignNamespace, Identity};
-use stint_model::ports::coordination::{Allocator, CoordinationError};
+use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
 use stint_model::ports::id_source::{IdError, IdRun, SNOWFLAKE};
 
 /// Why an ID can't be decoded.
@@ -22,6 +24,15 @@ pub enum DecodeError {
     /// Only admins can decode link keys, because these say how many links there are, and in which order.
     #[error("decoding link keys needs the scope `admin`")]
     NotAdmin,
+    /// The same holds for scrambled IDs.
+    #[error("decoding scrambled IDs needs the scope `admin`")]
+    Scrambled,
+    /// Counters were requested for a namespace whose IDs show them.
+    #[error("the namespace `{0}` isn't scrambled")]
+    NotScrambled(NamespaceName),
+    /// One of several IDs can't belong to the scrambled namespace.
+    #[error("{0} has another number of digits than the namespace's IDs")]
+    OtherDigits(u64),
     /// The text isn't an ID.
     #[error("an ID is a decimal number below 2^64, a number in Base62, or a client's text")]
     Malformed,
@@ -56,6 +67,8 @@ pub struct DecodedId {
     pub id: u64,
     /// The link's code, for a link key.
     pub code: Option<String>,
+    /// The counter of a scrambled ID. Its grant is a range of counters too.
+    pub counter: Option<u64>,
     /// The ID's origin.
     pub trace: Trace,
 }
@@ -119,10 +132,24 @@ impl DecodeIds {
         is_base62: bool,
     ) -> Result<DecodedId, DecodeError> {
         sender.check(namespace)?;
-        if namespace.is_links() && !sender.caller.scopes.allow(Scope::Admin) {
+        let is_admin = sender.caller.scopes.allow(Scope::Admin);
+        if namespace.is_links() && !is_admin {
             return Err(DecodeError::NotAdmin);
         }
-        self.decode(namespace, text, is_base62).await
+        let decoded = self.decode(namespace, text, is_base62).await?;
+        if decoded.counter.is_some() && !is_admin { Err(DecodeError::Scrambled) } else { Ok(decoded) }
+    }
+
+    /// The counters of IDs of a scrambled namespace, in the same order.
+    pub async fn counters(
+        &self,
+        _: &Permit<Administer>,
+        namespace: &NamespaceName,
+        ids: &[u64],
+    ) -> Result<Vec<u64>, DecodeError> {
+        let scrambler = scrambler(&self.report(namespace).await?)?;
+        let scrambler = scrambler.ok_or_else(|| DecodeError::NotScrambled(namespace.clone()))?;
+        ids.iter().map(|&id| scrambler.counter(id).ok_or(DecodeError::OtherDigits(id))).collect()
     }
 
     async fn decode(&self, namespace: &NamespaceName, text: &str, is_base62: bool) -> Result<DecodedId, DecodeError> {
@@ -135,20 +162,23 @@ impl DecodeIds {
         }
         let other = || base62::decode(text.as_bytes()).or_else(|| client_text::parse(text));
         let id = if is_decimal { decimal()? } else { other().ok_or(DecodeError::Malformed)? };
-        let trace = if namespace.as_str() == SNOWFLAKE {
+        if namespace.as_str() == SNOWFLAKE {
             if let Ok(pools) = self.allocator.worker_pools().await {
                 *self.epochs.lock() = pools.epochs;
             }
             let epoch = self.epochs.lock().of(id);
             let parts = epoch.decode(id).ok_or_else(|| foreign(namespace, id, "Snowflake IDs are below 2^63"))?;
-            Trace::Snowflake(parts)
-        } else {
-            let spec = self.spec(namespace).await?;
-            let outside = || foreign(namespace, id, "it is outside the namespace's range, or has another offset");
-            let counter = spec.counter(id).ok_or_else(outside)?;
-            self.trace(namespace, (id, counter), |range| IdRun::of_counters(&spec, range)).await?.ok_or_else(outside)?
-        };
-        Ok(DecodedId { id, code: None, trace })
+            return Ok(DecodedId { id, code: None, counter: None, trace: Trace::Snowflake(parts) });
+        }
+        let report = self.report(namespace).await?;
+        let other_digits = || foreign(namespace, id, "it has another number of digits");
+        let hidden = scrambler(&report)?.map(|it| it.counter(id).ok_or_else(other_digits)).transpose()?;
+        // For the allocator, the IDs of a scrambled namespace are its counters.
+        let (spec, plain) = (report.status.spec, hidden.unwrap_or(id));
+        let outside = || foreign(namespace, id, "it is outside the namespace's range, or has another offset");
+        let counter = spec.counter(plain).ok_or_else(outside)?;
+        let trace = self.trace(namespace, (plain, counter), |range| IdRun::of_counters(&spec, range)).await?;
+        Ok(DecodedId { id, code: None, counter: hidden, trace: trace.ok_or_else(outside)? })
     }
 
     /// Decodes a link key.
@@ -161,7 +191,7 @@ impl DecodeIds {
         let id = key.get().unsigned_abs();
         let code = Some(codec.code(key).as_str().to_owned());
         if let Some(parts) = snowflake::decode(id).filter(|_| key.get() < 0) {
-            return Ok(DecodedId { id, code, trace: Trace::Snowflake(parts) });
+            return Ok(DecodedId { id, code, counter: None, trace: Trace::Snowflake(parts) });
         }
         let counter = match Lane::locate(key) {
             Some((Lane::Raft, counter)) => counter,
@@ -173,11 +203,11 @@ impl DecodeIds {
         // For the allocator, the IDs of `links` are the counters of the lane.
         let found = self.trace(namespace, (counter, counter), run_of_keys).await?;
         let trace = found.ok_or_else(|| foreign(namespace, id, "it is outside the namespace's range"))?;
-        Ok(DecodedId { id, code, trace })
+        Ok(DecodedId { id, code, counter: None, trace })
     }
 
-    async fn spec(&self, namespace: &NamespaceName) -> Result<NamespaceSpec, DecodeError> {
-        self.allocator.namespace(namespace).await?.map(|known| known.status.spec).ok_or_else(|| unknown(namespace))
+    async fn report(&self, namespace: &NamespaceName) -> Result<NamespaceReport, DecodeError> {
+        self.allocator.namespace(namespace).await?.ok_or_else(|| unknown(namespace))
     }
 
     /// Asks the allocator for the origin of an ID with this counter. `None` if the namespace has no such ID.
@@ -198,6 +228,12 @@ impl DecodeIds {
             }
         })
     }
+}
+
+/// `None` if the namespace isn't scrambled.
+fn scrambler(report: &NamespaceReport) -> Result<Option<Scrambler>, IdError> {
+    let Some(Shape::Scrambled { digits }) = report.shape else { return Ok(None) };
+    report.key.and_then(|key| Scrambler::new(key, digits)).map(Some).ok_or(IdError::Refused(Refusal::BadShape))
 }
 
 const fn state(fate: GrantFate, counter: u64) -> IdState {

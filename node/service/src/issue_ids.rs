@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, Shape};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::ports::id_source::{IdError, IdRun, NamespaceSource, SNOWFLAKE, SnowflakeSource};
 use stint_process::metrics::KeyMetrics;
 
-/// The maximum number of IDs in a request if the response lists them one by one. For Snowflake IDs, it always applies.
+/// The maximum number of IDs in a request if the response lists them one by one. For Snowflake IDs and scrambled
+/// ones, it always applies.
 pub(crate) const MAX_COUNT: u64 = 100_000;
 /// The maximum number of IDs in a request if the response contains ranges.
 pub const MAX_COUNT_IN_RANGES: u64 = 10_000_000;
@@ -24,6 +25,9 @@ pub enum IssueError {
     /// Consecutive IDs were requested from a namespace that has none.
     #[error("the namespace has no consecutive IDs")]
     NotConsecutive,
+    /// Ranges of a periodic namespace were requested. Clients would issue them after the end of their period.
+    #[error("the numbers of a periodic namespace can't be reserved")]
+    NotReservable,
     /// The request is for no IDs, or for too many.
     #[error("{asked} IDs were requested; the maximum is {most}")]
     BadCount {
@@ -81,9 +85,14 @@ impl IssueIds {
             let issuer = self.snowflakes.as_ref().ok_or(IssueError::NoSnowflakes)?;
             IdRun::join_all(issuer.draw(count).await?.into_iter().map(IdRun::one))
         } else {
+            match if as_ranges { self.issuer.shape(namespace).await? } else { None } {
+                Some(Shape::Periodic(_)) => return Err(IssueError::NotReservable),
+                Some(Shape::Scrambled { .. }) => check(sender, namespace, count, MAX_COUNT)?,
+                None => {}
+            }
             self.issuer.issue(namespace, count).await?
         };
-        self.metrics.count_issued(namespace, sender.name.as_str(), count);
+        self.count(sender, namespace, count);
         Ok(runs)
     }
 
@@ -95,7 +104,7 @@ impl IssueIds {
             (SNOWFLAKE, _) => Err(IssueError::NotConsecutive),
             _ => {
                 let run = self.issuer.issue_consecutive(namespace, count).await?.ok_or(IssueError::NotConsecutive)?;
-                self.metrics.count_issued(namespace, sender.name.as_str(), count);
+                self.count(sender, namespace, count);
                 Ok(run.first() + (count - 1))
             }
         }
@@ -105,7 +114,7 @@ impl IssueIds {
     pub fn next_from_memory(&self, sender: &Identity, namespace: &NamespaceName) -> Option<u64> {
         check(sender, namespace, 1, 1).ok().filter(|()| !namespace.is_snowflake())?;
         let id = self.issuer.issue_reserved(namespace)?;
-        self.metrics.count_issued(namespace, sender.name.as_str(), 1);
+        self.count(sender, namespace, 1);
         Some(id)
     }
 
@@ -119,8 +128,11 @@ impl IssueIds {
         if namespace.is_snowflake() {
             return if self.has_snowflakes() { Ok(()) } else { Err(IssueError::NoSnowflakes) };
         }
-        self.issuer.warm_up(namespace).await?;
-        Ok(())
+        Ok(self.issuer.prepare(namespace).await?)
+    }
+
+    fn count(&self, sender: &Identity, namespace: &NamespaceName, count: u64) {
+        self.metrics.count_issued(namespace, || self.issuer.label(namespace), sender.name.as_str(), count);
     }
 }
 

@@ -23,6 +23,7 @@ pub mod manage_short_domains;
 pub mod namespaces;
 pub mod own_host;
 pub mod passwords;
+pub mod patterns;
 pub mod people;
 pub mod pools;
 pub mod reports;

@@ -1,15 +1,18 @@
 //! Creates, changes and shows namespaces of IDs.
 
+mod kinds;
 mod settings;
 mod supply;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use kinds::{Kind, Rest};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Shape};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
+use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport, NamespaceStatus};
 use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
 pub use supply::Supply;
@@ -42,6 +45,20 @@ pub struct ManageNamespaces {
     issuer: Arc<dyn NamespaceSource>,
     allocator: Arc<dyn Allocator>,
     audit: AuditLog,
+    clock: Arc<dyn Clock>,
+}
+
+/// A namespace that a request has asked for.
+#[derive(Debug)]
+pub struct Created {
+    /// Its settings.
+    pub spec: NamespaceSpec,
+    /// What its IDs look like. `None` if they are plain counters.
+    pub shape: Option<Shape>,
+    /// Whether its IDs rise in the order of the requests.
+    pub ordered: bool,
+    /// Whether it didn't exist before.
+    pub is_new: bool,
 }
 
 /// Some namespaces, sorted by name.
@@ -55,28 +72,38 @@ pub struct NamespacePage {
 
 impl ManageNamespaces {
     /// Changes namespaces through `issuer`, which issues their IDs, and reads them from `allocator`.
-    pub const fn new(issuer: Arc<dyn NamespaceSource>, allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
-        Self { issuer, allocator, audit }
+    pub const fn new(
+        issuer: Arc<dyn NamespaceSource>,
+        allocator: Arc<dyn Allocator>,
+        audit: AuditLog,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
+        Self { issuer, allocator, audit, clock }
     }
 
-    /// Creates a namespace. The flag tells whether it is new.
+    /// Creates a namespace, unless it exists with these settings.
     pub async fn create(
         &self,
         by: &Permit<Administer>,
         name: NamespaceName,
         settings: NamespaceSettings,
-    ) -> Result<(NamespaceSpec, bool), NamespaceError> {
+    ) -> Result<Created, NamespaceError> {
         refuse_own(&name)?;
-        let spec = settings.spec()?;
-        let details = format!("`{name}`, starting at {}", spec.start);
+        let (shape, spec) = (settings.shape()?, settings.spec()?);
+        let details = match &shape {
+            None => format!("`{name}`, starting at {}", spec.start),
+            Some(Shape::Periodic(periodic)) => format!("`{name}`, periodic with {} digits", periodic.digits),
+            Some(Shape::Scrambled { digits }) => format!("`{name}`, scrambled with {digits} digits"),
+        };
         let creating = async {
-            if settings.ordered {
-                self.issuer.create_ordered_namespace(name, spec).await
-            } else {
-                self.issuer.create_namespace(name, spec).await
+            match shape.clone() {
+                Some(shape) => self.issuer.create_shaped_namespace(name, shape, spec).await,
+                None if settings.ordered => self.issuer.create_ordered_namespace(name, spec).await,
+                None => self.issuer.create_namespace(name, spec).await,
             }
         };
-        Ok(self.audit.record_for_allocators(by, "namespace.create", details, creating).await?)
+        let (spec, is_new) = self.audit.record_for_allocators(by, "namespace.create", details, creating).await?;
+        Ok(Created { spec, shape, ordered: settings.ordered || settings.kind == Kind::Periodic, is_new })
     }
 
     /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved.
@@ -89,6 +116,9 @@ impl ManageNamespaces {
         refuse_own(name)?;
         let before = self.get(by, name).await?;
         // Everything is checked first, because neither a raised `max` nor a raised floor can be undone.
+        if let Some(shape) = &before.shape {
+            change.check_for(shape, self.clock.unix_ms())?;
+        }
         let (spec, floor) = change.applied_to(before.status.spec)?;
         if change.resume && before.paused && floor < Some(before.status.floor) {
             let lowest = spec.id(before.status.floor).unwrap_or(spec.limit);
@@ -150,12 +180,12 @@ impl ManageNamespaces {
     /// or nearly used up come first, and then those that end first.
     pub async fn supplies(&self, sender: &Identity, now_ms: u64) -> Result<Vec<Supply>, NamespaceError> {
         let (status, condition) = self.allocator.status_and_condition().await?;
-        let supply = |namespace: &NamespaceStatus| Supply {
-            is_paused: condition.paused.contains(&namespace.name),
-            ..Supply::new(namespace, status.activity.granted.get(&namespace.name).copied(), now_ms)
+        let supply = |namespace: NamespaceStatus| {
+            let recent = status.activity.granted.get(&namespace.name).copied();
+            Supply::new(condition.report(namespace), recent, now_ms)
         };
         let mut supplies: Vec<_> =
-            status.namespaces.iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();
+            status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();
         // They were sorted by name, and those that last equally long stay so.
         supplies.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
         Ok(supplies)

@@ -34,6 +34,7 @@ use stint_service::issue_ids::IssueIds;
 use stint_service::keys::{ConfiguredKeys, IdentifyCallers, ManageKeys};
 use stint_service::known_people::KnownPeople;
 use stint_service::namespaces::ManageNamespaces;
+use stint_service::patterns::ManagePatterns;
 use stint_service::pools::ManagePools;
 use stint_service::warm_up::WarmUp;
 use stint_service::workers::LeaseWorkers;
@@ -120,7 +121,13 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
         ids: IssueIds::new(Arc::clone(&namespaces), parts.snowflakes.map(|ids| ids as _), key_metrics),
         workers: LeaseWorkers::new(Arc::clone(&allocator), Arc::clone(&runtime.entropy)),
         pools: ManagePools::new(Arc::clone(&allocator), audit.clone()),
-        namespaces: ManageNamespaces::new(namespaces, Arc::clone(&allocator), audit.clone()),
+        namespaces: ManageNamespaces::new(
+            namespaces,
+            Arc::clone(&allocator),
+            audit.clone(),
+            Arc::clone(&runtime.clock),
+        ),
+        patterns: ManagePatterns::new(Arc::clone(&allocator), audit.clone()),
         decode: DecodeIds::new(Arc::clone(&allocator), codec),
         callers: IdentifyCallers::new(parts.keys, keys, people),
         known_domains: None,

@@ -59,8 +59,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
-    async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
-        Ok(self.status_and_condition().await?.1.pattern_of(name).cloned())
+    async fn pattern_of(&self, _name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
+        Ok(None)
     }
 
     /// What a new group needs to replace this one. Any single member can answer.

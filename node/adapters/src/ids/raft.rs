@@ -5,36 +5,35 @@
 //! Ordered namespaces have no blocks: each draw asks the allocators.
 
 mod direct;
+mod first_use;
 mod holder;
+mod pool;
 mod stock;
 #[cfg(test)]
 pub(super) mod tests;
 
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use direct::{DirectIds, MAX_SHARED, OrderedIds};
 use holder::Holder;
-use metrics::Counter;
 use parking_lot::RwLock;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
-use stint_idgen::{IdRange, Key, Lane, Pool};
+use pool::NamespacePool;
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Reply, Shape};
+use stint_idgen::scramble::ScrambleKey;
+use stint_idgen::{Key, Lane, Pool};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::coordination::{Allocator, CoordinationError};
-use stint_model::ports::entropy::Entropy;
+use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
+use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
 use stint_model::ports::link_store::FenceStore;
 use stint_model::ports::spawn::Spawn;
 use stint_process::metrics::IdMetrics;
-use stock::Stock;
 
 use super::breaker::Breaker;
 use super::supply::{BlockOptions, Supply, TimelineWatch};
-
-/// Up to this many consecutive IDs come from reserved blocks. More would too often reach the end of a block.
-const MAX_CONSECUTIVE_FROM_BLOCKS: u64 = 1_000;
 
 /// The options of a node that gets IDs from the allocators.
 #[derive(Clone, Debug)]
@@ -76,25 +75,6 @@ pub struct RaftIds {
     others: RwLock<HashMap<NamespaceName, Arc<NamespacePool>>>,
 }
 
-/// The IDs of one namespace.
-#[derive(Debug)]
-struct NamespacePool {
-    /// How counters are converted to IDs. It has no limit, because the namespace's limit can rise.
-    spec: NamespaceSpec,
-    source: Source,
-    /// For the requests that are too large for `source`.
-    direct: DirectIds,
-    /// Counts its issued IDs. It is kept here, so that a request doesn't have to look it up.
-    issued: OnceLock<Counter>,
-}
-
-/// Where a draw gets its IDs.
-#[derive(Debug)]
-enum Source {
-    Blocks(Arc<Supply>, Arc<Stock>),
-    Ordered(OrderedIds),
-}
-
 impl RaftIds {
     /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
     /// exist, and the lane must have been checked (`stint_service::fence`). Without `fence`, there are no link keys.
@@ -117,7 +97,10 @@ impl RaftIds {
             spawn,
             breaker: Breaker::default(),
         });
-        let links = context.fence.is_some().then(|| start_supply(NamespaceName::links(), None, &context));
+        let links = context.fence.is_some().then(|| {
+            let holder = Holder::new(NamespaceName::links(), None, Arc::clone(&context));
+            start_supply(NamespaceName::links(), holder, &context)
+        });
         Self { context, links, others: RwLock::default() }
     }
 
@@ -142,24 +125,15 @@ impl RaftIds {
         if let Some(pool) = self.others.read().get(namespace) {
             return Ok(Arc::clone(pool));
         }
-        let report = self.context.ask(self.context.allocator.namespace(namespace)).await?;
-        let known = report.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(namespace.clone())))?.status;
-        let mut others = self.others.write();
-        let pool = others.entry(namespace.clone()).or_insert_with(|| {
-            let source = if known.ordered {
-                Source::Ordered(OrderedIds::start(namespace.clone(), &self.context))
-            } else {
-                let stock = Arc::new(Stock::new(known.clone()));
-                Source::Blocks(start_supply(namespace.clone(), Some(Arc::clone(&stock)), &self.context), stock)
-            };
-            Arc::new(NamespacePool {
-                spec: NamespaceSpec { limit: u64::MAX, ..known.spec },
-                source,
-                direct: DirectIds::new(namespace.clone(), &self.context),
-                issued: OnceLock::new(),
-            })
-        });
-        Ok(Arc::clone(pool))
+        let report = Box::pin(self.context.find_or_begin(namespace)).await?;
+        self.start_pool(report)
+    }
+
+    fn start_pool(&self, report: NamespaceReport) -> Result<Arc<NamespacePool>, IdError> {
+        Ok(match self.others.write().entry(report.status.name.clone()) {
+            Entry::Occupied(started) => Arc::clone(started.get()),
+            Entry::Vacant(place) => Arc::clone(place.insert(Arc::new(NamespacePool::start(report, &self.context)?))),
+        })
     }
 }
 
@@ -196,63 +170,7 @@ impl Context {
     }
 }
 
-impl NamespacePool {
-    /// The reserved IDs. An ordered namespace has none.
-    const fn supply(&self) -> Option<&Arc<Supply>> {
-        match &self.source {
-            Source::Blocks(supply, _) => Some(supply),
-            Source::Ordered(_) => None,
-        }
-    }
-
-    async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
-        let ranges = match &self.source {
-            Source::Blocks(supply, stock) if count > 1 && !stock.blocks_can_serve(count) => {
-                Box::pin(self.draw_large(supply, stock, count)).await?
-            }
-            Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
-            Source::Ordered(ordered) if count <= MAX_SHARED => vec![ordered.take(count).await?],
-            Source::Ordered(_) => vec![self.direct.take(count).await?],
-        };
-        Ok(IdRun::join_all(ranges.into_iter().map(|range| self.run(range))))
-    }
-
-    /// Draws more IDs than blocks seem able to serve. The allocators then give all of them at once, or none.
-    async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
-        if count > supply.remaining() {
-            stock.refresh(&*self.direct.context.allocator).await;
-            if !stock.blocks_can_serve(count) {
-                return Ok(vec![self.direct.take(count).await?]);
-            }
-        }
-        supply.draw_exactly(count).await
-    }
-
-    async fn draw_consecutive(&self, count: u64) -> Result<IdRun, IdError> {
-        if count <= MAX_CONSECUTIVE_FROM_BLOCKS {
-            // IDs from the end of one block and the start of the next become a gap.
-            for _ in 0..2 {
-                if let [run] = self.draw(count).await?[..] {
-                    return Ok(run);
-                }
-            }
-        }
-        match self.direct.take(count).await {
-            // The rest of the namespace or of its quota may be in this node's blocks.
-            Err(refused @ IdError::Refused(_)) if count > MAX_CONSECUTIVE_FROM_BLOCKS => {
-                if let [run] = self.draw(count).await?[..] { Ok(run) } else { Err(refused) }
-            }
-            taken => Ok(self.run(taken?)),
-        }
-    }
-
-    fn run(&self, counters: IdRange) -> IdRun {
-        IdRun::of_counters(&self.spec, counters).expect("granted counters lie in their namespace")
-    }
-}
-
-fn start_supply(namespace: NamespaceName, stock: Option<Arc<Stock>>, context: &Arc<Context>) -> Arc<Supply> {
-    let holder = Holder::new(namespace.clone(), stock, Arc::clone(context));
+fn start_supply(namespace: NamespaceName, holder: Holder, context: &Arc<Context>) -> Arc<Supply> {
     let options = context.options.blocks(&namespace);
     Supply::start(
         namespace,
@@ -287,30 +205,39 @@ impl NamespaceSource for RaftIds {
     async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
         let runs = pool.draw(count).await?;
-        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(count);
+        pool.count_issued(count);
         Ok(runs)
     }
 
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
-        if pool.spec.stride != 1 && count > 1 {
-            return Ok(None);
-        }
-        let run = pool.draw_consecutive(count).await?;
-        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(count);
-        Ok(Some(run))
+        Ok(pool.draw_consecutive(count).await?.inspect(|_| pool.count_issued(count)))
     }
 
     fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64> {
         let others = self.others.read();
         let pool = others.get(namespace)?;
-        let counter = *pool.supply()?.draw_reserved(1)?.first()?;
-        pool.issued.get_or_init(|| self.context.metrics.issued(namespace)).increment(1);
-        Some(pool.run(counter).first())
+        pool.draw_reserved().inspect(|_| pool.count_issued(1))
     }
 
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
         Ok(self.pool(namespace).await?.supply().is_none_or(|supply| !supply.lacks_ids()))
+    }
+
+    async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError> {
+        let is_started = self.others.read().contains_key(namespace);
+        if !is_started && let Some(report) = self.context.find(namespace).await? {
+            self.start_pool(report)?;
+        }
+        Ok(())
+    }
+
+    async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError> {
+        Ok(self.pool(namespace).await?.shape.clone())
+    }
+
+    fn label(&self, namespace: &NamespaceName) -> NamespaceName {
+        self.others.read().get(namespace).map_or(namespace, |pool| &pool.label).clone()
     }
 
     async fn create_namespace(
@@ -327,6 +254,18 @@ impl NamespaceSource for RaftIds {
         spec: NamespaceSpec,
     ) -> Result<(NamespaceSpec, bool), IdError> {
         self.context.submit_namespace(Command::CreateOrderedNamespace { name, spec }).await
+    }
+
+    async fn create_shaped_namespace(
+        &self,
+        name: NamespaceName,
+        shape: Shape,
+        spec: NamespaceSpec,
+    ) -> Result<(NamespaceSpec, bool), IdError> {
+        let key = matches!(shape, Shape::Scrambled { .. })
+            .then(|| ScrambleKey::from_bytes(random_128(&*self.context.entropy)));
+        let NamespaceSpec { quota, max_block, .. } = spec;
+        self.context.submit_namespace(Command::CreateShapedNamespace { name, shape, key, quota, max_block }).await
     }
 
     async fn update_namespace(

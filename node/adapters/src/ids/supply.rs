@@ -59,6 +59,11 @@ pub(super) trait BlockSource: Send + Debug + 'static {
         block.len() < wanted
     }
 
+    /// Whether there may be thousands of such sources. They have no gauge, and their task sleeps while they are idle.
+    fn is_one_of_many(&self) -> bool {
+        false
+    }
+
     /// The largest block to request while no draw waits for more.
     async fn max_advance(&mut self) -> u64 {
         u64::MAX
@@ -106,6 +111,8 @@ pub(super) struct Supply {
     leftovers: Leftovers,
     options: BlockOptions,
     metrics: IdMetrics,
+    /// See [`BlockSource::is_one_of_many`].
+    is_one_of_many: bool,
     /// Wakes the refill task.
     refill: Notify,
     /// Whether the refill task was already woken.
@@ -169,6 +176,7 @@ impl Supply {
             leftovers: Leftovers::default(),
             options,
             metrics,
+            is_one_of_many: source.is_one_of_many(),
             refill: Notify::new(),
             asked: AtomicBool::new(true),
             waiting: WaitingDraws::default(),

@@ -19,8 +19,8 @@ use super::extract::Authenticated;
 use super::layers;
 use super::openapi::to_json;
 use super::routes::{
-    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, pools, problems, reports,
-    short_domains, static_files, stats, workers,
+    audit, cluster, compat, docs, domains, follow, health, ids, keys, links, namespaces, patterns, pools, problems,
+    reports, short_domains, static_files, stats, workers,
 };
 use super::shortcut::Routes;
 use super::state::{Api, IdApi};
@@ -34,6 +34,9 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(ids::audit::read_audit))
         .routes(routes!(namespaces::create_namespace, namespaces::list_namespaces))
         .routes(routes!(namespaces::get_namespace, namespaces::update_namespace))
+        .routes(routes!(ids::counters::find_counters))
+        .routes(routes!(patterns::create_pattern, patterns::list_patterns))
+        .routes(routes!(patterns::update_pattern))
         .routes(routes!(workers::lease_worker))
         .routes(routes!(workers::renew_worker, workers::release_worker))
         .routes(routes!(pools::create_pool, pools::list_pools))

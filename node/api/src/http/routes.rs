@@ -11,6 +11,7 @@ pub(super) mod ids;
 pub(super) mod keys;
 pub mod links;
 pub(super) mod namespaces;
+pub(super) mod patterns;
 pub(super) mod pools;
 pub(super) mod problems;
 pub mod reports;

@@ -32,6 +32,7 @@ use stint_service::lists::ReadLists;
 use stint_service::manage_short_domains::ManageShortDomains;
 use stint_service::namespaces::ManageNamespaces;
 use stint_service::passwords::Passwords;
+use stint_service::patterns::ManagePatterns;
 use stint_service::people::ManagePeople;
 use stint_service::pools::ManagePools;
 use stint_service::reports::ManageReports;
@@ -62,6 +63,8 @@ pub struct IdApi {
     pub ids: IssueIds,
     /// Creates, changes and lists namespaces.
     pub namespaces: ManageNamespaces,
+    /// The same for patterns of namespaces.
+    pub patterns: ManagePatterns,
     /// Leases worker IDs.
     pub workers: LeaseWorkers,
     /// Creates and changes pools of worker IDs.

@@ -78,6 +78,8 @@ problems! {
     PoolNotFound: "pool-not-found", NOT_FOUND, "There is no such pool";
     /// No short domain has this host. Register it with `PUT /api/v1/short-domains/{host}`.
     DomainNotFound: "domain-not-found", NOT_FOUND, "There is no such short domain";
+    /// No such pattern of namespaces was created.
+    PatternNotFound: "pattern-not-found", NOT_FOUND, "There is no such pattern";
     /// The path exists, but not with this method. The `Allow` header lists the allowed ones.
     MethodNotAllowed: "method-not-allowed", METHOD_NOT_ALLOWED, "The method is not allowed here";
     /// The body did not arrive in time.
@@ -97,6 +99,16 @@ problems! {
     IdsExhausted: "ids-exhausted", CONFLICT, "No IDs are left";
     /// The namespace waits for an operator after a restore.
     NamespacePaused: "namespace-paused", CONFLICT, "The namespace is paused";
+    /// The current day, month or year has too few numbers left. The next one starts again at 1.
+    PeriodFull: "period-full", CONFLICT, "The period has too few numbers left";
+    /// A wrong clock has made the namespace issue numbers of a later period. It issues no more until that period.
+    PeriodIsPast: "period-is-past", CONFLICT, "The namespace is in a later period";
+    /// A number of a periodic namespace must not be used after its period, so request each one when you need it.
+    IdsNotReservable: "ids-not-reservable", CONFLICT, "These IDs can't be reserved";
+    /// The pattern already exists with other settings, or overlaps another one.
+    PatternDiffers: "pattern-differs", CONFLICT, "Another pattern is in the way";
+    /// The namespace can't begin, because its pattern has as many as it may have. An admin can raise the limit.
+    PatternFull: "pattern-full", CONFLICT, "The pattern has no room for another namespace";
     /// Nodes have received as many IDs as the namespace's quota allows. An admin can raise the quota.
     QuotaReached: "quota-reached", CONFLICT, "The namespace's quota is reached";
     /// This change to the allocators' members isn't possible. `detail` says why, and what to do. Nothing was changed.

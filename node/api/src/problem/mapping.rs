@@ -114,7 +114,7 @@ impl From<IdError> for Problem {
             }
             IdError::Refused(Refusal::TooManyNamespaces(most)) => Self::new(
                 ProblemKind::TooManyNamespaces,
-                format!("there are already {most} namespaces, which is the maximum; use an existing one"),
+                format!("all {most} possible namespaces exist, or are set aside for patterns; use an existing one"),
             ),
             IdError::Refused(refusal @ (Refusal::Ordered(_) | Refusal::NotOrdered(_))) => Self::field(
                 ProblemKind::NamespaceDiffers,
@@ -129,6 +129,7 @@ impl From<IdError> for Problem {
             }
             IdError::Refused(ref refusal) if let Some(problem) = super::pools::refused(refusal) => problem,
             IdError::Refused(ref refusal) if let Some(problem) = super::recovery::refused(refusal) => problem,
+            IdError::Refused(ref refusal) if let Some(problem) = super::kinds::refused(refusal) => problem,
             IdError::Refused(_) | IdError::LaneTaken => {
                 Self::new(ProblemKind::Internal, "the source of IDs refused to issue any").caused_by(error)
             }
@@ -187,7 +188,7 @@ impl From<IssueError> for Problem {
                 ProblemKind::InvalidField,
                 "count",
                 format!(
-                    "request 1 to {most} IDs at a time, or {MAX_COUNT_IN_RANGES} as `ranges` (not for `snowflake`)"
+                    "request 1 to {most} IDs at a time, or {MAX_COUNT_IN_RANGES} as `ranges` (not for Snowflake or scrambled IDs)"
                 ),
             ),
             IssueError::NoSnowflakes => Self::field(
@@ -198,7 +199,13 @@ impl From<IssueError> for Problem {
             IssueError::NotConsecutive => Self::field(
                 ProblemKind::InvalidField,
                 "count",
-                "the IDs of this namespace aren't consecutive; request one at a time",
+                "the IDs of this namespace aren't consecutive, because they have a stride, are scrambled or are \
+                 Snowflake IDs; request one at a time",
+            ),
+            IssueError::NotReservable => Self::field(
+                ProblemKind::IdsNotReservable,
+                "as",
+                format!("{error} as `ranges`; request each one when you need it, or upgrade your client"),
             ),
             IssueError::Foreign(error) => error.into(),
             IssueError::Source(error) => error.into(),
@@ -231,7 +238,9 @@ impl From<DecodeError> for Problem {
                  or a client's text, which ends with `_` and 13 digits of Base32",
             ),
             DecodeError::Denied(error) => error.into(),
-            DecodeError::NotAdmin => Self::new(ProblemKind::Forbidden, error.to_string()),
+            DecodeError::NotAdmin | DecodeError::Scrambled => Self::new(ProblemKind::Forbidden, error.to_string()),
+            DecodeError::NotScrambled(_) => Self::field(ProblemKind::InvalidField, "name", error.to_string()),
+            DecodeError::OtherDigits(_) => Self::field(ProblemKind::InvalidField, "ids", error.to_string()),
             DecodeError::NoLinks => Self::ids_only(),
             DecodeError::Foreign { .. } => Self::new(ProblemKind::IdNotFound, error.to_string()),
             DecodeError::Source(error) => error.into(),

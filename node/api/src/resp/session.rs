@@ -240,7 +240,9 @@ impl<'a> Session<'a> {
         let Ok(namespace) = namespace_of(key, String::new()) else { return Ok(false) };
         match self.commands.ids.prepare(sender, &namespace).await.map_err(Problem::from) {
             Ok(()) => Ok(true),
-            Err(problem) if problem.kind() == ProblemKind::NamespaceNotFound => Ok(false),
+            Err(problem) if matches!(problem.kind(), ProblemKind::NamespaceNotFound | ProblemKind::PatternFull) => {
+                Ok(false)
+            }
             Err(problem) => Err(problem),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::{IdRange, Key};
 
 use super::coordination::{Allocator, CoordinationError};
@@ -96,13 +96,13 @@ pub trait KeySource: Send + Sync + std::fmt::Debug + 'static {
     async fn next_key(&self) -> Result<Key, IdError>;
 }
 
-/// The namespaces that clients create, and their IDs.
+/// The namespaces that clients create, and their IDs. A namespace of a pattern begins when its IDs are first needed.
 #[async_trait]
 pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
     async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError>;
 
-    /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride, and therefore no such IDs.
+    /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride or is scrambled.
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
 
     /// Returns one ID if this node has reserved it. Otherwise, it has no effect.
@@ -113,6 +113,18 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
+
+    /// Like [`Self::warm_up`], but a namespace of a pattern doesn't begin.
+    ///
+    /// # Errors
+    /// [`IdError`] if the namespace neither exists nor could begin, or if the allocators don't respond.
+    async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError>;
+
+    /// The shape of a namespace whose IDs are about to be issued. `None` if they are plain counters.
+    async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError>;
+
+    /// The name in metrics of a namespace that has issued IDs: its own, or the prefix of its pattern.
+    fn label(&self, namespace: &NamespaceName) -> NamespaceName;
 
     /// Creates a namespace. The flag tells whether it is new.
     async fn create_namespace(
@@ -125,6 +137,14 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     async fn create_ordered_namespace(
         &self,
         name: NamespaceName,
+        spec: NamespaceSpec,
+    ) -> Result<(NamespaceSpec, bool), IdError>;
+
+    /// The same for a periodic or scrambled namespace. Of `spec`, it takes the quota and the block size.
+    async fn create_shaped_namespace(
+        &self,
+        name: NamespaceName,
+        shape: Shape,
         spec: NamespaceSpec,
     ) -> Result<(NamespaceSpec, bool), IdError>;
 

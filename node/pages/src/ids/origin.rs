@@ -95,7 +95,12 @@ mod tests {
             fate,
         };
         let run = IdRun::new(412_608_001, 2_000, 1);
-        Origin::new(DecodedId { id: 412_608_733, code: None, trace: Trace::Granted { grant, run, state } })
+        Origin::new(DecodedId {
+            id: 412_608_733,
+            code: None,
+            counter: None,
+            trace: Trace::Granted { grant, run, state },
+        })
     }
 
     #[test]

@@ -28,12 +28,19 @@ impl KeyMetrics {
         Self { file_broken, registry: registry.clone(), issued: Arc::default() }
     }
 
-    /// `stint_ids_issued_by_key_total{namespace, key}`
-    pub fn count_issued(&self, namespace: &NamespaceName, key: &str, count: u64) {
+    /// `stint_ids_issued_by_key_total{namespace, key}`. `label` returns the namespace's name in metrics.
+    pub fn count_issued(
+        &self,
+        namespace: &NamespaceName,
+        label: impl FnOnce() -> NamespaceName,
+        key: &str,
+        count: u64,
+    ) {
         if let Some(counter) = self.issued.read().get(namespace).and_then(|keys| keys.get(key)) {
             return counter.increment(count);
         }
-        let labels = [("namespace", namespace.as_str()), ("key", key)];
+        let label = label();
+        let labels = [("namespace", label.as_str()), ("key", key)];
         let counter = self.registry.counter("stint_ids_issued_by_key_total", &labels);
         counter.increment(count);
         self.issued.write().entry(namespace.clone()).or_default().insert(key.to_owned(), counter);

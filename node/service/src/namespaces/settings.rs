@@ -1,7 +1,9 @@
 //! The settings for a new namespace, the changes to an existing one, and their validation.
 
-use stint_idgen::allocator::NamespaceSpec;
+use stint_idgen::allocator::{NamespaceSpec, PeriodUnit};
 use stint_model::ports::id_source::MAX_BLOCK;
+
+use super::Kind;
 
 /// The default for the first ID of a namespace.
 const DEFAULT_START: u64 = 1;
@@ -12,8 +14,16 @@ const INT64_LIMIT: u64 = 1 << 63;
 pub const INT53_LIMIT: u64 = 1 << 53;
 
 /// The settings that a request can contain.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct NamespaceSettings {
+    /// What the IDs look like.
+    pub kind: Kind,
+    /// The digits of a scrambled ID, or of the counter in a periodic one.
+    pub digits: Option<u64>,
+    /// When the counter of a periodic namespace starts again.
+    pub period: Option<PeriodUnit>,
+    /// The IANA name of the time zone in which periods begin. The default is UTC.
+    pub time_zone: Option<String>,
     /// The first ID, before the offset is added. The default is 1.
     pub start: Option<u64>,
     /// The distance between neighbouring IDs. The default is 1.
@@ -113,6 +123,39 @@ pub enum BadSetting {
         /// One past the last ID.
         limit: u64,
     },
+    /// The setting makes no sense for this kind of namespace.
+    #[error("leave `{field}` out, because {why}")]
+    NotForKind {
+        /// The setting.
+        field: &'static str,
+        /// The reason.
+        why: &'static str,
+    },
+    /// The digits are missing, too few or too many.
+    #[error("use {least} to {most} digits")]
+    Digits {
+        /// The fewest possible.
+        least: u8,
+        /// The most possible.
+        most: u8,
+    },
+    /// A periodic namespace has no period.
+    #[error("say when the counter starts again: use the period `day`, `month` or `year`")]
+    Period,
+    /// The time zone is unknown.
+    #[error("use the IANA name of a time zone, such as `Europe/Berlin` or `UTC`")]
+    TimeZone,
+    /// The floor of a periodic namespace isn't in the current period.
+    #[error("use a whole number of the current period as the floor, from {first} to {last}")]
+    FloorOfPeriod {
+        /// The lowest possible floor.
+        first: u64,
+        /// The highest one, which leaves no number in this period.
+        last: u64,
+    },
+    /// The text is no pattern.
+    #[error("use the beginning of a name up to a `.`, `-` or `_`, followed by `*`, such as `tickets.*`")]
+    Pattern,
 }
 
 const KEEPS_INT53: &str = ", so that JavaScript can still represent the IDs";
@@ -133,7 +176,12 @@ impl BadSetting {
             Self::MaxBlock => "max_block",
             Self::Resume => "resume",
             Self::Max { .. } | Self::NewMax { .. } => "max",
-            Self::Floor { .. } => "floor",
+            Self::Floor { .. } | Self::FloorOfPeriod { .. } => "floor",
+            Self::NotForKind { field, .. } => field,
+            Self::Digits { .. } => "digits",
+            Self::Period => "period",
+            Self::TimeZone => "time_zone",
+            Self::Pattern => "pattern",
         }
     }
 }
@@ -148,7 +196,7 @@ const fn check_quota(quota: Option<u64>) -> Result<(), BadSetting> {
 
 impl NamespaceChange {
     /// The settings after the change, and the counter of its floor.
-    pub(super) fn applied_to(self, spec: NamespaceSpec) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
+    pub(crate) fn applied_to(self, spec: NamespaceSpec) -> Result<(NamespaceSpec, Option<u64>), BadSetting> {
         check_quota(self.quota.flatten())?;
         let (current, limit) = (spec.limit - 1, if spec.limit <= INT53_LIMIT { INT53_LIMIT } else { INT64_LIMIT });
         let limit = match self.max {
@@ -170,11 +218,11 @@ impl NamespaceChange {
 }
 
 impl NamespaceSettings {
-    /// Converts the settings to those of the allocator.
+    /// Converts the settings of a counter to those of the allocator.
     ///
     /// # Errors
     /// [`BadSetting`] for the first invalid field.
-    pub fn spec(self) -> Result<NamespaceSpec, BadSetting> {
+    pub fn spec(&self) -> Result<NamespaceSpec, BadSetting> {
         let limit = if self.int53 { INT53_LIMIT } else { INT64_LIMIT };
         let (start, stride) = (self.start.unwrap_or(DEFAULT_START), self.stride.unwrap_or(1));
         if start >= limit {

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use stint_idgen::allocator::{NamespaceName, RecentGrants};
-use stint_model::ports::coordination::NamespaceStatus;
+use stint_idgen::allocator::{NamespaceName, RecentGrants, Shape};
+use stint_model::ports::coordination::NamespaceReport;
+
+use super::Rest;
 
 /// A rate is measured over at least this time. Otherwise, one large request would look like a high rate.
 const MIN_SPAN_MS: u64 = 3_600_000;
@@ -14,13 +16,17 @@ const DAY_MS: u128 = 24 * 3_600_000;
 pub struct Supply {
     /// Its name.
     pub name: NamespaceName,
+    /// What its IDs look like. `None` if they are plain counters.
+    pub shape: Option<Shape>,
+    /// The prefix of the pattern that covers it.
+    pub pattern: Option<NamespaceName>,
     /// How many IDs nodes can receive in total. `None` means no limit.
     pub quota: Option<u64>,
     /// How much of its range or quota is used, in percent.
     pub used_percent: f64,
     /// Whether it grants no IDs until an operator names its floor.
     pub is_paused: bool,
-    /// How many more nodes can receive.
+    /// How many more nodes can receive. For a periodic namespace, only the current period counts.
     pub left: u64,
     /// How many are issued on a day. `None` if the last day gives no measure of that.
     pub per_day: Option<u64>,
@@ -35,18 +41,20 @@ impl Supply {
     }
 
     /// The supply of a namespace that has issued these IDs lately.
-    pub(super) fn new(status: &NamespaceStatus, recent: Option<RecentGrants>, now_ms: u64) -> Self {
+    pub(super) fn new(report: NamespaceReport, recent: Option<RecentGrants>, now_ms: u64) -> Self {
         let rate = recent.filter(|recent| recent.ids > 0).map(|recent| {
             let span_ms = now_ms.saturating_sub(recent.since_ms).max(MIN_SPAN_MS);
             (u128::from(recent.ids), u128::from(span_ms))
         });
-        let left = status.left();
+        let Rest { left, used_ratio, .. } = Rest::of(&report, now_ms);
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
         Self {
-            name: status.name.clone(),
-            quota: status.spec.quota,
-            used_percent: (100.0 * status.spec.used_ratio(status.floor, status.totals.granted)).floor(),
-            is_paused: false,
+            name: report.status.name,
+            shape: report.shape,
+            pattern: report.pattern,
+            quota: report.status.spec.quota,
+            used_percent: (100.0 * used_ratio).floor(),
+            is_paused: report.paused,
             left,
             per_day: rate.map(|(ids, span_ms)| clamp(ids * DAY_MS / span_ms)),
             lasts: if left == 0 { Some(Duration::ZERO) } else { lasts },
@@ -61,37 +69,39 @@ fn clamp(number: u128) -> u64 {
 #[cfg(test)]
 mod tests {
     use stint_idgen::allocator::{NamespaceSpec, NamespaceTotals};
+    use stint_model::ports::coordination::{Condition, NamespaceStatus};
 
     use super::*;
 
     const HOUR_MS: u64 = 3_600_000;
 
-    fn status(quota: Option<u64>, granted: u64) -> NamespaceStatus {
+    fn status(quota: Option<u64>, granted: u64) -> NamespaceReport {
         let totals = NamespaceTotals { granted, used: granted, ..NamespaceTotals::default() };
         let spec = NamespaceSpec { quota, ..NamespaceSpec::contiguous(1, 1 << 63, 1_000) };
-        NamespaceStatus { name: "orders".parse().unwrap(), spec, floor: 1 + granted, totals, ordered: false }
+        let name = "orders".parse().unwrap();
+        Condition::default().report(NamespaceStatus { name, spec, floor: 1 + granted, totals, ordered: false })
     }
 
     #[test]
     fn the_rest_lasts_as_long_as_the_rate_of_the_last_day_says() {
         let recent = Some(RecentGrants { ids: 48_000, since_ms: HOUR_MS });
-        let supply = Supply::new(&status(Some(100_000), 60_000), recent, 25 * HOUR_MS);
+        let supply = Supply::new(status(Some(100_000), 60_000), recent, 25 * HOUR_MS);
         assert_eq!((supply.left, supply.per_day), (40_000, Some(48_000)));
         assert_eq!(supply.lasts, Some(Duration::from_hours(20)));
-        let unlimited = Supply::new(&status(None, 60_000), recent, 25 * HOUR_MS);
+        let unlimited = Supply::new(status(None, 60_000), recent, 25 * HOUR_MS);
         assert!(unlimited.lasts.is_some_and(|lasts| lasts > Duration::from_hours(1 << 40)), "{unlimited:?}");
     }
 
     #[test]
     fn one_large_request_counts_for_an_hour() {
         let recent = Some(RecentGrants { ids: 1_000, since_ms: 0 });
-        assert_eq!(Supply::new(&status(None, 1_000), recent, 1).per_day, Some(24_000));
+        assert_eq!(Supply::new(status(None, 1_000), recent, 1).per_day, Some(24_000));
     }
 
     #[test]
     fn without_recent_grants_only_an_empty_namespace_has_an_end() {
-        let idle = Supply::new(&status(Some(10), 9), None, 0);
+        let idle = Supply::new(status(Some(10), 9), None, 0);
         assert_eq!((idle.left, idle.per_day, idle.lasts), (1, None, None));
-        assert_eq!(Supply::new(&status(Some(10), 10), None, 0).lasts, Some(Duration::ZERO));
+        assert_eq!(Supply::new(status(Some(10), 10), None, 0).lasts, Some(Duration::ZERO));
     }
 }

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use stint_idgen::IdRange;
-use stint_idgen::allocator::{Command, NamespaceName, Reply};
+use stint_idgen::allocator::{Command, NamespaceName, Period, Refusal, Reply};
+use stint_model::domain::periods::Periods;
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::id_source::IdError;
 use stint_process::batch::Batcher;
@@ -24,24 +25,68 @@ pub(super) const MAX_SHARED: u64 = 100_000;
 /// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 
+/// Which command takes the counters of a namespace.
+#[derive(Debug)]
+pub(super) enum Counters {
+    Plain,
+    Scrambled,
+    /// With the period that the allocators were last in. Only their clock counts.
+    Periodic(Periods, parking_lot::Mutex<Period>),
+}
+
+impl Counters {
+    pub(super) fn in_periods(periods: Periods) -> Self {
+        Self::Periodic(periods, parking_lot::Mutex::default())
+    }
+
+    fn command(&self, namespace: NamespaceName, count: u64) -> Command {
+        match self {
+            Self::Plain => Command::Take { namespace, count },
+            Self::Scrambled => Command::TakeScrambled { namespace, count },
+            Self::Periodic(_, period) => Command::TakeInPeriod { namespace, count, period: *period.lock() },
+        }
+    }
+
+    /// Moves to the period of the allocators' time. Returns `false` if there is none.
+    fn follow(&self, now_ms: u64) -> bool {
+        let Self::Periodic(periods, current) = self else { return false };
+        periods.at(now_ms).map(|period| *current.lock() = period).is_some()
+    }
+}
+
 /// Takes IDs of one namespace with a command for each request.
 #[derive(Debug)]
 pub(super) struct DirectIds {
     namespace: NamespaceName,
+    counters: Counters,
     pub(super) context: Arc<Context>,
     /// Large requests wait here in the order of their arrival, so that only one of them keeps asking the allocators.
     turn: Mutex<()>,
 }
 
 impl DirectIds {
-    pub(super) fn new(namespace: NamespaceName, context: &Arc<Context>) -> Self {
-        Self { namespace, context: Arc::clone(context), turn: Mutex::new(()) }
+    pub(super) fn new(namespace: NamespaceName, counters: Counters, context: &Arc<Context>) -> Self {
+        Self { namespace, counters, context: Arc::clone(context), turn: Mutex::new(()) }
     }
 
     /// Takes exactly `count` consecutive counters.
     pub(super) async fn take(&self, count: u64) -> Result<IdRange, IdError> {
         let _turn = if count > MAX_SHARED { Some(self.turn.lock().await) } else { None };
-        take(&self.context, &self.namespace, count).await
+        self.send(count).await
+    }
+
+    /// The same without waiting for other requests.
+    async fn send(&self, count: u64) -> Result<IdRange, IdError> {
+        loop {
+            let command = self.counters.command(self.namespace.clone(), count);
+            match self.context.ask(self.context.allocator.submit(command)).await? {
+                Reply::Taken(range) => return Ok(range),
+                Reply::Wait { ms } => sleep(Duration::from_millis(ms)).await,
+                Reply::Refused(Refusal::OtherPeriod { now_ms }) if self.counters.follow(now_ms) => {}
+                Reply::Refused(refusal) => return Err(IdError::Refused(refusal)),
+                reply => unreachable!("unexpected reply to a request for IDs: {reply:?}"),
+            }
+        }
     }
 }
 
@@ -51,14 +96,13 @@ pub(super) struct OrderedIds(Batcher<u64, Result<IdRange, IdError>>);
 
 impl OrderedIds {
     /// Starts the task that sends the commands.
-    pub(super) fn start(namespace: NamespaceName, context: &Arc<Context>) -> Self {
-        let shared = Arc::clone(context);
-        let (requests, worker) =
-            Batcher::gathering(context.spawn.stopping(), LONGEST_PAUSE, move |counts: Vec<u64>| {
-                let (context, namespace) = (Arc::clone(&shared), namespace.clone());
-                async move { Ok(take_together(&context, &namespace, counts).await) }
-            });
-        context.spawn.spawn("ordered IDs", Box::pin(worker));
+    pub(super) fn start(direct: &Arc<DirectIds>) -> Self {
+        let (shared, spawn) = (Arc::clone(direct), &direct.context.spawn);
+        let (requests, worker) = Batcher::gathering(spawn.stopping(), LONGEST_PAUSE, move |counts: Vec<u64>| {
+            let direct = Arc::clone(&shared);
+            async move { Ok(take_together(&direct, counts).await) }
+        });
+        spawn.spawn("ordered IDs", Box::pin(worker));
         Self(requests)
     }
 
@@ -68,24 +112,8 @@ impl OrderedIds {
     }
 }
 
-/// Takes exactly `count` consecutive counters with a command of their own.
-async fn take(context: &Context, namespace: &NamespaceName, count: u64) -> Result<IdRange, IdError> {
-    loop {
-        match context.ask(context.allocator.submit(Command::Take { namespace: namespace.clone(), count })).await? {
-            Reply::Taken(range) => return Ok(range),
-            Reply::Wait { ms } => sleep(Duration::from_millis(ms)).await,
-            Reply::Refused(refusal) => return Err(IdError::Refused(refusal)),
-            reply => unreachable!("unexpected reply to a request for IDs: {reply:?}"),
-        }
-    }
-}
-
-async fn take_together(
-    context: &Context,
-    namespace: &NamespaceName,
-    counts: Vec<u64>,
-) -> Vec<Result<IdRange, IdError>> {
-    match take(context, namespace, counts.iter().sum()).await {
+async fn take_together(direct: &DirectIds, counts: Vec<u64>) -> Vec<Result<IdRange, IdError>> {
+    match direct.send(counts.iter().sum()).await {
         Ok(all) => {
             let mut end = all.start();
             let cut = |count| {
@@ -96,7 +124,7 @@ async fn take_together(
         }
         Err(error) if counts.len() == 1 => vec![Err(error)],
         // The rest of the namespace or of its quota may be enough for some of them.
-        Err(IdError::Refused(_)) => join_all(counts.into_iter().map(|count| take(context, namespace, count))).await,
+        Err(IdError::Refused(_)) => join_all(counts.into_iter().map(|count| direct.send(count))).await,
         Err(error) => {
             let error = Arc::new(error);
             let failed = |_| Err(CoordinationError::OutcomeUnknown { source: Box::new(Arc::clone(&error)) }.into());

@@ -11,7 +11,8 @@ use stint_idgen::{BlockUse, IdRange, Lane};
 use stint_model::ports::entropy::random_128;
 use tokio::time::timeout;
 
-use super::{Context, Stock};
+use super::Context;
+use super::stock::Stock;
 use crate::ids::supply::{BlockSource, Ended, NoBlock};
 
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
@@ -24,6 +25,9 @@ pub(super) struct Holder {
     namespace: NamespaceName,
     /// `None` for link keys, which are practically unlimited.
     stock: Option<Arc<Stock>>,
+    pub(super) is_scrambled: bool,
+    /// Whether a pattern covers the namespace.
+    pub(super) has_pattern: bool,
     /// The number of the next request, or of the current one until it is answered.
     request: u64,
     /// Grants that were not reported yet, oldest first.
@@ -34,17 +38,26 @@ pub(super) struct Holder {
 impl Holder {
     pub(super) fn new(namespace: NamespaceName, stock: Option<Arc<Stock>>, context: Arc<Context>) -> Self {
         let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
-        Self { id, namespace, stock, request: 1, grants: VecDeque::new(), context }
+        Self {
+            id,
+            namespace,
+            stock,
+            is_scrambled: false,
+            has_pattern: false,
+            request: 1,
+            grants: VecDeque::new(),
+            context,
+        }
     }
 
     /// Requests a block with the current request number.
     async fn request_block(&self, want: u64) -> Result<Grant, NoBlock> {
-        let command = Command::Grant {
-            namespace: self.namespace.clone(),
-            want,
-            holder: self.id,
-            label: self.context.options.label.clone(),
-            request: self.request,
+        let (namespace, label) = (self.namespace.clone(), self.context.options.label.clone());
+        let (holder, request) = (self.id, self.request);
+        let command = if self.is_scrambled {
+            Command::GrantScrambled { namespace, want, holder, label, request }
+        } else {
+            Command::Grant { namespace, want, holder, label, request }
         };
         let allocator = &self.context.allocator;
         let grant = match allocator.submit(command).await? {
@@ -91,6 +104,10 @@ impl BlockSource for Holder {
     fn is_last(&self, block: IdRange, wanted: u64) -> bool {
         let wanted = wanted.min(MAX_IDS_AT_ONCE);
         self.stock.as_ref().map_or(block.len() < wanted, |stock| stock.ends_with(block.len(), wanted))
+    }
+
+    fn is_one_of_many(&self) -> bool {
+        self.has_pattern
     }
 
     async fn max_advance(&mut self) -> u64 {

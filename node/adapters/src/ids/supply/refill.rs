@@ -67,6 +67,7 @@ impl Refill {
         let supply = Arc::clone(&self.supply);
         // Whether the last request for a block was refused.
         let mut refused = false;
+        let mut last_claimed = None;
         loop {
             self.demand.observe(supply.pool.claimed(), self.clock.monotonic());
             // Reset before the pool is checked: any request after this point, even during a refill, wakes this task
@@ -95,12 +96,15 @@ impl Refill {
                 // After a refusal, a block is requested only when a caller needs an ID, and not every second.
                 continue;
             }
+            // A draw still wakes this task when the next block is due.
+            let claimed = supply.pool.claimed();
+            let rests = last_claimed.replace(claimed) == Some(claimed) && supply.is_one_of_many;
             tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => self.discard(timeline),
                 () = self.stop.cancelled() => break,
                 () = supply.refill.notified() => {}
-                () = sleep(MEASURED_EVERY) => {}
+                () = sleep(MEASURED_EVERY), if !rests => {}
             }
         }
         supply.pool.close();
@@ -196,7 +200,9 @@ impl Refill {
 /// Measures how fast IDs are used, and how long the remaining ones last.
 fn measure(supply: &Supply, demand: &mut Demand, clock: &dyn Clock) {
     demand.observe(supply.pool.claimed(), clock.monotonic());
-    supply.metrics.set_headroom(&supply.namespace, demand.headroom(supply.remaining()));
+    if !supply.is_one_of_many {
+        supply.metrics.set_headroom(&supply.namespace, demand.headroom(supply.remaining()));
+    }
 }
 
 async fn keep_measuring(supply: &Supply, demand: &mut Demand, clock: &dyn Clock) -> Infallible {

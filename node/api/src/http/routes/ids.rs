@@ -1,6 +1,7 @@
 //! `/api/v1/ids`: issues IDs.
 
 pub(crate) mod audit;
+pub(crate) mod counters;
 pub(crate) mod decode;
 pub(crate) mod next;
 
@@ -50,7 +51,7 @@ pub(crate) struct IssueIdsRequest {
     /// The namespace of the IDs.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     namespace: String,
-    /// How many IDs: 1 to 100,000, or up to 10,000,000 as `ranges` (not for `snowflake`).
+    /// How many IDs: 1 to 100,000, or up to 10,000,000 as `ranges` (not for Snowflake or scrambled IDs).
     #[serde(default = "one")]
     #[schema(default = 1, minimum = 1, maximum = 10_000_000)]
     count: u64,
@@ -122,8 +123,8 @@ impl IssueIdsResponse {
 
 /// Get IDs
 ///
-/// No two requests get the same ID of a namespace, whichever node you ask. IDs rise within a response, and there are
-/// gaps. IDs from different nodes are in order only if the namespace is `ordered`.
+/// No two requests get the same ID of a namespace, whichever node you ask. IDs rise within a response, unless they are
+/// scrambled, and there are gaps. IDs from different nodes are in order only if the namespace is `ordered`.
 ///
 /// IDs of the namespace `snowflake` contain the time of their creation. They need a node with `--ids snowflake`.
 #[utoipa::path(
@@ -135,7 +136,7 @@ impl IssueIdsResponse {
     responses(
         (status = 200, description = "The IDs", body = IssueIdsResponse),
         (status = 404, description = "`namespace-not-found`", body = ProblemBody, content_type = "application/problem+json"),
-        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`quota-reached`, `ids-exhausted`, `namespace-paused`, `period-full`, `period-is-past`, `ids-not-reservable`, `pattern-full`", body = ProblemBody, content_type = "application/problem+json"),
         (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
         AccessProblems,
         BodyProblems,

@@ -1,16 +1,20 @@
 //! `/api/v1/namespaces`: creates, lists, shows and changes namespaces for IDs.
 
+mod kinds;
+
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use kinds::{KindBody, NamespaceKind, PeriodLength};
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::{NamespaceName, NamespaceSpec};
+use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Shape};
+use stint_idgen::scramble;
 use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::ports::coordination::{NamespaceReport, NamespaceStatus};
-use stint_service::namespaces::{INT53_LIMIT, NamespaceChange, NamespaceSettings};
+use stint_service::namespaces::{Created, INT53_LIMIT, NamespaceChange, NamespaceSettings, Rest};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
@@ -25,6 +29,19 @@ pub(crate) struct CreateNamespaceRequest {
     /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
     name: String,
+    /// What its IDs look like. The default is `counter`. Of the settings below, a periodic namespace takes `digits`,
+    /// `period`, `time_zone` and `quota`, and a scrambled one `digits`, `quota` and `max_block`.
+    #[serde(default)]
+    kind: NamespaceKind,
+    /// The digits of a scrambled ID, 6 to 18. Or those of the counter in a periodic ID: at most 10 for a day, 12 for a
+    /// month, and 14 for a year.
+    #[schema(minimum = 1, maximum = 18, example = json!(null))]
+    digits: Option<u64>,
+    /// When the counter of a periodic namespace starts again.
+    period: Option<PeriodLength>,
+    /// The IANA name of the time zone in which periods begin, such as `Europe/Berlin`. The default is `UTC`.
+    #[schema(example = json!(null))]
+    time_zone: Option<String>,
     /// The first ID, before `offset` is added.
     #[schema(default = 1)]
     start: Option<u64>,
@@ -67,6 +84,7 @@ pub(crate) struct UpdateNamespaceRequest {
     #[schema(minimum = 1)]
     quota: Option<Option<u64>>,
     /// The lowest ID that nodes can receive from now on. It can only be raised: a lower number changes nothing.
+    /// For a scrambled namespace it is a counter, and for a periodic one a whole number of the current period.
     floor: Option<u64>,
     /// The new highest ID. It can only rise, and stays below 2^53 if the namespace has `int53`.
     max: Option<u64>,
@@ -84,6 +102,15 @@ pub(crate) struct UpdateNamespaceRequest {
 pub(crate) struct NamespaceSettingsBody {
     /// Its name.
     name: String,
+    #[serde(flatten)]
+    counter: CounterBody,
+    #[serde(flatten)]
+    kind: KindBody,
+}
+
+/// Which IDs a namespace has, and how nodes get them.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct CounterBody {
     /// The first ID, before `offset` is added.
     start: u64,
     /// All IDs are below this number.
@@ -109,11 +136,15 @@ pub(crate) struct NamespaceSettingsBody {
 pub(crate) struct NamespaceResponse {
     #[serde(flatten)]
     settings: NamespaceSettingsBody,
+    /// The pattern that its name matches, such as `tickets.*`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pattern: Option<String>,
     /// Whether it grants no IDs, because a restore has left open which ones were issued.
     paused: bool,
-    /// The lowest ID that a node can still receive, or `limit` if there is none.
+    /// The lowest ID that a node can still receive, or `limit` if there is none. For a scrambled namespace, it is
+    /// a counter.
     floor: u64,
-    /// How many IDs nodes can still receive within the quota.
+    /// How many IDs nodes can still receive within the quota. For a periodic namespace, only the current period counts.
     left: u64,
     /// How many IDs nodes have received.
     granted: u64,
@@ -148,22 +179,38 @@ pub(crate) struct ListNamespacesParams {
     limit: Option<usize>,
 }
 
-impl NamespaceSettingsBody {
-    fn new(name: NamespaceName, spec: &NamespaceSpec, ordered: bool) -> Self {
+impl CounterBody {
+    pub(super) fn new(spec: &NamespaceSpec, ordered: bool) -> Self {
         let &NamespaceSpec { start, limit, stride, offset, quota, max_block } = spec;
         let (remainder, int53) = (spec.remainder(), limit <= INT53_LIMIT);
-        Self { name: name.into(), start, limit, stride, offset, remainder, max_block, quota, int53, ordered }
+        Self { start, limit, stride, offset, remainder, max_block, quota, int53, ordered }
     }
 }
 
-impl From<NamespaceReport> for NamespaceResponse {
-    fn from(NamespaceReport { status, paused, .. }: NamespaceReport) -> Self {
-        let left = status.left();
-        let NamespaceStatus { name, spec, floor, totals, ordered } = status;
+impl NamespaceSettingsBody {
+    fn new(name: NamespaceName, mut spec: NamespaceSpec, ordered: bool, shape: Option<Shape>) -> Self {
+        // The allocators' settings describe the counters.
+        if let Some(Shape::Scrambled { digits }) = shape
+            && let Some(ids) = scramble::ids(digits)
+        {
+            (spec.start, spec.limit) = (ids.start, ids.end);
+        }
+        let kind = shape.map(KindBody::from).unwrap_or_default();
+        Self { name: name.into(), counter: CounterBody::new(&spec, ordered), kind }
+    }
+}
+
+impl NamespaceResponse {
+    fn new(report: NamespaceReport, api: &IdApi) -> Self {
+        let Rest { floor, left, .. } = Rest::of(&report, api.clock.unix_ms());
+        let NamespaceReport {
+            status: NamespaceStatus { name, spec, totals, ordered, .. }, paused, shape, pattern, ..
+        } = report;
         Self {
-            settings: NamespaceSettingsBody::new(name, &spec, ordered),
+            settings: NamespaceSettingsBody::new(name, spec, ordered, shape),
+            pattern: pattern.map(|prefix| format!("{prefix}*")),
             paused,
-            floor: spec.id(floor).unwrap_or(spec.limit),
+            floor,
             left,
             granted: totals.granted,
             live: totals.live,
@@ -200,13 +247,25 @@ pub(crate) async fn create_namespace(
     JsonBody(request): JsonBody<CreateNamespaceRequest>,
 ) -> Result<(StatusCode, Json<NamespaceSettingsBody>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let CreateNamespaceRequest { name, start, stride, remainder, offset, quota, int53, max, max_block, ordered } =
-        request;
-    let name = namespace_name("name", name)?;
-    let settings = NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered };
-    let (spec, created) = api.namespaces.create(&admin, name.clone(), settings).await?;
-    let status = if created { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(NamespaceSettingsBody::new(name, &spec, ordered))))
+    let name = namespace_name("name", request.name)?;
+    let settings = NamespaceSettings {
+        kind: request.kind.into(),
+        digits: request.digits,
+        period: request.period.map(Into::into),
+        time_zone: request.time_zone,
+        start: request.start,
+        stride: request.stride,
+        offset: request.offset,
+        remainder: request.remainder,
+        max_block: request.max_block,
+        quota: request.quota,
+        int53: request.int53,
+        max: request.max,
+        ordered: request.ordered,
+    };
+    let Created { spec, shape, ordered, is_new } = api.namespaces.create(&admin, name.clone(), settings).await?;
+    let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
+    Ok((status, Json(NamespaceSettingsBody::new(name, spec, ordered, shape))))
 }
 
 /// List namespaces
@@ -235,7 +294,7 @@ pub(crate) async fn list_namespaces(
     let page = api.namespaces.list(&sender, params.after.as_deref().unwrap_or_default(), limit).await?;
     let last = page.namespaces.last().filter(|_| page.more);
     let next_after = last.map(|namespace| namespace.status.name.as_str().to_owned());
-    let namespaces = page.namespaces.into_iter().map(NamespaceResponse::from).collect();
+    let namespaces = page.namespaces.into_iter().map(|report| NamespaceResponse::new(report, &api)).collect();
     Ok(Json(ListNamespacesResponse { namespaces, next_after }))
 }
 
@@ -259,7 +318,7 @@ pub(crate) async fn get_namespace(
     name: Result<Path<String>, PathRejection>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
     let (sender, name) = (authenticated.permit::<UseIds>()?, named(name)?);
-    Ok(Json(api.namespaces.get(&sender, &name).await?.into()))
+    Ok(Json(NamespaceResponse::new(api.namespaces.get(&sender, &name).await?, &api)))
 }
 
 /// Change a namespace, or end its pause
@@ -291,7 +350,7 @@ pub(crate) async fn update_namespace(
     let admin = authenticated.permit::<Administer>()?;
     let UpdateNamespaceRequest { quota, floor, max, max_block, resume } = request;
     let change = NamespaceChange { quota, max_block, max, floor, resume };
-    Ok(Json(api.namespaces.change(&admin, &named(name)?, change).await?.into()))
+    Ok(Json(NamespaceResponse::new(api.namespaces.change(&admin, &named(name)?, change).await?, &api)))
 }
 
 /// The namespace in a path. If the text can't be a name, there is no such namespace.

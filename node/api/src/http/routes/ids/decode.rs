@@ -25,7 +25,7 @@ use crate::http::state::IdApi;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct DecodeParams {
-    /// The namespace of the ID. `links` needs the scope `admin`.
+    /// The namespace of the ID. `links` and scrambled namespaces need the scope `admin`.
     #[param(pattern = "^[a-z][a-z0-9._-]{0,63}$", required = true, example = "orders")]
     namespace: Option<String>,
     /// The format of the ID. It is only needed for Base62 that has no letters: then set `base62`.
@@ -56,6 +56,9 @@ pub(crate) struct DecodedIdResponse {
     /// The link's code, if the ID is a link key.
     #[serde(skip_serializing_if = "Option::is_none")]
     code: Option<String>,
+    /// The counter of a scrambled ID. The range of its `grant` is in counters too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    counter: Option<u64>,
     /// The state of the ID. Left out for Snowflake IDs, because there is no record of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<IdStatus>,
@@ -153,8 +156,8 @@ impl DecodedIdResponse {
     fn new(namespace: NamespaceName, decoded: DecodedId) -> Self {
         let number = decoded.id;
         let id = IdForms { number, string: number.to_string(), base62: base62::shortest(number) };
-        let (code, namespace) = (decoded.code, namespace.into());
-        let body = Self { id, namespace, code, status: None, grant: None, before: None, snowflake: None };
+        let (code, counter, namespace) = (decoded.code, decoded.counter, namespace.into());
+        let body = Self { id, namespace, code, counter, status: None, grant: None, before: None, snowflake: None };
         match decoded.trace {
             Trace::NotIssued => Self { status: Some(IdStatus::NotIssued), ..body },
             Trace::Granted { grant, run, state } => {

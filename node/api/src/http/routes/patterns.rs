@@ -1,0 +1,192 @@
+//! `/api/v1/patterns`: creates, lists and changes patterns, whose namespaces begin at their first use.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use stint_idgen::allocator::PatternStatus;
+use stint_model::domain::permit::Administer;
+use stint_service::namespaces::NamespaceSettings;
+use stint_service::patterns::{PatternChange, prefix_of};
+use utoipa::ToSchema;
+
+use super::namespaces::CounterBody;
+use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
+use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::extract::{Authenticated, JsonBody};
+use crate::http::state::IdApi;
+
+/// A request for a pattern. The other fields are the settings of each of its namespaces.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CreatePatternRequest {
+    /// The beginning of the namespaces' names, up to a `.`, `-` or `_`, followed by `*`.
+    #[schema(pattern = r"^[a-z][a-z0-9._-]{0,62}[._-]\*$", example = "tickets.*")]
+    pattern: String,
+    /// How many namespaces it may have. This room is set aside from the limit of 10,000 namespaces.
+    #[schema(default = 1000, maximum = 10_000)]
+    max_namespaces: Option<u32>,
+    /// The first ID, before `offset` is added.
+    #[schema(default = 1)]
+    start: Option<u64>,
+    /// The distance between neighbouring IDs.
+    #[schema(default = 1, minimum = 1)]
+    stride: Option<u64>,
+    /// What remains of each ID when it is divided by `stride`.
+    #[schema(example = json!(null))]
+    remainder: Option<u64>,
+    /// Instead of `remainder`: what is added to `start`, from 0 to `stride` - 1.
+    #[schema(default = 0)]
+    offset: Option<u64>,
+    /// How many IDs nodes can receive of each namespace. Null means no limit.
+    #[schema(minimum = 1)]
+    quota: Option<u64>,
+    /// Whether all IDs stay below 2^53, so that JavaScript can represent them exactly.
+    #[serde(default)]
+    int53: bool,
+    /// The highest ID.
+    #[schema(example = json!(null))]
+    max: Option<u64>,
+    /// The most IDs that a node reserves at once.
+    #[schema(minimum = 1, maximum = 1_073_741_824, example = json!(null))]
+    max_block: Option<u64>,
+    /// Whether the IDs of each namespace rise in the order of the requests.
+    #[serde(default)]
+    ordered: bool,
+}
+
+/// A change to a pattern. Fields left out stay as they are.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct UpdatePatternRequest {
+    /// How many namespaces it may have. With 0, no new one begins. Existing ones stay.
+    #[schema(maximum = 10_000)]
+    max_namespaces: Option<u32>,
+    /// The lowest ID at which new namespaces begin. It can only be raised: a lower number changes nothing.
+    floor: Option<u64>,
+    /// Ends the pause after a restore, for the pattern and its paused namespaces. Send it with a `floor` above all IDs
+    /// that any of them has issued.
+    #[serde(default)]
+    resume: bool,
+}
+
+/// A pattern, and the settings of the namespaces that it begins.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PatternResponse {
+    /// The pattern, such as `tickets.*`.
+    pattern: String,
+    /// How many namespaces it may have.
+    max_namespaces: u32,
+    /// How many namespaces match it.
+    namespaces: u32,
+    #[serde(flatten)]
+    settings: CounterBody,
+    /// Whether new namespaces begin paused, because a restore has left open which ones have issued IDs.
+    paused: bool,
+    /// The first ID of a new namespace, or `limit` if there is none.
+    floor: u64,
+}
+
+/// All patterns.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ListPatternsResponse {
+    /// The patterns, by name. There are at most 100.
+    patterns: Vec<PatternResponse>,
+}
+
+impl From<PatternStatus> for PatternResponse {
+    fn from(status: PatternStatus) -> Self {
+        let PatternStatus { prefix, spec, ordered, floor, paused, namespaces, max_namespaces, .. } = status;
+        let (settings, floor) = (CounterBody::new(&spec, ordered), spec.id(floor).unwrap_or(spec.limit));
+        Self { pattern: format!("{prefix}*"), max_namespaces, namespaces, settings, paused, floor }
+    }
+}
+
+/// Create a pattern
+///
+/// A namespace whose name matches begins with its first request for IDs, by any API key that may use it. Patterns can't
+/// overlap or be deleted. If the pattern already exists with the same settings, nothing changes.
+#[utoipa::path(
+    post,
+    path = "/api/v1/patterns",
+    tag = "Ids",
+    request_body = CreatePatternRequest,
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 201, description = "The pattern was created", body = PatternResponse),
+        (status = 200, description = "The pattern already exists with these settings", body = PatternResponse),
+        (status = 409, description = "`pattern-differs`, `too-many-namespaces`", body = ProblemBody,
+         content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn create_pattern(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+    JsonBody(request): JsonBody<CreatePatternRequest>,
+) -> Result<(StatusCode, Json<PatternResponse>), Problem> {
+    let admin = authenticated.permit::<Administer>()?;
+    let CreatePatternRequest { start, stride, remainder, offset, quota, int53, max, max_block, ordered, .. } = request;
+    let counter = NamespaceSettings::default();
+    let settings =
+        NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered, ..counter };
+    let (pattern, created) = api.patterns.create(&admin, &request.pattern, &settings, request.max_namespaces).await?;
+    Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(pattern.into())))
+}
+
+/// List patterns
+#[utoipa::path(
+    get,
+    path = "/api/v1/patterns",
+    tag = "Ids",
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "All patterns", body = ListPatternsResponse),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn list_patterns(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+) -> Result<Json<ListPatternsResponse>, Problem> {
+    let patterns = api.patterns.list(&authenticated.permit()?).await?;
+    Ok(Json(ListPatternsResponse { patterns: patterns.into_iter().map(PatternResponse::from).collect() }))
+}
+
+/// Change a pattern, or end its pause
+#[utoipa::path(
+    patch,
+    path = "/api/v1/patterns/{pattern}",
+    tag = "Ids",
+    params(("pattern" = String, Path, description = "The pattern", example = "tickets.*")),
+    request_body = UpdatePatternRequest,
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The pattern after the change", body = PatternResponse),
+        (status = 404, description = "`pattern-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 409, description = "`too-many-namespaces`", body = ProblemBody, content_type = "application/problem+json"),
+        (status = 422, description = "`invalid-field`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        BodyProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn update_pattern(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+    pattern: Result<Path<String>, PathRejection>,
+    JsonBody(UpdatePatternRequest { max_namespaces, floor, resume }): JsonBody<UpdatePatternRequest>,
+) -> Result<Json<PatternResponse>, Problem> {
+    let admin = authenticated.permit::<Administer>()?;
+    let prefix = pattern.ok().and_then(|Path(pattern)| prefix_of(&pattern)).ok_or_else(|| {
+        Problem::field(ProblemKind::PatternNotFound, "pattern", "there is no such pattern; they look like `tickets.*`")
+    })?;
+    Ok(Json(api.patterns.change(&admin, &prefix, PatternChange { max_namespaces, floor, resume }).await?.into()))
+}

@@ -1,0 +1,36 @@
+//! The problems of periodic and scrambled namespaces, and of patterns.
+
+use stint_idgen::allocator::Refusal;
+use stint_model::domain::timestamp::UnixMs;
+
+use super::{Problem, ProblemKind};
+
+/// The problem for a refusal of the allocators, if it is about a shape or a pattern.
+pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
+    let with = |kind, advice: &str| Problem::new(kind, format!("{refusal}; {advice}"));
+    Some(match refusal {
+        Refusal::OtherShape(name) => Problem::field(
+            ProblemKind::NamespaceDiffers,
+            "kind",
+            format!("`{name}` already exists with another `kind`, `digits`, `period` or `time_zone`; use another name"),
+        ),
+        Refusal::PeriodFull { left, ends_ms, .. } => {
+            let fewer = if *left > 0 { "request fewer, or " } else { "" };
+            let next = UnixMs::from_clock(*ends_ms);
+            with(ProblemKind::PeriodFull, &format!("{fewer}wait until {next}, or use a namespace with more `digits`"))
+        }
+        Refusal::PeriodIsPast { .. } => with(
+            ProblemKind::PeriodIsPast,
+            "a clock was wrong, so create another namespace, and raise its floor above this period's numbers",
+        ),
+        Refusal::UnknownPattern(_) => with(ProblemKind::PatternNotFound, "GET /api/v1/patterns lists those that exist"),
+        Refusal::PatternDiffers(_) => with(ProblemKind::PatternDiffers, "GET /api/v1/patterns shows them"),
+        Refusal::PatternsOverlap(_) => with(ProblemKind::PatternDiffers, "use another prefix"),
+        Refusal::PatternFull { .. } => with(ProblemKind::PatternFull, "an admin can raise its `max_namespaces`"),
+        Refusal::TooManyPatterns(_) => with(ProblemKind::TooManyNamespaces, "use an existing one"),
+        Refusal::NoRoomForPattern { .. } => {
+            Problem::field(ProblemKind::TooManyNamespaces, "max_namespaces", refusal.to_string())
+        }
+        _ => return None,
+    })
+}
