@@ -1,5 +1,7 @@
 //! The `stint` program: parses the arguments, loads the configuration, runs the command and returns its exit code.
 
+mod allocator;
+mod demo;
 mod doctor;
 
 use std::io::{IsTerminal as _, Write as _};
@@ -7,7 +9,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use stint_api::http;
 pub use stint_api::http::Manual;
 use stint_cli::args::{
@@ -30,8 +32,7 @@ use stint_process::telemetry;
 use stint_process::telemetry::traces::Traces;
 
 use crate::app::{
-    DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_allocator,
-    start_dev, start_serve,
+    DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_dev, start_serve,
 };
 
 /// Runs the program with the arguments and environment of this process.
@@ -60,8 +61,9 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
             start(checked(config, Role::Serve, &args.flags()), async |loaded| serve(loaded, &args, manual).await)
         }
         Command::Allocator(args) => {
-            start(allocator_configuration(config, &args), async |loaded| allocator(loaded, &args).await)
+            start(allocator_configuration(config, &args), async |loaded| allocator::run(loaded, &args, manual).await)
         }
+        Command::Demo => tokio_runtime()?.block_on(demo::run()),
         Command::Config(ConfigCommand::Show(role)) => match configuration(config, role.get(), &[]) {
             Ok(loaded) => print_output(&loaded.show()),
             Err(code) => Ok(code),
@@ -319,24 +321,6 @@ async fn move_to_fleet(loaded: &Loaded, args: &MoveArgs) -> anyhow::Result<ExitC
         () = signals.next() => anyhow::bail!("the move was interrupted; run the same command again to continue it"),
     };
     print_output(&summary)
-}
-
-async fn allocator(loaded: &Loaded, args: &AllocatorArgs) -> anyhow::Result<ExitCode> {
-    let mut signals = take_signals()?;
-    let runtime = node_runtime(loaded)?;
-    warn(loaded, Role::Allocator);
-    let node = start_allocator(&loaded.config, args.may_found(&loaded.config), &runtime)?;
-    print_output(&format!(
-        "Stint {} runs allocator {}.\n\n  Allocator {}\n  Metrics   http://{}/metrics\n",
-        env!("CARGO_PKG_VERSION"),
-        node.node_id,
-        node.address,
-        node.admin_address
-    ))?;
-    let failed = signal_or_failure(&mut signals, node.failed()).await;
-    let failure = node.failure().map(|reason| anyhow!("{reason}"));
-    let code = wait_until_stopped(failed, node.stop(), &mut signals).await;
-    failure.map_or(Ok(code), Err)
 }
 
 fn take_signals() -> anyhow::Result<Signals> {

@@ -44,6 +44,7 @@ Examples:
   stint links import urls.txt                shorten all URLs in a file, one per line
   stint namespaces create orders             create a sequence of unique IDs
   stint ids orders --count 3                 get three of them
+  stint demo                                 try an ID cluster of three processes, and kill its leader
   stint doctor                               find out what is wrong, and what to do
   stint config show                          show all settings, and where changed ones come from
 
@@ -78,6 +79,9 @@ pub enum Command {
     Serve(ServeArgs),
     /// Run an allocator, which gives blocks of IDs to nodes
     Allocator(AllocatorArgs),
+    /// Try an ID cluster of three processes on this machine; Ctrl-C stops it and deletes its data
+    #[command(after_help = "It uses free loopback ports and a temporary directory, and reads no settings.")]
+    Demo,
     /// Create or update the schema of the Postgres database (DATABASE_URL)
     #[command(after_help = MIGRATE_EXAMPLES)]
     Migrate,

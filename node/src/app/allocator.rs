@@ -1,4 +1,7 @@
-//! `stint allocator`: one member of the group that gives blocks of IDs to nodes.
+//! `stint allocator`: one member of the group that gives blocks of IDs to nodes. With `cluster.serve_ids`, the
+//! process is also a node that serves only IDs.
+
+mod own_node;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -20,9 +23,11 @@ use stint_process::metrics::{Registry, condition_metrics, member_metrics, pool_m
 use stint_service::health::{Allocators, Health};
 use stint_service::tasks;
 
+use self::own_node::start_own_node;
+use super::api::configured_keys;
 use super::coordination::{certificates, dialer, report_certificate_expiry, secret};
-use super::frontend::{Frontend, bind_admin};
-use super::{CLOSED_WITHIN, Runtime};
+use super::frontend::{Frontend, Ports, bind_admin};
+use super::{CLOSED_WITHIN, Runtime, ServeNode};
 use crate::data_dir::DataDir;
 
 /// How long a leader that stops waits until another member leads.
@@ -37,7 +42,7 @@ pub struct AllocatorNode {
     pub address: SocketAddr,
     /// The address of the admin port.
     pub admin_address: SocketAddr,
-    frontend: Frontend,
+    front: Front,
     background: Tasks,
     member: Arc<AllocatorMember>,
     connections: Connections,
@@ -45,6 +50,21 @@ pub struct AllocatorNode {
     failure: Arc<OnceLock<String>>,
     /// Keeps other processes from opening the directory until everything above is closed.
     _dir: DataDir,
+}
+
+/// The ports besides the RPC port, bound but not open yet.
+enum Bound {
+    Admin(TcpListener),
+    Node(Box<Ports>),
+}
+
+/// What answers on these ports.
+#[derive(Debug)]
+enum Front {
+    /// Only the admin port.
+    Admin(Box<Frontend>),
+    /// A node that serves IDs. Its admin port also reports on the member.
+    Node(Box<ServeNode>),
 }
 
 /// Starts an allocator. It finds its cluster by itself. With `bootstrap`, an allocator without data may found a new
@@ -56,7 +76,13 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     // Ports are bound first: a port in use is the most common mistake, and nothing has been changed yet.
     let listener = bind(config.cluster.listen.get()).context("the allocator's port (cluster.listen)")?;
     let address = listener.local_addr()?;
-    let admin_listener = bind_admin(config)?;
+    let bound = if config.cluster.serve_ids {
+        // A wrong file of keys must be noticed before the member joins a group.
+        configured_keys(config)?;
+        Bound::Node(Box::new(Ports::bind(config)?))
+    } else {
+        Bound::Admin(bind_admin(config)?)
+    };
     let tls = certificates(&config.cluster)?;
     let dir = DataDir::open(&config.cluster.data_dir)?;
     let registry = Registry::new()?;
@@ -71,7 +97,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (member, task) = AllocatorMember::new(storage, dialer(tls.clone()), connections.clone(), options);
 
     let background = Tasks::default();
-    let server = RpcServer::new(Arc::clone(&member), tls, connections.clone());
+    let server = RpcServer::new(Arc::clone(&member), tls.clone(), connections.clone());
     listen(&background, server, listener)?;
     let failure = Arc::new(OnceLock::new());
     run(&background, task, Arc::clone(&failure), config.cluster.data_dir.clone());
@@ -81,13 +107,22 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
     let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
     background.start_endless("clock metrics", async move { measured.joined().await.report_condition(&gauges).await });
-    let mut frontend = Frontend::new(config);
-    let component = Arc::new(Allocators::new(Arc::clone(&member) as _));
-    let health = Health::new(vec![component]);
-    let admin_address = frontend.serve_admin(admin_listener, &registry, health, None, runtime)?;
-    background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
+    let (admin_address, front) = match bound {
+        Bound::Admin(admin_listener) => {
+            let mut frontend = Frontend::new(config);
+            let component = Arc::new(Allocators::new(Arc::clone(&member) as _));
+            let health = Health::new(vec![component]);
+            let admin_address = frontend.serve_admin(admin_listener, &registry, health, None, runtime)?;
+            background.start("metrics upkeep", tasks::fold_metrics(registry, background.stopping()));
+            (admin_address, Front::Admin(Box::new(frontend)))
+        }
+        Bound::Node(ports) => {
+            let node = start_own_node(config, *ports, Arc::clone(&member) as _, tls, registry, &background, runtime)?;
+            (node.admin_address, Front::Node(Box::new(node)))
+        }
+    };
     let node_id = config.cluster.node_id;
-    Ok(AllocatorNode { node_id, address, admin_address, frontend, background, member, connections, failure, _dir: dir })
+    Ok(AllocatorNode { node_id, address, admin_address, front, background, member, connections, failure, _dir: dir })
 }
 
 fn member_options(config: &Config, bootstrap: bool, group: GroupOptions) -> MemberOptions {
@@ -117,10 +152,31 @@ fn run(background: &Tasks, task: MemberTask<LogStore>, failure: Arc<OnceLock<Str
     });
 }
 
+/// If the member leads, lets another one take over. If this takes too long, the remaining members elect a leader.
+async fn hand_over(member: &AllocatorMember) {
+    if let Some(group) = member.group() {
+        let _ = tokio::time::timeout(TRANSFERRED_WITHIN, group.step_down()).await;
+    }
+}
+
 impl AllocatorNode {
+    /// The address of the HTTP API, if this allocator serves IDs.
+    pub fn api_address(&self) -> Option<SocketAddr> {
+        match &self.front {
+            Front::Admin(_) => None,
+            Front::Node(node) => Some(node.address),
+        }
+    }
+
     /// Resolves when the member can't continue: its disk failed, the others reject it, or a task ended.
     pub async fn failed(&self) {
-        self.frontend.failed(&self.background).await;
+        match &self.front {
+            Front::Admin(frontend) => frontend.failed(&self.background).await,
+            Front::Node(node) => tokio::select! {
+                () = node.failed() => {}
+                () = self.background.failed() => {}
+            },
+        }
     }
 
     /// Why the member can't continue, in one line, if it is known.
@@ -131,13 +187,20 @@ impl AllocatorNode {
     /// Stops in order. A leader first lets another member take over, so that clients needn't wait for an election.
     /// Returns false if something had to be cut off.
     pub async fn stop(self) -> bool {
-        self.frontend.begin_stopping();
-        if let Some(group) = self.member.group() {
-            // If this takes too long, the remaining members elect a leader.
-            let _ = tokio::time::timeout(TRANSFERRED_WITHIN, group.step_down()).await;
-        }
-        let drained = self.frontend.stop().await;
-        let finished = self.background.finish(self.frontend.deadline()).await;
+        let (drained, deadline) = match self.front {
+            Front::Admin(frontend) => {
+                frontend.begin_stopping();
+                hand_over(&self.member).await;
+                (frontend.stop().await, frontend.deadline())
+            }
+            Front::Node(node) => {
+                // The node stops first: to return its blocks, it needs a majority, which may depend on this member.
+                let drained = node.stop().await;
+                hand_over(&self.member).await;
+                (drained, CLOSED_WITHIN)
+            }
+        };
+        let finished = self.background.finish(deadline).await;
         let closed = tokio::time::timeout(CLOSED_WITHIN, async {
             // Connections are closed first. Otherwise the core would report an error for each call that still arrives.
             self.connections.close().await;

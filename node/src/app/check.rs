@@ -15,7 +15,7 @@ use super::serve::{database_servers, redis_server};
 /// # Errors
 /// The error with which the start would fail.
 pub fn check_start(config: &Config, role: Role) -> anyhow::Result<()> {
-    if role != Role::Allocator {
+    if role != Role::Allocator || config.cluster.serve_ids {
         brand(&config.pages)?;
         LinkSettings::read(config, config.http.listen.get())?;
         configured_keys(config)?;

@@ -26,7 +26,7 @@ use stint_process::config::{Config, IdSourceKind, Role};
 use stint_process::lifecycle::Tasks;
 use stint_process::metrics::Registry;
 use stint_service::fence::skip_ahead;
-use stint_service::health::{Allocators, Health, IdReadiness};
+use stint_service::health::{Allocators, Component, Health, IdReadiness};
 use stint_service::tasks;
 
 use self::ids::{start_namespaces, start_snowflakes};
@@ -84,7 +84,7 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
         skip_ahead(&*allocators).await?;
     }
     let node = if config.ids.only {
-        start_ids_only(config, allocator, availability, registry, &runtime)?
+        start_ids_only(config, Ports::bind(config)?, allocator, availability, None, registry, &runtime)?
     } else {
         shortener::start_shortener(config, allocator, availability, registry, args, &runtime).await?
     };
@@ -94,15 +94,16 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
     Ok(node)
 }
 
-/// Starts a node that serves only IDs.
-fn start_ids_only(
+/// Starts a node that serves only IDs. `member` is the allocator in the same process, if there is one.
+pub(super) fn start_ids_only(
     config: &Config,
+    ports: Ports,
     allocator: Arc<dyn Allocator>,
     availability: Arc<dyn Availability>,
+    member: Option<Arc<dyn Component>>,
     registry: Registry,
     runtime: &Runtime,
 ) -> anyhow::Result<ServeNode> {
-    let ports = Ports::bind(config)?;
     let settings = http_settings(config, Role::Serve, &ports.public_url)?;
     let keys = configured_keys(config)?;
     let (label, background) = (label(&ports), Tasks::default());
@@ -111,7 +112,7 @@ fn start_ids_only(
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
     let known = Parts::new(label, &registry, Some(Arc::clone(&availability)));
     let allocators = Allocators::with_reserved_ids(availability, Arc::new(reserved));
-    let health = Health::new(vec![Arc::new(allocators)]);
+    let health = Health::new(std::iter::once(Arc::new(allocators) as Arc<dyn Component>).chain(member).collect());
     let id_parts = IdParts {
         allocator,
         namespaces,

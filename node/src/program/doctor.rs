@@ -39,7 +39,7 @@ fn subject(file: Option<&Path>, args: &DoctorArgs) -> Result<Subject, ExitCode> 
     }
     let Config { cluster, database, ids, .. } = &mut loaded.config;
     // `--ids-only` is usually a flag, and so not among the settings. Those of an allocator name only its peers.
-    ids.only |= database.primary_urls.is_empty();
+    ids.only |= cluster.serve_ids || database.primary_urls.is_empty();
     if ids.only && cluster.allocators.is_empty() {
         cluster.allocators = cluster.peers.iter().map(|peer| peer.address.clone()).collect();
         if cluster.allocators.is_empty() {

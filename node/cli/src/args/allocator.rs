@@ -7,6 +7,9 @@ To found a group of three, run this on each machine, with its own --node-id; --b
   stint allocator --node-id 1 --listen 0.0.0.0:7101 --data-dir /var/lib/stint --bootstrap \\
     --peers 1=allocator-1:7101,2=allocator-2:7101,3=allocator-3:7101
 
+With --serve-ids, these three processes are a complete ID service. They need STINT_ADMIN_KEY or a file with API keys:
+  stint allocator --serve-ids --resp-listen 0.0.0.0:6379 --node-id 1 …
+
 To add an allocator to a running group, start it without data, and then add it:
   stint allocator --node-id 4 --listen 0.0.0.0:7101 --data-dir /var/lib/stint
   stint cluster add 4=allocator-4:7101 --allocators allocator-1:7101
@@ -16,6 +19,7 @@ All allocators and nodes share one secret: STINT_CLUSTER_SECRET, or STINT_CLUSTE
 /// Flags of `stint allocator`. They override the environment, the configuration file and the defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub struct AllocatorArgs {
     /// This allocator's number, from 1; don't reuse the number of one that lost its data [default: 1]
     #[arg(long, value_name = "NUMBER")]
@@ -38,6 +42,18 @@ pub struct AllocatorArgs {
     /// The same as --bootstrap until cluster.id is set; from then on, an allocator without data waits to be added
     #[arg(long, conflicts_with = "bootstrap")]
     pub bootstrap_once: bool,
+    /// Also answer requests for IDs, as `stint serve --ids-only` does
+    #[arg(long)]
+    pub serve_ids: bool,
+    /// With --serve-ids: IP address and port for the HTTP API [default: 0.0.0.0:8080]
+    #[arg(long, value_name = "ADDRESS")]
+    pub http_listen: Option<String>,
+    /// With --serve-ids: IP address and port for the Redis protocol [default: no such port]
+    #[arg(long, value_name = "ADDRESS")]
+    pub resp_listen: Option<String>,
+    /// Stop when standard input is closed, so that this process ends with the one that started it
+    #[arg(long)]
+    pub stop_with_stdin: bool,
 }
 
 impl AllocatorArgs {
@@ -54,6 +70,9 @@ impl AllocatorArgs {
             ("--admin-listen", "admin.listen", self.admin_listen.clone()),
             ("--peers", "cluster.peers", self.peers.clone()),
             ("--data-dir", "cluster.data_dir", self.data_dir.clone()),
+            ("--serve-ids", "cluster.serve_ids", self.serve_ids.then(|| "true".to_owned())),
+            ("--http-listen", "http.listen", self.http_listen.clone()),
+            ("--resp-listen", "resp.listen", self.resp_listen.clone()),
         ];
         flags.into_iter().filter_map(|(flag, key, value)| Some(Flag { flag, key, value: value? })).collect()
     }

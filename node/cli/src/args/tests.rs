@@ -153,6 +153,7 @@ fn only_commands_that_exist_are_offered() {
             "dev",
             "serve",
             "allocator",
+            "demo",
             "migrate",
             "move",
             "keys",

@@ -9,6 +9,16 @@ pub(super) const NO_SECRET: &str =
     "is not set: any program on this machine can use the allocators; set STINT_CLUSTER_SECRET";
 
 impl Loaded {
+    /// Adds what follows from `cluster.serve_ids`: the process is an ID-only node of its own group.
+    pub(super) fn serving_ids(mut self) -> Self {
+        let cluster = &mut self.config.cluster;
+        if cluster.allocators.is_empty() {
+            cluster.allocators = cluster.own_group();
+        }
+        self.config.ids.only = true;
+        self
+    }
+
     /// Checks that a member can run with this configuration. With `bootstrap`, also checks that it can found the group.
     ///
     /// # Errors
@@ -25,12 +35,19 @@ impl Loaded {
         }
         problems.extend(self.peer_problems());
         problems.extend(self.shared_port(("cluster.listen", cluster.listen)));
-        if cluster.secret.is_none() && !is_on_one_machine(cluster) {
+        let lacks_secret = cluster.secret.is_none() && !is_on_one_machine(cluster);
+        if lacks_secret {
             problems.push(self.problem(
                 "cluster.secret",
                 "is missing: other machines can reach this allocator; set the same STINT_CLUSTER_SECRET on all \
                  allocators and shorteners",
             ));
+        }
+        if cluster.serve_ids
+            && let Err(of_node) = self.check_serve()
+        {
+            let is_new = |line: &&String| !(lacks_secret && line.starts_with("`cluster.secret`"));
+            problems.extend(of_node.problems().iter().filter(is_new).cloned());
         }
         ConfigError::check(problems)
     }
@@ -60,7 +77,10 @@ impl Loaded {
                 ),
             ));
         }
-        if cluster.secret.is_none() {
+        if cluster.serve_ids {
+            // These include the missing secret.
+            warnings.extend(self.serve_warnings());
+        } else if cluster.secret.is_none() {
             warnings.push(self.problem("cluster.secret", NO_SECRET));
         }
         warnings

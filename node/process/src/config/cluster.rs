@@ -1,7 +1,7 @@
 //! Section `cluster`: the allocators, and how nodes reach them.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -23,6 +23,8 @@ pub struct ClusterConfig {
     /// The members that found the group.
     #[serde(with = "text::list")]
     pub peers: Vec<Peer>,
+    /// Whether this allocator also answers requests for IDs, as a node with `ids.only` does.
+    pub serve_ids: bool,
     /// The addresses of the allocators, for shorteners.
     #[serde(with = "text::list")]
     pub allocators: Vec<HostPort>,
@@ -73,6 +75,18 @@ impl ClusterConfig {
     /// This node's entry in the list of first members.
     pub(crate) fn own_peer(&self) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.node_id == self.node_id)
+    }
+
+    /// Where a member finds its group as a client: at its peers. One that was added later has none, and asks itself.
+    pub(super) fn own_group(&self) -> Vec<HostPort> {
+        if !self.peers.is_empty() {
+            return self.peers.iter().map(|peer| peer.address.clone()).collect();
+        }
+        let mut own = self.listen.get();
+        if own.ip().is_unspecified() {
+            own.set_ip(if own.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
+        }
+        own.to_string().parse::<HostPort>().into_iter().collect()
     }
 }
 

@@ -69,6 +69,10 @@ pub fn load(
         loader.text(flag.key, &flag.value, Source::Flag(flag.flag));
     }
     let mut config = loader.finish();
+    if inputs.role == Role::Allocator && config.cluster.serve_ids {
+        // Only now is it known that the defaults of a node apply.
+        return load(Inputs { role: Role::Serve, ..inputs }, variables).map(Loaded::serving_ids);
+    }
     config.database.add_defaults(&variables);
     config.trace.add_defaults(&variables);
     ConfigError::check(loader.problems)?;

@@ -7,7 +7,7 @@ use super::load::Loaded;
 use super::source::Source;
 
 /// Settings that only allocators use.
-const ALLOCATOR_SETTINGS: &str = "cluster.listen cluster.peers";
+const ALLOCATOR_SETTINGS: &str = "cluster.listen cluster.peers cluster.serve_ids";
 /// Settings that are only used with Postgres.
 const POSTGRES_SETTINGS: &str = "database.replica_urls database.pool_size";
 /// Settings for the communication between the nodes of a cluster.
@@ -22,6 +22,11 @@ const PUBLIC_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_pro
      auth.anonymous_create auth.admin_key ids.source ids.fallback ids.headroom ids.min_block ids.max_block \
      cluster.allocators codes.key database.primary_urls cache.redis_url cache.l1_entries cache.l1_ttl \
      clicks.queue_size clicks.keep_days clicks.country_database clicks.country_header trace.endpoint trace.one_in";
+/// Those of them that an allocator uses with `cluster.serve_ids`.
+const ID_PORT_SETTINGS: &str = "http.listen http.public_url http.trusted_proxies http.drain_delay http.max_body_size \
+     http.request_timeout http.limits.guess pages.name pages.color pages.logo resp.listen resp.cert resp.key \
+     auth.keys_path auth.admin_key ids.warm ids.source ids.headroom ids.min_block ids.max_block cluster.allocators \
+     trace.endpoint trace.one_in";
 /// Settings for single sign-on.
 const SSO_SETTINGS: &str = "sso.issuer sso.client_id sso.client_secret sso.label sso.scopes sso.ca sso.domains \
      sso.only sso.groups sso.groups_claim sso.default_team sso.default_role sso.roles sso.operator_groups";
@@ -68,7 +73,9 @@ impl Loaded {
     fn unused(&self, role: Role) -> Vec<String> {
         // Defaults of the role don't count, because the user didn't set them.
         let given = |key: &&'static str| self.source(key).is_some_and(|source| *source != Source::Role);
-        let unused = role.unused().into_iter().filter(given);
+        let serves_ids = role == Role::Allocator && self.config.cluster.serve_ids;
+        let is_for_ids = |key: &str| serves_ids && ID_PORT_SETTINGS.split(' ').any(|used| used == key);
+        let unused = role.unused().into_iter().filter(given).filter(|key| !is_for_ids(key));
         unused.map(|key| self.problem(key, format_args!("`{}` doesn't use this setting", role.command()))).collect()
     }
 }

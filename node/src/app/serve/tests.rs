@@ -38,8 +38,10 @@ fn start(allocator: &Arc<CuttableAllocator>) -> ServeNode {
     };
     start_ids_only(
         &loaded.config,
+        crate::app::frontend::Ports::bind(&loaded.config).unwrap(),
         Arc::clone(allocator) as _,
         Arc::clone(allocator) as _,
+        None,
         Registry::new().unwrap(),
         &runtime,
     )

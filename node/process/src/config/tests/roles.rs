@@ -254,6 +254,32 @@ fn dev_warns_only_of_settings_that_it_does_not_use() {
 }
 
 #[test]
+fn an_allocator_that_serves_ids_is_also_an_id_only_node_of_its_group() {
+    let (serves, peers) = (("STINT_CLUSTER__SERVE_IDS", "true"), ("STINT_CLUSTER__PEERS", THREE));
+    let config = |environment: &[(&str, &str)]| {
+        Case { role: Some(Role::Allocator), environment, ..Case::default() }.load().config
+    };
+    let group = |environment: &[(&str, &str)]| {
+        config(environment).cluster.allocators.iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    assert_eq!(group(&[serves, peers]), ["a:7101", "b:7101", "c:7101"]);
+    assert_eq!(group(&[serves, ("STINT_CLUSTER__LISTEN", "[::]:7104")]), ["[::1]:7104"]);
+    assert_eq!(group(&[serves, peers, ("STINT_CLUSTER__ALLOCATORS", "d:7101")]), ["d:7101"]);
+    assert!(group(&[peers]).is_empty());
+    let node = config(&[serves]);
+    assert!(node.ids.only && !node.http.listen.is_loopback() && !node.http.drain_delay.get().is_zero());
+
+    let (problems, _) = allocator(&[serves, peers], &[], true);
+    let keys: Vec<_> = problems.iter().filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(keys, ["`cluster.secret`", "`auth.admin_key`"]);
+    let complete = [serves, peers, SECRET, DATABASE, ("STINT_ADMIN_KEY", "sixteen-letters!")];
+    let (problems, warnings) = allocator(&complete, &[], true);
+    assert!(problems.is_empty(), "{problems:?}");
+    let unused: Vec<_> = warnings.iter().filter(|line| line.contains("doesn't use")).collect();
+    assert!(matches!(&unused[..], [line] if line.contains("DATABASE_URL")), "{unused:?}");
+}
+
+#[test]
 fn every_setting_in_the_lists_of_unused_settings_exists() {
     let schema = crate::config::layers::Schema::builtin();
     for role in [Role::Dev, Role::Serve, Role::Allocator] {

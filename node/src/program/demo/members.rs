@@ -1,0 +1,135 @@
+//! The processes of `stint demo`, and their temporary directory.
+//!
+//! No member outlives this process. Dropping one kills it, and if this process is killed, the member stops because its
+//! standard input is closed.
+
+use std::fs::File;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+
+use anyhow::Context as _;
+use stint_model::ports::entropy::{OsEntropy, random_128};
+use tempfile::TempDir;
+
+/// The number of members.
+pub(super) const SIZE: usize = 3;
+
+/// The members that haven't ended.
+pub(super) struct Members {
+    /// Before `dir`, so that they have ended when it is deleted.
+    pub(super) running: Vec<Member>,
+    /// The admin key.
+    pub(super) key: String,
+    /// The settings that all of them share.
+    pub(super) environment: Vec<(String, String)>,
+    dir: TempDir,
+}
+
+pub(super) struct Member {
+    pub(super) number: u64,
+    pub(super) ports: Ports,
+    log: PathBuf,
+    child: Child,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Ports {
+    pub(super) http: SocketAddr,
+    pub(super) resp: SocketAddr,
+    pub(super) admin: SocketAddr,
+    cluster: SocketAddr,
+}
+
+impl Members {
+    /// Starts the processes, without waiting for them.
+    pub(super) fn start() -> anyhow::Result<Self> {
+        let dir = tempfile::Builder::new().prefix("stint-demo-").tempdir();
+        let dir = dir.context("can't create a temporary directory (TMPDIR)")?;
+        let ports = free_ports().context("can't find free ports on 127.0.0.1")?;
+        let (key, secret) = (hex::encode(random_128(&OsEntropy)), hex::encode(random_128(&OsEntropy)));
+        let allocators: Vec<_> = ports.iter().map(|ports| ports.cluster.to_string()).collect();
+        let peers: Vec<_> = (1..).zip(&allocators).map(|(number, address)| format!("{number}={address}")).collect();
+        let environment = [
+            ("STINT_CLUSTER_SECRET", secret),
+            ("STINT_ADMIN_KEY", key.clone()),
+            ("STINT_CLUSTER__PEERS", peers.join(",")),
+            ("STINT_CLUSTER__ALLOCATORS", allocators.join(",")),
+            ("STINT_HTTP__DRAIN_DELAY", "0s".to_owned()),
+        ];
+        let environment = environment.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let mut members = Self { running: Vec::new(), key, environment, dir };
+        for (number, ports) in (1..).zip(ports) {
+            let member = members.spawn(number, ports).with_context(|| format!("can't start member {number}"))?;
+            members.running.push(member);
+        }
+        Ok(members)
+    }
+
+    fn spawn(&self, number: u64, ports: Ports) -> std::io::Result<Member> {
+        let log = self.dir().join(format!("member-{number}.log"));
+        let child = Command::new(std::env::current_exe()?)
+            .args(["allocator", "--serve-ids", "--bootstrap", "--stop-with-stdin"])
+            .arg(format!("--node-id={number}"))
+            .arg(format!("--listen={}", ports.cluster))
+            .arg(format!("--http-listen={}", ports.http))
+            .arg(format!("--resp-listen={}", ports.resp))
+            .arg(format!("--admin-listen={}", ports.admin))
+            .arg("--data-dir")
+            .arg(self.dir().join(format!("member-{number}")))
+            // The user's settings could name a real cluster.
+            .env_clear()
+            .envs(self.environment.iter().cloned())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(File::create(&log)?)
+            // Otherwise, the terminal would send Ctrl-C to the members too.
+            .process_group(0)
+            .spawn()?;
+        Ok(Member { number, ports, log, child })
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// Removes a member that has ended, if there is one.
+    pub(super) fn take_ended(&mut self) -> Option<(Member, ExitStatus)> {
+        let mut running = self.running.iter_mut().enumerate();
+        let (index, status) = running.find_map(|(index, member)| Some((index, member.child.try_wait().ok()??)))?;
+        Some((self.running.remove(index), status))
+    }
+}
+
+impl Member {
+    pub(super) fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// The last line of its log.
+    pub(super) fn last_words(&self) -> String {
+        let log = std::fs::read_to_string(&self.log).unwrap_or_default();
+        log.lines().next_back().unwrap_or_default().to_owned()
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        // Its data is deleted, so it needn't stop in order. If this fails, it has ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Ports that the system has chosen. All are held until the last one is known, so that they differ.
+fn free_ports() -> std::io::Result<Vec<Ports>> {
+    let mut held = Vec::new();
+    let mut free = || {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let address = listener.local_addr();
+        held.push(listener);
+        address
+    };
+    (0..SIZE).map(|_| Ok(Ports { http: free()?, resp: free()?, admin: free()?, cluster: free()? })).collect()
+}

@@ -1,0 +1,96 @@
+//! `stint demo`, and the commands that it prints.
+
+use std::collections::BTreeSet;
+use std::process::Stdio;
+
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdout};
+
+use crate::support::{DEADLINE, command, eventually, shell};
+
+struct Demo {
+    child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+    /// The process IDs of the members.
+    pids: Vec<String>,
+    temporary: TempDir,
+}
+
+impl Demo {
+    async fn start() -> Self {
+        let temporary = tempfile::tempdir().unwrap();
+        let mut program = command(&["demo"]);
+        // The members would refuse to start if they inherited this setting.
+        program.env("STINT_CLUSTER__ID", "wrong").env("TMPDIR", temporary.path());
+        let mut child = program.stdout(Stdio::piped()).spawn().unwrap();
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        let mut demo = Self { child, lines, pids: Vec::new(), temporary };
+        for _ in 0..3 {
+            let row = demo.line_with("/metrics").await;
+            demo.pids.push(row.split_whitespace().nth(1).unwrap().to_owned());
+        }
+        demo
+    }
+
+    /// The next line that contains `text`.
+    async fn line_with(&mut self, text: &str) -> String {
+        loop {
+            let line = tokio::time::timeout(2 * DEADLINE, self.lines.next_line()).await.expect(text);
+            let line = line.unwrap().expect(text);
+            if line.contains(text) {
+                return line;
+            }
+        }
+    }
+
+    async fn shell(&self, line: &str) -> String {
+        String::from_utf8(shell(line, self.temporary.path(), &[]).await.stdout).unwrap()
+    }
+
+    /// A process that nobody has waited for yet has no command line.
+    fn has_members(&self) -> bool {
+        self.pids.iter().any(|pid| std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty()))
+    }
+
+    async fn stop_with(mut self, signal: &str) {
+        self.shell(&format!("kill -s {signal} {}", self.child.id().unwrap())).await;
+        self.line_with("All members have stopped").await;
+        assert!(self.child.wait().await.unwrap().success());
+        assert!(!self.has_members());
+        assert_eq!(std::fs::read_dir(self.temporary.path()).unwrap().count(), 0);
+    }
+}
+
+#[tokio::test]
+async fn the_printed_commands_get_ids_before_and_after_they_kill_the_leader() {
+    let mut demo = Demo::start().await;
+    let leader = demo.line_with(" leads.").await;
+    let asking = [demo.line_with("curl").await, demo.line_with("redis-cli").await].join("\n");
+    let kill = demo.line_with("kill -9").await;
+    let mut answers = demo.shell(&asking).await;
+
+    demo.shell(&kill).await;
+    let (name, _) = leader.split_once(" leads.").unwrap();
+    demo.line_with(&format!("{name} has ended")).await;
+    assert_ne!(demo.line_with(" leads.").await, leader);
+    answers += &demo.shell(&asking).await;
+    let asking = [demo.line_with("curl").await, demo.line_with("redis-cli").await].join("\n");
+    answers += &demo.shell(&asking).await;
+    let ids: BTreeSet<u64> = answers.split_whitespace().map(|id| id.parse().expect(&answers)).collect();
+    assert_eq!(ids.len(), 6, "{answers}");
+    demo.stop_with("INT").await;
+}
+
+#[tokio::test]
+async fn sigterm_leaves_nothing_behind() {
+    Demo::start().await.stop_with("TERM").await;
+}
+
+#[tokio::test]
+async fn the_members_end_when_the_demo_is_killed() {
+    let mut demo = Demo::start().await;
+    assert!(demo.has_members());
+    demo.child.kill().await.unwrap();
+    eventually("the end of the members", || std::future::ready(!demo.has_members())).await;
+}

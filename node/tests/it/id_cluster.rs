@@ -1,0 +1,138 @@
+//! Allocators that serve IDs themselves (`--serve-ids`), as real processes.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::support::{Client, Program, RespClient, SECRET, commands, draw, eventually, free_address, run, shell};
+
+const KEY: &str = "the-admin-key-of-this-test";
+
+/// The addresses and the data of three members.
+struct Trio {
+    dir: TempDir,
+    cluster: [String; 3],
+    http: [String; 3],
+    resp: [String; 3],
+}
+
+impl Trio {
+    fn new() -> Self {
+        let three = || [(); 3].map(|()| free_address());
+        Self { dir: tempfile::tempdir().unwrap(), cluster: three(), http: three(), resp: three() }
+    }
+
+    /// Starts the member at this index.
+    async fn start(&self, index: usize, flags: &[&str]) -> Program {
+        let [first, second, third] = &self.cluster;
+        let line = format!(
+            "allocator --node-id {} --listen {} --http-listen {} --resp-listen {} --admin-listen 127.0.0.1:0 \
+             --peers 1={first},2={second},3={third} --bootstrap",
+            index + 1,
+            self.cluster[index],
+            self.http[index],
+            self.resp[index],
+        );
+        let data = self.dir.path().join(index.to_string());
+        let mut arguments: Vec<&str> = line.split(' ').collect();
+        arguments.extend(["--data-dir", data.to_str().unwrap()]);
+        arguments.extend(flags);
+        let settings = [("STINT_CLUSTER_SECRET", SECRET), ("STINT_ADMIN_KEY", KEY), ("STINT_HTTP__DRAIN_DELAY", "0s")];
+        Program::start_role(&arguments, &settings, &data.with_extension("log")).await
+    }
+
+    /// Starts all three, and creates the namespace `orders`.
+    async fn start_all(&self) -> Vec<Program> {
+        let mut members = Vec::new();
+        for index in 0..3 {
+            members.push(self.start(index, &["--serve-ids"]).await);
+        }
+        for member in &members {
+            let admin = member.admin_client();
+            eventually("a ready member", || async { admin.get("/readyz").await.text() == "ok\n" }).await;
+        }
+        let created = self.client(0).post("/api/v1/namespaces", &json!({"name": "orders"})).await;
+        assert_eq!(created.status, 201, "{created:?}");
+        members
+    }
+
+    fn client(&self, index: usize) -> Client {
+        Client::new(format!("http://{}", self.http[index]), Some(KEY))
+    }
+}
+
+#[tokio::test]
+async fn each_member_issues_ids_and_a_leader_that_stops_returns_its_blocks_and_hands_over() {
+    let trio = Trio::new();
+    let mut members = trio.start_all().await;
+    let mut ids = BTreeSet::new();
+    for (index, member) in members.iter().enumerate() {
+        ids.extend(draw(&trio.client(index), 5).await);
+        let mut redis = RespClient::signed_in(&trio.resp[index], KEY).await.unwrap();
+        ids.insert(redis.number("INCR orders").await.unwrap());
+        let metrics = member.admin_client().get("/metrics").await;
+        for name in ["stint_raft_has_leader", "stint_id_stalls_total", "stint_component_ok{component=\"member\"}"] {
+            assert!(metrics.text().contains(&format!("\n{name} ")), "{name} is missing");
+        }
+    }
+    assert_eq!(ids.len(), 18);
+
+    let status = trio.client(0).get("/api/v1/cluster").await.json();
+    let leader = usize::try_from(status["leader"].as_u64().unwrap()).unwrap() - 1;
+    let other = trio.client((leader + 1) % 3);
+    assert_eq!(members.remove(leader).terminate().await, Some(0));
+    let log = std::fs::read_to_string(trio.dir.path().join(format!("{leader}.log"))).unwrap();
+    assert!(!log.contains("leadership was not transferred"), "{log}");
+    let namespace = other.get("/api/v1/namespaces/orders").await.json();
+    assert!(namespace["returned"].as_u64().unwrap() > 0, "{namespace}");
+    assert!(draw(&other, 5_000).await.into_iter().all(|id| ids.insert(id)));
+}
+
+#[tokio::test]
+async fn the_last_member_stays_ready_with_its_reserved_ids() {
+    let trio = Trio::new();
+    let mut members = trio.start_all().await;
+    let before = draw(&trio.client(0), 1).await;
+    for member in members.split_off(1) {
+        member.kill().await;
+    }
+    let admin = members[0].admin_client();
+    eventually("the loss of the majority", || async { admin.get("/readyz").await.text().contains("member: ") }).await;
+    assert_eq!(admin.get("/readyz").await.status, 200);
+    assert!(draw(&trio.client(0), 1).await > before);
+}
+
+#[tokio::test]
+async fn a_member_that_waits_for_its_peers_answers_is_not_ready_and_stops_at_a_signal() {
+    let trio = Trio::new();
+    let member = trio.start(0, &["--serve-ids"]).await;
+    assert!(member.banner.contains(&trio.http[0]) && member.banner.contains(&trio.resp[0]), "{}", member.banner);
+    let check = run(&["healthcheck", "--url", &format!("{}/readyz", member.admin)], &[]).await;
+    let said = String::from_utf8_lossy(&check.stderr);
+    assert!(!check.status.success() && said.contains("doesn't belong to a cluster yet"), "{said}");
+    assert_eq!(trio.client(0).get("/openapi.json").await.status, 200);
+    assert_eq!(member.terminate().await, Some(0));
+}
+
+#[tokio::test]
+async fn without_the_flag_an_allocator_opens_no_port_for_ids() {
+    let trio = Trio::new();
+    let _member = trio.start(0, &[]).await;
+    for address in [&trio.http[0], &trio.resp[0]] {
+        assert!(RespClient::connect(address).await.is_none(), "{address} is open");
+    }
+}
+
+#[tokio::test]
+async fn the_guide_reaches_the_first_id_in_five_commands() {
+    let guide = commands("id-cluster.md", "five commands");
+    assert_eq!(guide.lines().filter(|line| line.starts_with('#')).count(), 5, "{guide}");
+    let dir = tempfile::tempdir().unwrap();
+    // The ports are fixed, so the processes get a loopback address of their own.
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    let typed = guide.replace("127.0.0.1", &format!("127.{}.{middle}.{low}", 180 + high));
+    std::fs::write(dir.path().join("typed"), format!("trap 'kill -KILL $(jobs -p)' EXIT\n{typed}")).unwrap();
+    let output = shell("timeout 90 bash -e typed", dir.path(), &[]).await;
+    assert_eq!(String::from_utf8_lossy(&output.stdout).lines().next_back(), Some("1"), "{output:?}");
+}
