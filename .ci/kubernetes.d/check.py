@@ -14,7 +14,12 @@ from namespace import Namespace
 from rendering import check_rendering
 from servers import ControlPlane, Failed, run, start_postgres
 
-SCENARIOS = {"ids-only": scenarios.ids_only, "shortener": scenarios.shortener, "manifests": scenarios.manifests}
+SCENARIOS = {
+    "ids-only": scenarios.ids_only,
+    "three-pods": scenarios.three_pods,
+    "shortener": scenarios.shortener,
+    "manifests": scenarios.manifests,
+}
 
 
 def define_monitoring(api: ControlPlane) -> None:
@@ -48,7 +53,7 @@ def last_lines(work: Path, pattern: str) -> list[str]:
 
 def main(program: Path, names: list[str]) -> bool:
     with ExitStack() as stack:
-        # In memory, because nine allocators and etcd would wait for one disk.
+        # In memory, because twelve allocators and etcd would wait for one disk.
         work = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
         # Postgres may run as another user.
         work.chmod(0o711)

@@ -64,8 +64,9 @@ class Namespace:
         return [pod for pod in pods if pod.spec["containers"][0]["args"][0] == command]
 
     def node(self) -> Pod:
-        """The newest node, once it listens."""
-        pod = eventually("a node", lambda: [pod for pod in self.pods("serve") if not pod.stopping.is_set()])[-1]
+        """The newest pod that answers clients, once it listens."""
+        command = "allocator" if self.values["allocators"].get("serveIds") else "serve"
+        pod = eventually("a node", lambda: [pod for pod in self.pods(command) if not pod.stopping.is_set()])[-1]
         eventually(f"{pod.name} to listen", lambda: request(f"http://{pod.address}:9464/livez"))
         return pod
 

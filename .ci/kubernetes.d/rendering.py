@@ -26,6 +26,10 @@ REFUSED = {
     "allocators.clusterId=c890": "clusterId",
     "keys[0].name=a,keys[0].sha256=stint_0f5c,keys[0].scopes={ids}": "sha256",
     "nodes.repairIds=true": "set nodes.replicas to 1",
+    "allocators.serveIds=true": "set mode to ids-only",
+    "mode=ids-only,allocators.serveIds=true,nodes.settings.STINT_IDS__MIN_BLOCK=1": "use allocators.settings",
+    "mode=ids-only,allocators.serveIds=true,nodes.repairIds=true,nodes.replicas=1": "needs a node",
+    "allocators.settings.STINT_CLUSTER__SERVE_IDS=true": "use allocators.serveIds",
     "nodes.settings.min_block=1": "as an environment variable",
     "nodes.settings.STINT_CODE_KEY=1": "use the Secret",
     "allocators.settings.STINT_CLUSTER__ID=1": "use allocators.clusterId",
@@ -45,6 +49,27 @@ def check_hosts() -> None:
     secrets = {host: entry["secretName"] for entry in spec["tls"] for host in entry["hosts"]}
     expect(secrets == {"sho.rt": "first", "a.example": "first", "b.example": "own"}, f"wrong certificates: {secrets}")
     expect([rule["host"] for rule in spec["rules"]] == list(secrets), f"wrong rules: {spec['rules']}")
+
+
+def check_serving_allocators() -> None:
+    """They answer clients only with the ID of their group, and Prometheus scrapes each of them once."""
+    values = "mode=ids-only,allocators.serveIds=true,monitoring.serviceMonitor.enabled=true"
+    values += ",redisPort.enabled=true,redisPort.tlsSecret=tls,allocators.clusterId="
+    for group in ["", "c" * 32]:
+        text = run("helm", "template", "stint", CHART, "--set", ENOUGH, "--set", values + group)
+        objects = {(found["kind"], found["metadata"]["name"]): found for found in yaml.safe_load_all(text) if found}
+        expect(not {kind for kind, _ in objects} & {"Deployment", "Role"}, f"objects of nodes: {list(objects)}")
+        pod = objects["StatefulSet", "stint-allocator"]["spec"]["template"]
+        (container,) = pod["spec"]["containers"]
+        expect(("--serve-ids" in container["args"]) == bool(group), f"with {group!r}: {container['args']}")
+        service = objects["Service", "stint"]["spec"]
+        expect(service["selector"] == pod["metadata"]["labels"], "the Service doesn't select the allocators")
+        targets = {port["targetPort"] for port in service["ports"]} & {port["name"] for port in container["ports"]}
+        expect(targets == ({"http", "redis"} if group else set()), f"with {group!r}, the Service leads to {targets}")
+        mounts, volumes = container["volumeMounts"], pod["spec"]["volumes"]
+        expect({it["name"] for it in mounts} == {"data", *(it["name"] for it in volumes)}, f"wrong mounts: {mounts}")
+        jobs = [job for found in objects.values() if (job := found["metadata"]["labels"].get("stint/job"))]
+        expect(jobs == ["stint-shortener" if group else "stint-allocator"], f"wrong jobs: {jobs}")
 
 
 def check_examples() -> None:
@@ -70,6 +95,7 @@ def check_rendering() -> None:
     expect(chart["version"] == chart["appVersion"] == version, f"set both versions in Chart.yaml to {version}")
     run("helm", "lint", "--strict", CHART, "--set", ENOUGH)
     check_hosts()
+    check_serving_allocators()
     check_examples()
     for values, reason in REFUSED.items():
         try:

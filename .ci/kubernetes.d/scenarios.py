@@ -1,4 +1,4 @@
-"""Installs Stint in three ways, and follows the steps in compose/kubernetes/README.md and manifests.md."""
+"""Installs Stint in four ways, and follows the steps in compose/kubernetes/README.md and manifests.md."""
 
 import json
 import secrets
@@ -91,6 +91,28 @@ def ids_only(space: Namespace) -> None:
     space.sync()
     space.expect_no_group()
     expect(space.post("namespaces", ORDERS, admin)[0] == 503, "a namespace can be created without the group")
+
+
+def three_pods(space: Namespace) -> None:
+    """Allocators that serve IDs themselves."""
+    key, line = new_key(space, "shop", "--scopes", "ids", "--namespaces", "orders")
+    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
+    space.values |= {"mode": "ids-only", "keys": [line], "redisPort": {"enabled": True}, "nodes": {}}
+    space.values["allocators"] = {"serveIds": True, "settings": {"STINT_HTTP__DRAIN_DELAY": "0s"}}
+    rollout = "rollout status --timeout=90s statefulset/stint-allocator"
+    space.sync()
+    space.kubectl(rollout)
+    status = space.node().execute("cluster", "status", "--json", "--allocators=stint-allocator-1.stint-allocator:7101")
+    space.values["allocators"]["clusterId"] = json.loads(status)["cluster_id"]
+    space.sync()
+    space.kubectl(rollout)
+    space.create("namespaces", ORDERS)
+    expect(space.take_ids(key) == [1, 2, 3], "the first IDs aren't 1, 2 and 3")
+    space.incr(key)
+
+    space.lose_everything()
+    space.sync()
+    space.expect_no_group()
 
 
 def shortener(space: Namespace) -> None:

@@ -108,6 +108,9 @@ allocators:
   members: [1, 2, 3]
   # The ID of the group, after it was founded. With this in Git, not even a new Kubernetes cluster founds another group.
   clusterId: ""
+  # With `mode: ids-only`: the allocators answer clients themselves, and there are no nodes. They begin once clusterId is
+  # set.
+  serveIds: false
   # Default: image.tag. Set it to upgrade the allocators before the nodes.
   imageTag: ""
   # Whether two allocators never share a machine. Turn this off only to try Stint on a small cluster.

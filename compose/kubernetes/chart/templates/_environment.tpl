@@ -79,3 +79,30 @@
 {{- $name := print (index . 0).Release.Name "-allocator" -}}
 {{ $name }}-{{ index . 1 | add1 }}.{{ $name }}:7101
 {{- end }}
+
+{{/* The settings of a process that answers clients, as JSON. */}}
+{{- define "stint.nodeSettings" -}}
+{{- $tls := and .Values.redisPort.enabled .Values.redisPort.tlsSecret }}
+{{- /* The timeout is longer than ingress controllers keep idle connections (ingress-nginx: 60 s). */}}
+{{- $settings := dict "STINT_HTTP__HEADER_TIMEOUT" "75s" }}
+{{- range $name, $value := dict
+  "STINT_IDS__ONLY" (eq .Values.mode "ids-only")
+  "STINT_IDS__WARM" (join "," .Values.ids.warm)
+  "STINT_HTTP__PUBLIC_URL" .Values.publicUrl
+  "STINT_HTTP__TRUSTED_PROXIES" (join "," .Values.trustedProxies)
+  "STINT_AUTH__KEYS_PATH" (and .Values.keys "/etc/stint/keys/keys.jsonl")
+  "STINT_RESP__LISTEN" (and .Values.redisPort.enabled "0.0.0.0:6379")
+  "STINT_RESP__CERT" (and $tls "/etc/stint/redis/tls.crt")
+  "STINT_RESP__KEY" (and $tls "/etc/stint/redis/tls.key") }}
+  {{- if $value }}{{ $_ := set $settings $name $value }}{{ end }}
+{{- end }}
+{{- toJson $settings }}
+{{- end }}
+
+{{/*
+Not empty if the allocators answer clients now. No init container can record a group that its own pod must found, so
+they do this only once the values have the group's ID: see record.yaml.
+*/}}
+{{- define "stint.allocatorsServe" -}}
+{{- if and .Values.allocators.serveIds .Values.allocators.clusterId }}true{{ end }}
+{{- end }}

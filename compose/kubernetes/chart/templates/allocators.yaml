@@ -1,6 +1,8 @@
 {{- $allocators := .Values.allocators }}
 {{- $name := print .Release.Name "-allocator" }}
 {{- $labels := include "stint.labels" (list . "allocator") }}
+{{- $serves := include "stint.allocatorsServe" . }}
+{{- $tls := and $serves .Values.redisPort.enabled .Values.redisPort.tlsSecret }}
 {{- $metadata := include "stint.metadata" (list . "-allocator" "allocator") -}}
 # The member number of each pod. They are not in the pods' template, so that a new number restarts no other allocator.
 apiVersion: v1
@@ -20,7 +22,8 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- $metadata | nindent 2 }}
-    stint/job: stint-allocator
+    {{- /* The alerts expect the first name of processes that answer clients. */}}
+    stint/job: {{ if $serves }}stint-shortener{{ else }}stint-allocator{{ end }}
 spec:
   clusterIP: None
   # Allocators must find each other before they are ready.
@@ -77,7 +80,7 @@ spec:
         - name: allocator
           {{- include "stint.container" (list . $allocators) | nindent 10 }}
           # They found a group only while no group is recorded: see record.yaml.
-          args: [allocator, --bootstrap-once]
+          args: [allocator, --bootstrap-once{{ if $serves }}, --serve-ids{{ end }}]
           env:
             - name: POD_NAME
               valueFrom:
@@ -89,15 +92,31 @@ spec:
               "STINT_CLUSTER__PEERS_FILE" "/etc/stint/members/peers"
               "STINT_CLUSTER__LISTEN" "0.0.0.0:7101"
               "STINT_CLUSTER__DATA_DIR" "/var/lib/stint" }}
+            {{- if $serves }}
+            {{- include "stint.fromSecret" (list . "STINT_ADMIN_KEY" true) | nindent 12 }}
+            {{- $settings = merge $settings (include "stint.nodeSettings" . | fromJson) (dict "STINT_HTTP__LISTEN" "0.0.0.0:8080") }}
+            {{- end }}
             {{- include "stint.settings" (mergeOverwrite $settings ($allocators.settings | default dict)) | trim | nindent 12 }}
           ports:
             - {name: cluster, containerPort: 7101}
             - {name: admin, containerPort: 9464}
+            {{- if $serves }}
+            - {name: http, containerPort: 8080}
+            {{- if .Values.redisPort.enabled }}
+            - {name: redis, containerPort: 6379}
+            {{- end }}
+            {{- end }}
           # The next allocator is replaced once this one has been ready for ten seconds, so that it has caught up.
           {{- include "stint.probes" 5 | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/stint}
             - {name: members, mountPath: /etc/stint/members}
+            {{- if $serves }}
+            - {name: keys, mountPath: /etc/stint/keys}
+            {{- end }}
+            {{- if $tls }}
+            - {name: redis, mountPath: /etc/stint/redis}
+            {{- end }}
             {{- range $allocators.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -105,6 +124,16 @@ spec:
         - name: members
           configMap:
             name: {{ $name }}
+        {{- if $serves }}
+        - name: keys
+          configMap:
+            name: {{ .Release.Name }}-keys
+        {{- end }}
+        {{- if $tls }}
+        - name: redis
+          secret:
+            secretName: {{ quote $tls }}
+        {{- end }}
         {{- range $allocators.volumes }}
         - {{ toJson . }}
         {{- end }}

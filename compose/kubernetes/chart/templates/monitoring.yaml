@@ -1,6 +1,7 @@
 {{- /* files/ is a copy of dashboards/, which `make chart` renews. Flux would leave out symbolic links. */}}
 {{- $monitoring := .Values.monitoring }}
 {{- if $monitoring.serviceMonitor.enabled }}
+{{- if not .Values.allocators.serveIds }}
 ---
 # The admin port has no authentication, so it is not in the Service for clients, which may be public.
 apiVersion: v1
@@ -15,6 +16,7 @@ spec:
     {{- include "stint.labels" (list . "node") | nindent 4 }}
   ports:
     - {name: admin, port: 9464}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

@@ -1,3 +1,4 @@
+{{- if not .Values.allocators.serveIds }}
 {{- $nodes := .Values.nodes }}
 {{- $records := not .Values.allocators.clusterId }}
 {{- $labels := include "stint.labels" (list . "node") }}
@@ -8,33 +9,10 @@
 {{- range $position, $_ := .Values.allocators.members }}
   {{- $addresses = append $addresses (include "stint.allocatorAddress" (list $ $position)) }}
 {{- end }}
-{{- /* The timeout is longer than ingress controllers keep idle connections (ingress-nginx: 60 s). */}}
-{{- $settings := dict "STINT_CLUSTER__ALLOCATORS" (join "," $addresses) "STINT_HTTP__HEADER_TIMEOUT" "75s" }}
-{{- range $name, $value := dict
-  "STINT_IDS__ONLY" (eq .Values.mode "ids-only")
-  "STINT_IDS__WARM" (join "," .Values.ids.warm)
-  "STINT_HTTP__PUBLIC_URL" .Values.publicUrl
-  "STINT_HTTP__TRUSTED_PROXIES" (join "," .Values.trustedProxies)
-  "STINT_AUTH__KEYS_PATH" (and .Values.keys "/etc/stint/keys/keys.jsonl")
-  "STINT_RESP__LISTEN" (and .Values.redisPort.enabled "0.0.0.0:6379")
-  "STINT_RESP__CERT" (and $tls "/etc/stint/redis/tls.crt")
-  "STINT_RESP__KEY" (and $tls "/etc/stint/redis/tls.key") }}
-  {{- if $value }}{{ $_ := set $settings $name $value }}{{ end }}
-{{- end }}
+{{- $settings := include "stint.nodeSettings" . | fromJson }}
+{{- $_ := set $settings "STINT_CLUSTER__ALLOCATORS" (join "," $addresses) }}
 {{- $settings = include "stint.settings" (mergeOverwrite $settings ($nodes.settings | default dict)) | trim -}}
 
-# Nodes read this file again when it changes, so a new or revoked key needs no restart.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "stint.metadata" (list . "-keys" "node") | nindent 2 }}
-data:
-  keys.jsonl: |
-    # From the chart's value `keys`.
-    {{- range .Values.keys }}
-    {{ toJson . }}
-    {{- end }}
----
 {{ include "stint.disruptionBudget" (list . "" "node") }}
 ---
 apiVersion: apps/v1
@@ -140,3 +118,4 @@ spec:
         {{- range $files.volumes }}
         - {{ toJson . }}
         {{- end }}
+{{- end }}

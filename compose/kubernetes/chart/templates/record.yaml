@@ -3,8 +3,9 @@ Invariant: no node starts before the group's ID is recorded, and no group is fou
 
 The record is the ConfigMap NAME-group, which the first node creates in its init container. It must never become a
 template or a hook: Helm and GitOps tools would reset or delete it, and Argo CD can't tell a first sync from a later one.
+With allocators.serveIds, there are no nodes, and allocators.clusterId is the record.
 */}}
-{{- if not .Values.allocators.clusterId }}
+{{- if not (or .Values.allocators.clusterId .Values.allocators.serveIds) }}
 {{- $metadata := include "stint.metadata" (list . "-record" "node") -}}
 apiVersion: v1
 kind: ServiceAccount

@@ -8,7 +8,7 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "stint.labels" (list . "node") | nindent 4 }}
+    {{- include "stint.labels" (list . (ternary "node" "allocator" (not .Values.allocators.serveIds))) | nindent 4 }}
   ports:
     - {name: http, port: 80, targetPort: http}
     {{- if .Values.redisPort.enabled }}

@@ -24,10 +24,21 @@
 {{- if eq (mod (len .Values.allocators.members) 2) 0 }}
   {{- fail "allocators.members: use an odd number of members, because an even one survives no more failures" }}
 {{- end }}
+{{- if .Values.allocators.serveIds }}
+  {{- if ne .Values.mode "ids-only" }}
+    {{- fail "allocators.serveIds: allocators serve only IDs, no links; set mode to ids-only" }}
+  {{- end }}
+  {{- if .Values.nodes.settings }}
+    {{- fail "nodes.settings: with allocators.serveIds, there are no nodes; use allocators.settings" }}
+  {{- end }}
+  {{- if .Values.nodes.repairIds }}
+    {{- fail "nodes.repairIds needs a node: turn allocators.serveIds off for the repair" }}
+  {{- end }}
+{{- end }}
 {{- if and .Values.nodes.repairIds (ne (toString .Values.nodes.replicas) "1") }}
   {{- fail "nodes.repairIds: set nodes.replicas to 1, because each node that starts with it skips many IDs" }}
 {{- end }}
-{{- $elsewhere := dict "STINT_CLUSTER__ID" "allocators.clusterId" "STINT_CLUSTER__NODE_ID" "allocators.members" "STINT_CLUSTER__PEERS" "allocators.members" "STINT_IDS__ONLY" "mode" }}
+{{- $elsewhere := dict "STINT_CLUSTER__ID" "allocators.clusterId" "STINT_CLUSTER__NODE_ID" "allocators.members" "STINT_CLUSTER__PEERS" "allocators.members" "STINT_IDS__ONLY" "mode" "STINT_CLUSTER__SERVE_IDS" "allocators.serveIds" }}
 {{- range list "STINT_CLUSTER_SECRET" "STINT_ADMIN_KEY" "STINT_CODE_KEY" "DATABASE_URL" "DATABASE_REPLICA_URLS" "REDIS_URL" }}
   {{- $_ := set $elsewhere . "the Secret" }}
 {{- end }}
