@@ -61,7 +61,7 @@ fn register_all(registry: &Registry) {
     let _ = SignInMetrics::new(registry);
     let _ = (LinkMetrics::new(registry), LimitMetrics::new(registry), ClickMetrics::new(registry));
     let _ = (CacheMetrics::new(registry), SnowflakeMetrics::new(registry), RespMetrics::new(registry));
-    KeyMetrics::new(registry).count_issued(&links, "admin", 0);
+    KeyMetrics::new(registry).count_issued(&links, NamespaceName::links, "admin", 0);
     let ids = IdMetrics::new(registry, "raft");
     ids.set_headroom(&links, Duration::ZERO);
     ids.set_lane_used(Lane::Raft, 0);
