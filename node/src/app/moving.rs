@@ -6,6 +6,7 @@
 
 mod copy;
 mod namespaces;
+mod patterns;
 mod pools;
 mod secrets;
 mod summary;
@@ -140,7 +141,8 @@ impl Move<'_> {
         let mut notes = Vec::new();
         if let Some(allocators) = &fleet.allocators {
             fleet.database.begin_step().await?;
-            notes.extend(namespaces::transfer(&copy.namespaces, &copy.paused, &**allocators).await?);
+            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators).await?);
+            notes.extend(patterns::transfer(&copy.patterns, &**allocators).await?);
             notes.extend(pools::transfer(&copy.pools, &**allocators, &*self.entropy).await?);
             fleet.database.commit().await?;
             (self.say)("moved the namespaces and the pools of worker IDs");
@@ -199,13 +201,18 @@ impl Fleet {
         }
         let Some(allocators) = &self.allocators else {
             ensure!(
-                copy.namespaces.iter().all(|namespace| namespace.name.is_links()) && copy.pools.are_unused(),
-                "the directory has namespaces or worker IDs, which only allocators can keep: name them with \
-                 --allocators"
+                copy.namespaces.iter().all(|namespace| namespace.status.name.is_links())
+                    && copy.patterns.is_empty()
+                    && copy.pools.are_unused(),
+                "the directory has namespaces, patterns or worker IDs, which only allocators can keep: name them \
+                 with --allocators"
             );
             return Ok(());
         };
         namespaces::check_unused(&**allocators, !recorded.is_empty()).await?;
+        if !copy.patterns.is_empty() || copy.namespaces.iter().any(|namespace| namespace.shape.is_some()) {
+            namespaces::check_version(&**allocators).await?;
+        }
         pools::check_unused(&copy.pools, &**allocators).await
     }
 }

@@ -2,6 +2,7 @@
 
 mod domains;
 mod interruptions;
+mod kinds;
 mod refusals;
 
 use std::collections::BTreeMap;

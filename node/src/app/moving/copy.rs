@@ -3,7 +3,6 @@
 //! A start migrates the schema, applies both logs, and skips the IDs that a rollback or a restore may have forgotten.
 //! So the floors of the copy are above everything that was issued, and the directory stays as it was.
 
-use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -15,8 +14,8 @@ use sha2::{Digest as _, Sha256};
 use stint_allocator::group::{Group, GroupOptions, OpenError};
 use stint_allocator::log_store::StoreError;
 use stint_idgen::CodeKey;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Stamped, State};
-use stint_model::ports::coordination::{Allocator as _, NamespaceStatus};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Stamped, State};
+use stint_model::ports::coordination::{Allocator as _, NamespaceReport};
 use stint_model::ports::link_store::LaneMark;
 use tempfile::TempDir;
 
@@ -32,8 +31,9 @@ pub(super) struct WorkingCopy {
     pub(super) fingerprint: String,
     /// The identity of the allocator, and its floor of link keys.
     pub(super) links: LaneMark,
-    pub(super) namespaces: Vec<NamespaceStatus>,
-    pub(super) paused: BTreeSet<NamespaceName>,
+    /// With the keys of scrambled ones.
+    pub(super) namespaces: Vec<NamespaceReport>,
+    pub(super) patterns: Vec<PatternStatus>,
     pub(super) pools: Pools,
     /// How many IDs a new namespace would skip, because the directory was restored at some time.
     pub(super) skipped: u64,
@@ -60,8 +60,11 @@ impl WorkingCopy {
             dir,
             fingerprint: code_key.fingerprint(),
             links: LaneMark { source: status.cluster_id, mark },
-            namespaces: status.namespaces,
-            paused: state.paused().clone(),
+            namespaces: state
+                .namespaces()
+                .filter_map(|namespace| NamespaceReport::of(&state, namespace.name))
+                .collect(),
+            patterns: state.patterns().collect(),
             pools: Pools::of(&state),
             skipped: skipped_by_new_namespace(state, &job.random()),
         })

@@ -3,13 +3,13 @@
 //! **Invariant: a namespace grants nothing below the source's floor**, not even to a node that runs during the move or
 //! after it was killed. It is created with a quota of 0, and gets its real one only after its floor was raised.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use stint_adapters::ids::raft::links_spec;
-use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Reply};
-use stint_model::ports::coordination::{Allocator, NamespaceStatus};
+use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStatus};
 
 use super::submit;
 
@@ -22,7 +22,11 @@ const BETWEEN_ASKS: Duration = Duration::from_millis(100);
 
 /// Refuses allocators that have data. `knows_database` says that nodes have used them with the target database.
 pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: bool) -> anyhow::Result<()> {
-    for NamespaceStatus { name, totals, .. } in allocators.status().await?.namespaces {
+    let (status, condition) = allocators.status_and_condition().await?;
+    if let Some(pattern) = condition.patterns.first() {
+        bail!("the allocators have other data (the pattern `{}*`): use a new group", pattern.prefix);
+    }
+    for NamespaceStatus { name, totals, .. } in status.namespaces {
         ensure!(name.is_links(), "the allocators have other data (the namespace `{name}`): use a new group");
         ensure!(
             totals.granted == 0 || knows_database,
@@ -32,25 +36,32 @@ pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: boo
     Ok(())
 }
 
+/// Refuses allocators that are too old for patterns, and for periodic and scrambled namespaces.
+pub(super) async fn check_version(allocators: &dyn Allocator) -> anyhow::Result<()> {
+    const UPGRADE: &str = "the directory has patterns, or periodic or scrambled namespaces: upgrade all allocators";
+    // This changes nothing, because no pattern covers `links`.
+    match allocators.submit(Command::BeginNamespace { name: NamespaceName::links() }).await.context(UPGRADE)? {
+        Reply::Refused(refusal @ Refusal::MemberIsOlder(_)) => Err(refusal).context(UPGRADE),
+        _ => Ok(()),
+    }
+}
+
 /// Moves the namespaces and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(
-    source: &[NamespaceStatus],
-    paused: &BTreeSet<NamespaceName>,
-    allocators: &dyn Allocator,
-) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(source: &[NamespaceReport], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
     for namespace in source {
         submit(allocators, create(namespace)).await?;
-    }
-    for name in paused {
-        submit(allocators, Command::Pause { namespace: name.clone() }).await?;
+        if namespace.paused {
+            submit(allocators, Command::Pause { namespace: namespace.status.name.clone() }).await?;
+        }
     }
     let before = raise_floors(source, allocators).await?;
     let mut specs = Vec::new();
     for namespace in source {
-        specs.push(open(namespace, &before[&namespace.name], paused.contains(&namespace.name), allocators).await?);
+        check_shape(namespace, allocators).await?;
+        specs.push(open(namespace, &before[&namespace.status.name], allocators).await?);
     }
     let (after, mut notes) = (raise_floors(source, allocators).await?, Vec::new());
-    for (namespace, (spec, uncounted)) in source.iter().zip(specs) {
+    for (NamespaceReport { status: namespace, paused, .. }, (spec, uncounted)) in source.iter().zip(specs) {
         let (name, moved) = (&namespace.name, &after[&namespace.name]);
         ensure!(
             moved.floor >= namespace.floor && moved.ordered == namespace.ordered,
@@ -62,7 +73,7 @@ pub(super) async fn transfer(
                 "The totals of `{name}` begin at 0, without the {uncounted} IDs that were reserved so far{quota}."
             ));
         }
-        if paused.contains(name) {
+        if *paused {
             notes.push(format!("`{name}` is paused: see \"Resume a namespace\" in docs/backup.md."));
         } else if moved.floor >= spec.counter_limit() {
             notes.push(format!("`{name}` has no IDs left: all were issued, or became gaps when `stint dev` stopped."));
@@ -71,8 +82,12 @@ pub(super) async fn transfer(
     Ok(notes)
 }
 
-fn create(namespace: &NamespaceStatus) -> Command {
-    let name = namespace.name.clone();
+fn create(source: &NamespaceReport) -> Command {
+    let (namespace, name) = (&source.status, source.status.name.clone());
+    if let Some(shape) = source.shape.clone() {
+        let (key, max_block) = (source.key, namespace.spec.max_block);
+        return Command::CreateShapedNamespace { name, shape, key, quota: Some(0), max_block };
+    }
     // Nodes create `links` at each start, with these settings. They get none of its keys while the database is closed.
     let spec = if name.is_links() { links_spec() } else { NamespaceSpec { quota: Some(0), ..namespace.spec } };
     if namespace.ordered {
@@ -82,13 +97,27 @@ fn create(namespace: &NamespaceStatus) -> Command {
     }
 }
 
+/// A namespace that exists already keeps its key. With another one, new counters would lead to IDs that were issued.
+async fn check_shape(source: &NamespaceReport, allocators: &dyn Allocator) -> anyhow::Result<()> {
+    let name = &source.status.name;
+    if source.shape.is_some() {
+        let moved = allocators.namespace(name).await?;
+        let moved = moved.context("an allocator lags behind the others: see `stint cluster status`")?;
+        ensure!(
+            moved.shape == source.shape && moved.key == source.key,
+            "the namespace `{name}` has another kind or key in the allocators than in the directory"
+        );
+    }
+    Ok(())
+}
+
 /// Raises all floors to those of the source. Returns the namespaces from a member that has applied all earlier takes.
 async fn raise_floors(
-    source: &[NamespaceStatus],
+    source: &[NamespaceReport],
     allocators: &dyn Allocator,
 ) -> anyhow::Result<BTreeMap<NamespaceName, NamespaceStatus>> {
     let mut floors = Vec::new();
-    for NamespaceStatus { name, floor, .. } in source {
+    for NamespaceStatus { name, floor, .. } in source.iter().map(|namespace| &namespace.status) {
         let reply = submit(allocators, Command::RaiseFloor { namespace: name.clone(), floor: *floor }).await?;
         let Reply::Floor(floor) = reply else { bail!("the allocators answered a floor with {reply:?}") };
         floors.push((name, floor));
@@ -108,23 +137,28 @@ async fn raise_floors(
 /// weren't counted.
 ///
 /// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
-/// still issue, or take long, or if it is paused, its quota is lowered instead.
+/// still issue, or take long, or if it is paused or periodic, its quota is lowered instead.
 async fn open(
-    source: &NamespaceStatus,
+    source: &NamespaceReport,
     target: &NamespaceStatus,
-    is_paused: bool,
     allocators: &dyn Allocator,
 ) -> anyhow::Result<(NamespaceSpec, u64)> {
-    let NamespaceStatus { name, spec, totals, .. } = source;
+    let NamespaceStatus { name, spec, totals, .. } = &source.status;
     let update = |quota| Command::UpdateNamespace { name: name.clone(), quota, max_block: spec.max_block };
     let mut uncounted = totals.granted.saturating_sub(target.totals.granted);
     let left = spec.counter_limit().saturating_sub(target.floor);
     let has_room = uncounted <= left / 1_024 || spec.quota.is_some_and(|quota| quota.max(uncounted) <= left);
-    if has_room && !is_paused && (1..=MOST_COUNTED).contains(&uncounted) {
+    let is_periodic = source.shape.as_ref().and_then(Shape::periodic).is_some();
+    if has_room && !source.paused && !is_periodic && (1..=MOST_COUNTED).contains(&uncounted) {
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
-            let count = uncounted.min(MAX_IDS_AT_ONCE);
-            submit(allocators, Command::Take { namespace: name.clone(), count }).await?;
+            let (namespace, count) = (name.clone(), uncounted.min(MAX_IDS_AT_ONCE));
+            let take = if source.key.is_some() {
+                Command::TakeScrambled { namespace, count }
+            } else {
+                Command::Take { namespace, count }
+            };
+            submit(allocators, take).await?;
             uncounted -= count;
         }
     }

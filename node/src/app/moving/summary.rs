@@ -13,7 +13,7 @@ pub(super) fn finished_before(dir: &Path, database: &str) -> String {
 
 pub(super) fn finished(dir: &Path, fleet: &Fleet, cargo: &Cargo, secrets: &Secrets, notes: Vec<String>) -> String {
     let rows = |name: &str| cargo.tables.iter().find(|table| table.name == name).map_or(0, Table::rows);
-    let namespaces = cargo.copy.namespaces.iter().filter(|namespace| !namespace.name.is_links());
+    let namespaces = cargo.copy.namespaces.iter().filter(|namespace| !namespace.status.name.is_links());
     let allocators = fleet.allocators_id().map(|id| format!(" and the allocators {id}")).unwrap_or_default();
     let mut lines = vec![
         format!("Moved {} to {}{allocators}.\n", dir.display(), fleet.database.database),

@@ -13,7 +13,7 @@ use crate::support::{DEADLINE, draw, last_line, run};
 
 impl Site {
     /// Starts a move, and returns when it has printed this text.
-    async fn move_until(&self, text: &str) -> Child {
+    pub(super) async fn move_until(&self, text: &str) -> Child {
         let mut child = self.mover(&[]).stderr(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
         let read = async { while !lines.next_line().await.unwrap().expect("it gets that far").contains(text) {} };
@@ -22,7 +22,7 @@ impl Site {
     }
 
     /// Makes every move wait before its last table, until the connection is closed.
-    async fn hold_back(&self) -> PgConnection {
+    pub(super) async fn hold_back(&self) -> PgConnection {
         assert!(run(&["migrate"], &[("DATABASE_URL", &self.database)]).await.status.success());
         let mut connection = PgConnection::connect(&self.database).await.unwrap();
         sqlx::raw_sql("BEGIN; LOCK audit_outcomes IN SHARE MODE").execute(&mut connection).await.unwrap();

@@ -8,7 +8,7 @@ use crate::support::postgres::shared;
 use crate::support::{Cluster, Program, free_address, last_line, run};
 
 impl Site {
-    async fn refuses(&self, settings: &[(&str, &str)], reason: &str) {
+    pub(super) async fn refuses(&self, settings: &[(&str, &str)], reason: &str) {
         let before = self.files().await;
         let line = last_line(&self.mover(settings).output().await.unwrap(), 1);
         assert!(line.contains(reason), "expected {reason:?} in: {line}");

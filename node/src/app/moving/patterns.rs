@@ -1,0 +1,41 @@
+//! Creates the patterns of the source in the fleet's allocators.
+//!
+//! **Invariant: a pattern begins no namespace that the source has, and none below the source's floor.** So patterns move
+//! after all namespaces. Each is created without room, and gets its real limit only after its floor and its pause.
+
+use anyhow::{bail, ensure};
+use stint_idgen::allocator::{Command, PatternAction, PatternStatus, Reply};
+use stint_model::ports::coordination::Allocator;
+
+use super::submit;
+
+/// Moves the patterns and checks the result. Returns what the operator should know.
+pub(super) async fn transfer(source: &[PatternStatus], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
+    let mut notes = Vec::new();
+    for pattern in source {
+        let PatternStatus { ref prefix, spec, ordered, floor, paused, max_namespaces, .. } = *pattern;
+        act(allocators, pattern, PatternAction::Create { spec, ordered, max_namespaces: 0 }).await?;
+        act(allocators, pattern, PatternAction::RaiseFloor(floor)).await?;
+        if paused {
+            act(allocators, pattern, PatternAction::Pause).await?;
+            notes.push(format!("`{prefix}*` is paused: see \"Resume a namespace\" in docs/backup.md."));
+        }
+        let moved = act(allocators, pattern, PatternAction::SetMaxNamespaces(max_namespaces)).await?;
+        ensure!(
+            moved.floor >= floor && moved.namespaces >= pattern.namespaces,
+            "the pattern `{prefix}*` in the allocators differs from that in the directory"
+        );
+    }
+    Ok(notes)
+}
+
+async fn act(
+    allocators: &dyn Allocator,
+    pattern: &PatternStatus,
+    action: PatternAction,
+) -> anyhow::Result<PatternStatus> {
+    match submit(allocators, Command::Pattern { prefix: pattern.prefix.clone(), action }).await? {
+        Reply::Pattern { status, .. } => Ok(status),
+        reply => bail!("the allocators answered a change of a pattern with {reply:?}"),
+    }
+}
