@@ -6,11 +6,15 @@ mod allocator;
 mod audit;
 #[path = "properties/codes.rs"]
 mod codes;
+#[path = "properties/kinds.rs"]
+mod kinds;
 #[path = "properties/lanes.rs"]
 mod lanes;
 #[path = "properties/pace.rs"]
 mod pace;
 #[path = "properties/restores.rs"]
 mod restores;
+#[path = "properties/scramble.rs"]
+mod scramble;
 #[path = "properties/workers.rs"]
 mod workers;

@@ -1,8 +1,11 @@
 //! All kinds of clients get IDs from three nodes, while nodes and allocators are killed and paused. No ID is issued
 //! twice or lies outside its namespace, and the IDs of an ordered namespace are linearizable. A second cluster
-//! issues IDs of a shared namespace, and Snowflake IDs, at the same time.
+//! issues IDs of a shared namespace, and Snowflake IDs, at the same time. The module `kinds` adds periodic and scrambled
+//! IDs, and the namespaces of a pattern.
 //!
 //! The faults are repeated until `STINT_TEST_IDS` IDs were issued. `make billion` sets this to a billion.
+
+mod kinds;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -10,7 +13,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures_util::future::{join_all, join4};
+use futures_util::future::{join_all, join5};
 use serde_json::json;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
@@ -47,11 +50,12 @@ struct Run {
     key: String,
     is_over: Cell<bool>,
     /// How many answers each client has received.
-    rounds: [AtomicU64; CLIENTS.len() + INCREMENTS.len()],
+    rounds: [AtomicU64; CLIENTS.len() + INCREMENTS.len() + kinds::KINDS.len()],
     /// How many IDs each kind of client has received.
     counts: RefCell<BTreeMap<&'static str, u64>>,
     /// All IDs, and the time from their request to their answer.
     history: RefCell<Vec<(Range<u64>, Range<Instant>)>>,
+    kinds: RefCell<kinds::Issued>,
 }
 
 impl Run {
@@ -196,11 +200,13 @@ async fn ids_stay_unique_and_ordered_while_everything_is_killed_paused_and_forke
         let namespace = json!({ "name": name, "start": ids.start, "max": ids.end - 1, "ordered": ids == EVENTS });
         assert_eq!(nodes[0].client().post("/api/v1/namespaces", &namespace).await.status, 201);
     }
+    kinds::create(&nodes[0].client()).await;
     let drawing = join_all((0..CLIENTS.len()).map(|number| run.draw(number)));
     let incrementing = join_all((0..INCREMENTS.len()).map(|number| run.increment(number)));
     let sharing = join_all(LANGUAGES.map(|language| run.draw_shared(language)));
+    let of_kinds = join_all((0..kinds::KINDS.len()).map(|number| run.draw_kind(number)));
     let faults = Box::pin(run.cause_faults(&mut cluster, &mut nodes, wanted));
-    let (faults, ..) = join4(faults, drawing, incrementing, sharing).await;
+    let (faults, ..) = join5(faults, drawing, incrementing, sharing, of_kinds).await;
 
     let mut history = run.history.take();
     history.sort_unstable_by_key(|(ids, _)| ids.start);
@@ -213,6 +219,7 @@ async fn ids_stay_unique_and_ordered_while_everything_is_killed_paused_and_forke
         assert!(latest_start <= time.end, "after {ids:?} had arrived, a new request got lower IDs");
         latest_start = latest_start.max(time.start);
     }
+    run.kinds.take().check();
     assert_eq!(cluster.status().await.unwrap()["audit_violations"], 0);
     println!("{faults} faults, {} ordered answers, IDs: {:?}", history.len(), run.counts.take());
 }

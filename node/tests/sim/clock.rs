@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use stint_model::ports::clock::Clock;
 
-/// 2026-01-01T00:00:00Z, when every run begins.
-pub(crate) const BEGIN_UNIX_MS: i64 = 1_767_225_600_000;
+/// When every run begins: six seconds before 2026-01-01T00:00:00Z, so that a new day begins during the faults.
+pub(crate) const BEGIN_UNIX_MS: i64 = 1_767_225_594_000;
 
 /// Clocks that follow the simulation's time. They continue while the host is down.
 #[derive(Debug)]

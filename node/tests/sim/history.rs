@@ -16,6 +16,7 @@ use stint_idgen::allocator::{GrantId, HolderId, LeaseId, NamespaceName, Namespac
 use stint_idgen::snowflake::WorkerId;
 
 use crate::invariants::{self, Invariant};
+use crate::kinds::PERIODIC;
 
 /// How many of the last events are printed when an invariant is violated.
 const SHOWN: usize = 60;
@@ -89,6 +90,8 @@ struct Inner {
     processes: u64,
     /// When each client last received each thing that it requests.
     served: BTreeMap<(String, &'static str), Duration>,
+    /// One past the highest periodic number that was issued.
+    periodic_end: u64,
 }
 
 impl History {
@@ -105,6 +108,7 @@ impl History {
             violation: None,
             processes: 0,
             served: BTreeMap::new(),
+            periodic_end: 0,
         })))
     }
 
@@ -130,6 +134,11 @@ impl History {
         if let Event::Served { host, what } = event {
             let now = inner.now;
             inner.served.insert((host.clone(), what), now);
+        }
+        if let Event::Drew { namespace, range, .. } = event
+            && namespace.as_str() == PERIODIC
+        {
+            inner.periodic_end = inner.periodic_end.max(range.end());
         }
         inner.judge(|invariant, now| invariant.event(now, event));
         if matches!(event, Event::Restored) {
@@ -165,6 +174,11 @@ impl History {
     /// When a client last received what it requests.
     pub(crate) fn served(&self, host: &str, what: &'static str) -> Option<Duration> {
         self.inner().served.get(&(host.to_owned(), what)).copied()
+    }
+
+    /// One past the highest periodic number that was issued, as the users of the namespace know it.
+    pub(crate) fn periodic_end(&self) -> u64 {
+        self.inner().periodic_end
     }
 
     /// A number for a new process.

@@ -15,6 +15,7 @@ use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::Connections;
 use stint_idgen::IdRange;
+use stint_idgen::allocator::NamespaceName;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::id_source::{NamespaceSource as _, SnowflakeSource as _};
 use stint_model::ports::spawn::{BoxTask, Spawn};
@@ -28,6 +29,7 @@ use self::recording_allocator::RecordingAllocator;
 use crate::allocators::SECRET;
 use crate::clock::SimClock;
 use crate::history::{Event, History};
+use crate::kinds;
 use crate::network::SimDialer;
 use crate::plan::Plan;
 use crate::random::{Random, SeededEntropy};
@@ -117,6 +119,7 @@ impl HolderHost {
             biased;
             () = stop.cancelled() => {}
             () = self.draw(process, &ids, random.fork()) => {}
+            () = self.draw_kinds(process, &ids, random.fork()) => {}
             () = self.make(process, &snowflakes, random.fork()) => {}
         }
         tasks.end().await;
@@ -153,14 +156,32 @@ impl HolderHost {
         loop {
             self.pause(&mut random).await;
             let (namespace, _) = random.pick(&self.plan.namespaces);
-            let Ok(runs) = ids.issue(namespace, random.between(1..=12)).await else { continue };
-            for run in runs {
-                // The namespaces have a stride of 1, so IDs and granted counters are the same.
-                let range = IdRange::new(run.first(), run.end()).expect("no run is empty");
-                self.history.record(&Event::Drew { process, namespace: namespace.clone(), range });
+            if self.issue(process, ids, namespace, random.between(1..=12)).await {
+                self.history.record(&Event::Served { host: self.name.clone(), what: IDS });
             }
-            self.history.record(&Event::Served { host: self.name.clone(), what: IDS });
         }
+    }
+
+    /// Draws IDs of the other kinds; never returns.
+    async fn draw_kinds(&self, process: u64, ids: &RaftIds, mut random: Random) {
+        for what in kinds::ALL.into_iter().cycle() {
+            self.pause(&mut random).await;
+            let namespace = kinds::pick(what, &mut random);
+            if self.issue(process, ids, &namespace, random.between(1..=6)).await {
+                self.history.record(&Event::Served { host: self.name.clone(), what });
+            }
+        }
+    }
+
+    /// Returns whether the IDs were issued.
+    async fn issue(&self, process: u64, ids: &RaftIds, namespace: &NamespaceName, count: u64) -> bool {
+        let Ok(runs) = ids.issue(namespace, count).await else { return false };
+        for run in runs {
+            // The plain namespaces have a stride of 1, so their IDs and granted counters are the same.
+            let range = IdRange::new(run.first(), run.end()).expect("no run is empty");
+            self.history.record(&Event::Drew { process, namespace: namespace.clone(), range });
+        }
+        true
     }
 
     /// Generates Snowflake IDs; never returns.

@@ -2,6 +2,7 @@
 
 mod accounting;
 mod floor_monotonic;
+mod kinds_keep_their_form;
 mod one_leader_per_term;
 pub(crate) mod one_volume_per_number;
 pub(crate) mod progress_after_healing;
@@ -39,6 +40,7 @@ pub(crate) trait Invariant: Send {
 pub(crate) fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         Box::new(ranges_disjoint::RangesDisjoint::default()),
+        Box::new(kinds_keep_their_form::KindsKeepTheirForm),
         Box::new(retries_idempotent::RetriesIdempotent::default()),
         Box::new(worker_windows_disjoint::WorkerWindowsDisjoint::default()),
         Box::new(floor_monotonic::FloorMonotonic::default()),

@@ -10,6 +10,7 @@ mod disk;
 mod history;
 mod holders;
 mod invariants;
+mod kinds;
 mod nemesis;
 mod network;
 mod operator;

@@ -1,20 +1,22 @@
-//! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to.
+//! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to. After
+//! the last fault, it ends the pause of the periodic namespace.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use stint_allocator::transport::Connections;
-use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE};
+use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply};
 use stint_idgen::snowflake::WORKERS;
 use stint_model::ports::coordination::{Allocator, MemberChange};
 use tokio::time::{sleep, timeout};
 
 use crate::history::{Event, History};
 use crate::holders::allocators;
+use crate::kinds;
 use crate::plan::Plan;
 use crate::random::Random;
 
@@ -29,6 +31,7 @@ pub(crate) struct Operator {
     history: History,
     random: Random,
     ready: AtomicBool,
+    may_resume: AtomicBool,
     orders: Mutex<Orders>,
 }
 
@@ -42,12 +45,18 @@ struct Orders {
 impl Operator {
     pub(crate) fn new(plan: &Arc<Plan>, history: &History, random: Random) -> Arc<Self> {
         let (plan, history) = (Arc::clone(plan), history.clone());
-        Arc::new(Self { plan, history, random, ready: AtomicBool::new(false), orders: Mutex::default() })
+        let (ready, may_resume) = (AtomicBool::new(false), AtomicBool::new(false));
+        Arc::new(Self { plan, history, random, ready, may_resume, orders: Mutex::default() })
     }
 
     /// Whether the cluster is prepared as the plan says.
     pub(crate) fn is_ready(&self) -> bool {
         self.ready.load(Ordering::Relaxed)
+    }
+
+    /// Says that no further restore follows. Before one, a floor that arrives late would be too low.
+    pub(crate) fn allow_resuming(&self) {
+        self.may_resume.store(true, Ordering::Relaxed);
     }
 
     /// Requests a change of members. Returns a number for [`Self::outcome`].
@@ -70,10 +79,19 @@ impl Operator {
         for (name, spec) in &self.plan.namespaces {
             submit_until_answered(&allocator, Command::CreateNamespace { name: name.clone(), spec: *spec }).await;
         }
+        for command in kinds::create(&mut random) {
+            submit_until_answered(&allocator, command).await;
+        }
         if let Some(left) = self.plan.workers_left {
             self.take_workers(&allocator, left).await;
         }
         self.ready.store(true, Ordering::Relaxed);
+        join(self.change_members(&allocator), self.resume(&allocator)).await;
+        Ok(())
+    }
+
+    /// Carries out the orders; never returns.
+    async fn change_members(&self, allocator: &dyn Allocator) {
         loop {
             let next = self.orders.lock().waiting.pop_front();
             let Some((number, change)) = next else {
@@ -87,6 +105,22 @@ impl Operator {
             };
             self.history.record(&Event::Note(format!("{change:?}: {outcome:?}")));
             self.orders.lock().outcomes.insert(number, outcome);
+        }
+    }
+
+    /// Names a floor whenever the periodic namespace is paused; never returns.
+    async fn resume(&self, allocator: &dyn Allocator) {
+        let namespace = kinds::name(kinds::PERIODIC);
+        loop {
+            sleep(Duration::from_millis(250)).await;
+            if self.may_resume.load(Ordering::Relaxed)
+                && let Ok(Some(found)) = allocator.namespace(&namespace).await
+                && found.paused
+            {
+                let floor = found.status.floor.max(self.history.periodic_end());
+                let reply = allocator.submit(Command::Resume { namespace: namespace.clone(), floor }).await;
+                self.history.record(&Event::Note(format!("resume at {floor}: {:?}", reply.ok())));
+            }
         }
     }
 
@@ -105,9 +139,9 @@ impl Operator {
     }
 }
 
-/// Repeats a command until it is answered.
+/// Repeats a command until it is answered. A member that is still starting counts as an older one.
 async fn submit_until_answered(allocator: &dyn Allocator, command: Command) {
-    while allocator.submit(command.clone()).await.is_err() {
+    while let Err(_) | Ok(Reply::Refused(Refusal::MemberIsOlder(_))) = allocator.submit(command.clone()).await {
         sleep(Duration::from_millis(50)).await;
     }
 }

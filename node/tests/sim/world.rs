@@ -15,6 +15,7 @@ use crate::history::{Event, History, Violation};
 use crate::holders::{HolderHost, IDS, SNOWFLAKES};
 use crate::invariants::progress_after_healing::{self, Progress};
 use crate::invariants::{replicas_agree, time_follows_majority};
+use crate::kinds;
 use crate::nemesis::Nemesis;
 use crate::operator::Operator;
 use crate::plan::Plan;
@@ -126,6 +127,7 @@ impl World {
             sim.elapsed() >= calm_at
         })?;
         nemesis.heal(self, sim);
+        self.operator.allow_resuming();
         let mut progress = Progress::expect(sim.elapsed(), self.plan.served_within(), self.expected_answers());
         self.until(sim, Duration::MAX, "every client has received an answer", |sim, _| {
             nemesis.finish_member_change(self, sim);
@@ -206,6 +208,7 @@ impl World {
         let mut expected_answers = BTreeSet::new();
         for name in &self.plan.holders {
             expected_answers.insert((name.clone(), IDS));
+            expected_answers.extend(kinds::ALL.map(|kind| (name.clone(), kind)));
             if !self.plan.wild_clocks {
                 expected_answers.insert((name.clone(), SNOWFLAKES));
             }

@@ -4,7 +4,26 @@
 //! commands without a panic.
 #![no_main]
 
-use stint_idgen::allocator::{Command, Reply, Stamped, State};
+use stint_idgen::allocator::{Command, Loss, NamespaceName, PatternAction, Period, Reply, Stamped, State};
+
+/// Random bytes hardly ever name a namespace or a pattern that the state has.
+fn uses_of_shapes_and_patterns(state: &State) -> Vec<Command> {
+    let period = Period { number: 2026, begins_ms: 0, ends_ms: u64::MAX };
+    let mut commands = Vec::new();
+    for (name, _) in state.shapes() {
+        commands.push(Command::TakeScrambled { namespace: name.clone(), count: 1 });
+        commands.push(Command::TakeInPeriod { namespace: name.clone(), count: 1, period });
+    }
+    for pattern in state.patterns() {
+        let name = format!("{}a", pattern.prefix).parse::<NamespaceName>();
+        commands.extend(name.map(|name| Command::BeginNamespace { name }));
+        commands.push(Command::Pattern { prefix: pattern.prefix, action: PatternAction::Resume(pattern.floor) });
+    }
+    if !commands.is_empty() {
+        commands.push(Command::Recover(Loss::Copy));
+    }
+    commands
+}
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let _ = (Command::decode(bytes), Reply::decode(bytes));
@@ -13,6 +32,9 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
         assert_eq!(State::decode(&encoded).expect("it was encoded").encode(), encoded);
         let at_ms = state.clock_ms();
         state.apply(&Stamped { at_ms, command: Command::RaiseTimeline { timeline: 1 } });
+        for command in uses_of_shapes_and_patterns(&state) {
+            state.apply(&Stamped { at_ms, command });
+        }
         State::decode(&state.encode()).expect("a state that was accepted stays one");
     }
     // Use the first half as a state, and the second as a log entry to apply to it.

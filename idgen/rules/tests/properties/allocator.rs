@@ -399,7 +399,7 @@ proptest! {
     #[test]
     fn bytes_of_any_kind_are_a_state_or_an_error(mut bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         if let Some(version) = bytes.first_mut() {
-            *version %= 5;
+            *version %= 9;
         }
         if let Ok(state) = State::decode(&bytes) {
             prop_assert!(bytes.first() == Some(&1) || state.encode() == bytes, "only version 1 is written otherwise");

@@ -1,0 +1,59 @@
+//! What every run has besides its plain namespaces: a periodic one, a scrambled one, and a pattern.
+
+use std::ops::Range;
+
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternAction, PeriodUnit, Periodic, Shape};
+use stint_idgen::scramble::ScrambleKey;
+
+use crate::random::Random;
+
+pub(crate) const PERIODIC: &str = "periodic";
+pub(crate) const SCRAMBLED: &str = "scrambled";
+/// The prefix of the pattern.
+pub(crate) const TENANTS: &str = "tenant.";
+/// What a holder requests, one after the other.
+pub(crate) const ALL: [&str; 3] = [PERIODIC, SCRAMBLED, TENANTS];
+
+/// The numbers of the two days of a run.
+pub(crate) const DAYS: [Range<u64>; 2] =
+    [20_251_231_000_001..20_251_232_000_000, 20_260_101_000_001..20_260_102_000_000];
+/// Fifteen digits leave room for the skips of all restores.
+pub(crate) const SCRAMBLED_IDS: Range<u64> = 100_000_000_000_000..1_000_000_000_000_000;
+pub(crate) const TENANT_IDS: Range<u64> = 1_000..1 << 50;
+
+/// The most namespaces of the pattern.
+const MAX_TENANTS: u32 = 8;
+
+pub(crate) fn name(text: &str) -> NamespaceName {
+    text.parse().expect("the name is plain")
+}
+
+/// The commands that create them.
+pub(crate) fn create(random: &mut Random) -> [Command; 3] {
+    let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
+    let max_block = random.between(5..=60);
+    let shaped = |text: &str, shape, key| Command::CreateShapedNamespace {
+        name: name(text),
+        shape,
+        key,
+        quota: None,
+        max_block,
+    };
+    let daily = Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 6 };
+    let spec = NamespaceSpec::contiguous(TENANT_IDS.start, TENANT_IDS.end, max_block);
+    let action = PatternAction::Create { spec, ordered: random.chance(30), max_namespaces: MAX_TENANTS };
+    [
+        shaped(PERIODIC, Shape::Periodic(daily), None),
+        shaped(SCRAMBLED, Shape::Scrambled { digits: 15 }, Some(key)),
+        Command::Pattern { prefix: name(TENANTS), action },
+    ]
+}
+
+/// A namespace of this kind. Those of the pattern come into use one after the other, so that backups lack some.
+pub(crate) fn pick(kind: &str, random: &mut Random) -> NamespaceName {
+    if kind != TENANTS {
+        return name(kind);
+    }
+    let seconds = turmoil::sim_elapsed().expect("only simulated hosts draw IDs").as_secs();
+    name(&format!("{TENANTS}{}", (seconds / 2 + random.between(0..=1)) % u64::from(MAX_TENANTS)))
+}
