@@ -1,7 +1,7 @@
 //! All kinds of clients get IDs from three nodes, while nodes and allocators are killed and paused. No ID is issued
 //! twice or lies outside its namespace, and the IDs of an ordered namespace are linearizable. A second cluster
-//! issues IDs of a shared namespace, and Snowflake IDs, at the same time. The module `kinds` adds periodic and scrambled
-//! IDs, and the namespaces of a pattern.
+//! issues IDs of a shared namespace, and Snowflake IDs, at the same time. The module `kinds` adds periodic and
+//! scrambled IDs, and the namespaces of a pattern.
 //!
 //! The faults are repeated until `STINT_TEST_IDS` IDs were issued. `make billion` sets this to a billion.
 

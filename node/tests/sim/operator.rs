@@ -1,5 +1,5 @@
-//! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to. After
-//! the last fault, it ends the pause of the periodic namespace.
+//! The operator: creates the namespaces, retires worker IDs, and changes the members when the nemesis tells it to.
+//! After the last fault, it ends the pause of the periodic namespace.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
