@@ -16,7 +16,7 @@ use stint_cli::args::{
 };
 use stint_cli::client::{
     Connection, Console, GroupAccess, run_cluster, run_domains, run_healthcheck, run_ids, run_keys, run_links,
-    run_namespaces, run_pools,
+    run_namespaces, run_patterns, run_pools,
 };
 use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
@@ -99,6 +99,9 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
         }),
         Command::Namespaces(command) => run_client_command(config, command.client(), async |connection| {
             run_namespaces(&command, connection, &mut console()).await
+        }),
+        Command::Patterns(command) => run_client_command(config, &command.output().client, async |connection| {
+            run_patterns(&command, connection, &mut console()).await
         }),
         Command::Ids(args) => run_client_command(config, &args.client, async |connection| {
             run_ids(&args, connection, &mut console()).await

@@ -11,6 +11,7 @@ mod domains;
 mod ids;
 mod links;
 mod moving;
+mod patterns;
 mod pools;
 mod reading;
 mod serve;
@@ -26,11 +27,15 @@ pub use cluster::{AddArgs, ClusterCommand, GroupArgs, RecordArgs, RemoveArgs, St
 pub use dev::DevArgs;
 pub use doctor::DoctorArgs;
 pub use domains::{AddHostArgs, CheckHostArgs, DomainArgs, DomainsCommand, ListDomainsArgs, RemoveDomainArgs};
-pub use ids::{CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
+pub use ids::{
+    CountersArgs, CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs,
+    SettingsArgs,
+};
 pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, ShowLinkArgs, StdioPath,
 };
 pub use moving::MoveArgs;
+pub use patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPatternArgs};
 pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
@@ -95,6 +100,9 @@ pub enum Command {
     /// Create, list, show and change namespaces of IDs
     #[command(subcommand)]
     Namespaces(NamespacesCommand),
+    /// Create, list and change patterns, whose namespaces begin at their first use
+    #[command(subcommand)]
+    Patterns(PatternsCommand),
     /// Get new IDs, and print one on each line
     #[command(after_help = ids::IDS_EXAMPLES)]
     Ids(IdsArgs),

@@ -5,6 +5,7 @@
 
 mod atomic_file;
 mod cluster;
+mod counters;
 mod doctor;
 mod domains;
 mod error;
@@ -16,6 +17,7 @@ mod import;
 mod keys;
 mod links;
 mod namespaces;
+mod patterns;
 mod pools;
 mod record;
 mod table;
@@ -36,7 +38,8 @@ use stint_model::ports::coordination::Allocator;
 use stint_process::config::{Secret, WebUrl};
 
 use crate::args::{
-    ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PoolsCommand,
+    ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PatternsCommand,
+    PoolsCommand,
 };
 
 /// A server, and the API key for it.
@@ -169,6 +172,18 @@ pub async fn run_namespaces(
     console: &mut Console<'_>,
 ) -> anyhow::Result<ExitCode> {
     finish(namespaces::run(command, connection, console).await.map_err(namespaces::in_terms_of_commands))
+}
+
+/// Runs `stint patterns …`.
+///
+/// # Errors
+/// Why the command failed. With its causes, it is a single line.
+pub async fn run_patterns(
+    command: &PatternsCommand,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<ExitCode> {
+    finish(patterns::run(command, connection, console).await.map_err(namespaces::in_terms_of_commands))
 }
 
 /// Runs `stint ids`.

@@ -1,15 +1,23 @@
 //! Arguments of `stint namespaces …` and `stint ids`.
 
+use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args, Subcommand, value_parser};
 use stint_idgen::allocator::NamespaceName;
 
 use super::client::ClientArgs;
 
 const CREATE_EXAMPLES: &str = "\
-A namespace can't be deleted, and its start, its stride and its order can't be changed. Examples:
+A namespace can't be deleted, and its kind, digits, start, stride and order can't be changed. Examples:
   stint namespaces create orders
   stint namespaces create invoices --start 1005000001 --ordered
-  stint namespaces create users --stride 8 --remainder 1 --int53";
+  stint namespaces create users --stride 8 --remainder 1 --int53
+  stint namespaces create parcels --kind periodic --period day --digits 4 --time-zone Europe/Berlin
+  stint namespaces create bookings --kind scrambled --digits 8";
+
+const COUNTERS_EXAMPLES: &str = "\
+Without IDs, it reads one from each line of the standard input, as psql or a CSV export writes them. Examples:
+  stint namespaces counters bookings 48291377 73011402
+  psql -c 'SELECT id FROM bookings' | stint namespaces counters bookings --only-floor";
 
 const SET_EXAMPLES: &str = "\
 Nodes and clients still issue the IDs that they have reserved. Examples:
@@ -35,6 +43,9 @@ pub enum NamespacesCommand {
     /// Change the quota or the block size of a namespace, raise its max or its floor, or end its pause
     #[command(after_help = SET_EXAMPLES)]
     Set(SetNamespaceArgs),
+    /// Turn scrambled IDs back into their counters, and find the floor to resume with after a restore
+    #[command(after_help = COUNTERS_EXAMPLES)]
+    Counters(CountersArgs),
 }
 
 /// What all commands for one namespace have.
@@ -53,6 +64,34 @@ pub struct NamespaceArgs {
 /// `stint namespaces create`
 #[derive(Debug, Args)]
 pub struct CreateNamespaceArgs {
+    /// What the IDs look like; by default they are a counter
+    #[arg(long, value_parser = PossibleValuesParser::new(["counter", "periodic", "scrambled"]))]
+    pub kind: Option<String>,
+    /// The digits of each scrambled ID (6 to 18), or of the counter that follows the date in a periodic ID
+    #[arg(long, value_name = "N", requires = "kind", required_if_eq_any([("kind", "periodic"), ("kind", "scrambled")]))]
+    pub digits: Option<u8>,
+    /// How often the counter of periodic IDs starts again
+    #[arg(
+        long,
+        requires = "kind",
+        required_if_eq("kind", "periodic"),
+        value_parser = PossibleValuesParser::new(["day", "month", "year"])
+    )]
+    pub period: Option<String>,
+    /// The time zone of the periods, such as Europe/Berlin [default: UTC]
+    #[arg(long, value_name = "ZONE", requires = "period")]
+    pub time_zone: Option<String>,
+    /// The range of the IDs, and how they are issued.
+    #[command(flatten)]
+    pub settings: SettingsArgs,
+    /// The namespace.
+    #[command(flatten)]
+    pub namespace: NamespaceArgs,
+}
+
+/// The settings that a namespace and a pattern have in common.
+#[derive(Debug, Args)]
+pub struct SettingsArgs {
     /// The first ID, before the offset is added [default: 1]
     #[arg(long, value_name = "ID")]
     pub start: Option<u64>,
@@ -80,9 +119,22 @@ pub struct CreateNamespaceArgs {
     /// Let IDs rise in the order of the requests, on all nodes; each request then waits for the allocators
     #[arg(long)]
     pub ordered: bool,
-    /// The namespace.
+}
+
+/// `stint namespaces counters`
+#[derive(Debug, Args)]
+pub struct CountersArgs {
+    /// The scrambled namespace
+    pub name: NamespaceName,
+    /// Its IDs [default: those of the standard input]
+    #[arg(value_name = "ID")]
+    pub ids: Vec<u64>,
+    /// Print the floor instead of the counters
+    #[arg(long)]
+    pub only_floor: bool,
+    /// The server to connect to.
     #[command(flatten)]
-    pub namespace: NamespaceArgs,
+    pub client: ClientArgs,
 }
 
 /// `stint namespaces list`
@@ -106,7 +158,7 @@ pub struct SetNamespaceArgs {
     /// Remove the quota
     #[arg(long, conflicts_with = "quota")]
     pub no_quota: bool,
-    /// The lowest ID that nodes can receive from now on; this can't be undone, and a lower number changes nothing
+    /// The lowest ID (if scrambled: counter) that nodes can receive from now on; it never goes down again
     #[arg(long, value_name = "ID")]
     pub floor: Option<u64>,
     /// End the pause after a restore; first restart the nodes and clients, then name a floor above all issued IDs
@@ -144,6 +196,7 @@ impl NamespacesCommand {
             Self::List(args) => &args.client,
             Self::Show(args) => &args.client,
             Self::Set(args) => &args.namespace.client,
+            Self::Counters(args) => &args.client,
         }
     }
 }

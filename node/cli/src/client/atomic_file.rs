@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// A temporary file next to the final one. If it is dropped without [`AtomicFile::commit`], it is removed. If the path
@@ -15,6 +16,15 @@ pub(super) struct AtomicFile {
 
 impl AtomicFile {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
+        Self::create_with_mode(path, 0o666)
+    }
+
+    /// The same for secrets: only the owner can read the file.
+    pub(super) fn create_private(path: &Path) -> io::Result<Self> {
+        Self::create_with_mode(path, 0o600)
+    }
+
+    fn create_with_mode(path: &Path, mode: u32) -> io::Result<Self> {
         if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
             let file = File::options().write(true).open(path)?;
             return Ok(Self { writer: BufWriter::new(file), paths: None });
@@ -24,7 +34,9 @@ impl AtomicFile {
         let mut temporary = target.clone().into_os_string();
         temporary.push(".tmp");
         let temporary = PathBuf::from(temporary);
-        let file = File::create(&temporary)?;
+        // What a killed command has left would keep its mode.
+        let _ = fs::remove_file(&temporary);
+        let file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
         Ok(Self { writer: BufWriter::new(file), paths: Some((temporary, target)) })
     }
 

@@ -1,7 +1,6 @@
 //! `stint ids`: gets any number of IDs, and prints one on each line.
 
 use std::io::{BufWriter, Write};
-use std::num::NonZeroUsize;
 
 use anyhow::Context as _;
 use serde::Deserialize;
@@ -17,14 +16,7 @@ const PER_REQUEST: u64 = 100_000;
 
 #[derive(Debug, Deserialize)]
 struct Issued {
-    ranges: Vec<Range>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Range {
-    start: u64,
-    end: u64,
-    step: Option<NonZeroUsize>,
+    ids: Vec<u64>,
 }
 
 pub(super) async fn run(args: &IdsArgs, connection: &Connection, console: &mut Console<'_>) -> anyhow::Result<()> {
@@ -32,8 +24,8 @@ pub(super) async fn run(args: &IdsArgs, connection: &Connection, console: &mut C
     let mut missing = args.count;
     while missing > 0 {
         let count = missing.min(PER_REQUEST);
-        // If an answer is lost, its IDs only become a gap.
-        let request = json!({ "namespace": args.namespace, "count": count, "as": "ranges" });
+        // If an answer is lost, its IDs only become a gap. Not every kind of namespace gives ranges.
+        let request = json!({ "namespace": args.namespace, "count": count });
         let ids = client.send(&Call::repeatable_post("/api/v1/ids", &request), |answer| read(answer, count)).await?;
         write_lines(&mut *console.stdout, &ids).context("cannot write the output")?;
         missing -= count;
@@ -44,9 +36,7 @@ pub(super) async fn run(args: &IdsArgs, connection: &Connection, console: &mut C
 /// The IDs in an answer, which must have exactly `count`.
 fn read(answer: Answer, count: u64) -> Result<Vec<u64>, ClientError> {
     let answer = answer.success()?;
-    let ranges = answer.json::<Issued>()?.ranges.into_iter();
-    let all = ranges.flat_map(|range| (range.start..range.end).step_by(range.step.map_or(1, NonZeroUsize::get)));
-    let ids: Vec<u64> = all.zip(0..=count).map(|(id, _)| id).collect();
+    let Issued { ids } = answer.json()?;
     if ids.len() as u64 == count {
         Ok(ids)
     } else {
@@ -54,7 +44,7 @@ fn read(answer: Answer, count: u64) -> Result<Vec<u64>, ClientError> {
     }
 }
 
-fn write_lines(output: &mut dyn Write, ids: &[u64]) -> std::io::Result<()> {
+pub(super) fn write_lines(output: &mut dyn Write, ids: &[u64]) -> std::io::Result<()> {
     // Stdout would write each line separately.
     let mut output = BufWriter::new(output);
     ids.iter().try_for_each(|id| writeln!(output, "{id}"))?;

@@ -8,13 +8,32 @@ use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
-use super::{Connection, Console};
-use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs};
+use super::{Connection, Console, counters};
+use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs, SettingsArgs};
 
 const PATH: &str = "/api/v1/namespaces";
 /// The fields of requests that have a flag of the same name.
-const FLAGS: [&str; 11] =
-    ["start", "stride", "remainder", "offset", "quota", "max", "max_block", "int53", "ordered", "floor", "resume"];
+const FLAGS: [&str; 16] = [
+    "start",
+    "stride",
+    "remainder",
+    "offset",
+    "quota",
+    "max",
+    "max_block",
+    "int53",
+    "ordered",
+    "floor",
+    "resume",
+    "kind",
+    "digits",
+    "period",
+    "time_zone",
+    "max_namespaces",
+];
+/// The fields that `show` prints last, so that the first lines are the same in every release.
+const LATER_FIELDS: [&str; 8] =
+    ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern"];
 
 #[derive(Debug, Deserialize)]
 struct NamespacePage {
@@ -38,24 +57,25 @@ pub(super) async fn run(
             print(&client.json::<Record>(&Call::get(format!("{PATH}/{}", args.name))).await?, args, console)
         }
         NamespacesCommand::Set(args) => set(args, &client, console).await,
+        NamespacesCommand::Counters(args) => counters::run(args, &client, console).await,
     }
 }
 
 async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<()> {
-    let CreateNamespaceArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered, namespace } =
-        args;
+    let CreateNamespaceArgs { kind, digits, period, time_zone, settings: wanted, namespace } = args;
     let name = &namespace.name;
-    let request = without_nulls(json!({
-        "name": name, "start": start, "stride": stride, "offset": offset, "quota": quota, "max": max, "int53": int53,
-        "ordered": ordered, "remainder": remainder, "max_block": max_block,
-    }));
+    let own = json!({ "name": name, "kind": kind, "digits": digits, "period": period, "time_zone": time_zone });
+    let request = with_settings(own, wanted);
     let read = |answer: Answer| Ok((answer.status == StatusCode::CREATED, answer.success()?.json::<Record>()?));
     let (is_new, settings) = client.send(&Call::repeatable_post(PATH, &request), read).await?;
-    if let (Some(2..), None, Some(remainder)) = (stride, remainder, settings.get("remainder")) {
+    if let (Some(2..), None, Some(remainder)) = (wanted.stride, wanted.remainder, settings.get("remainder")) {
         console.note(format_args!(
             "note: the remainder is {remainder}; other clusters issue the same IDs unless `stint namespaces show {name}` gives \
              another one there"
         ));
+    }
+    if is_new && kind.as_deref() == Some("scrambled") {
+        console.note("note: back up the allocators now; without this namespace's key, a restore can repeat its IDs");
     }
     if is_new {
         console.note(format_args!("created the namespace `{name}`"));
@@ -65,8 +85,27 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
     if namespace.json { console.print(settings) } else { Ok(()) }
 }
 
+/// Adds the settings that were given to a request.
+pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Value {
+    let &SettingsArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered } = settings;
+    for (name, number) in [
+        ("start", start),
+        ("stride", stride),
+        ("remainder", remainder),
+        ("offset", offset),
+        ("quota", quota),
+        ("max", max),
+        ("max_block", max_block),
+    ] {
+        request[name] = number.into();
+    }
+    request["int53"] = int53.then_some(true).into();
+    request["ordered"] = ordered.then_some(true).into();
+    without_nulls(request)
+}
+
 /// Older servers refuse fields that they don't know, even if these are null.
-fn without_nulls(mut request: Value) -> Value {
+pub(super) fn without_nulls(mut request: Value) -> Value {
     if let Some(fields) = request.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
@@ -94,7 +133,7 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");
-        } else if !args.resume {
+        } else if !args.resume && namespace.text("kind") != "periodic" {
             console.note("nodes and clients still issue the lower IDs that they have reserved, until you restart them");
         }
     }
@@ -109,7 +148,7 @@ fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) ->
         return console.print(namespace);
     }
     let mut names: Vec<&str> = namespace.names().collect();
-    names.sort_by_key(|name| ["remainder", "max_block", "paused"].contains(name));
+    names.sort_by_key(|name| LATER_FIELDS.contains(name));
     let names = names.into_iter().map(|name| if name == "limit" { "max" } else { name });
     console.print_lines(names.map(|name| format!("{name:<9} {}", text(namespace, name))))
 }
@@ -117,8 +156,8 @@ fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) ->
 fn table(namespaces: &[Record]) -> Table {
     let numbers = ["START", "MAX", "STRIDE", "OFFSET", "QUOTA", "FLOOR", "LEFT", "REMAINDER"];
     let [start, max, stride, offset, quota, floor, left, remainder] = numbers.map(|name| (name, Align::Right));
-    let [name, ordered, paused] = ["NAME", "ORDERED", "PAUSED"].map(|name| (name, Align::Left));
-    let columns = [name, ordered, start, max, stride, offset, quota, floor, left, remainder, paused];
+    let [name, ordered, paused, kind] = ["NAME", "ORDERED", "PAUSED", "KIND"].map(|name| (name, Align::Left));
+    let columns = [name, ordered, start, max, stride, offset, quota, floor, left, remainder, paused, kind];
     let mut table = Table::new(columns);
     for namespace in namespaces {
         table.row(&columns.map(|(heading, _)| text(namespace, &heading.to_lowercase())));
@@ -127,9 +166,11 @@ fn table(namespaces: &[Record]) -> Table {
 }
 
 /// A field for people. They get `max`, as in the flag, where the API has `limit`, which is one more.
-fn text(namespace: &Record, name: &str) -> String {
+pub(super) fn text(namespace: &Record, name: &str) -> String {
     match namespace.get("limit").and_then(Value::as_u64) {
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
+        // Older servers have only this kind.
+        _ if name == "kind" && namespace.get(name).is_none() => "counter".to_owned(),
         _ => namespace.text(name),
     }
 }
@@ -144,12 +185,15 @@ pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
         if let Some(field) = problem.field.as_deref().filter(|field| FLAGS.contains(field)) {
             // Other details quote the namespace, which may have the name of a flag.
             if problem.kind.ends_with("/invalid-field") {
-                detail =
-                    FLAGS.iter().fold(detail, |text, flag| text.replace(&format!("`{flag}`"), &format!("--{flag}")));
+                detail = FLAGS.iter().fold(detail, |text, name| text.replace(&format!("`{name}`"), &flag(name)));
             }
-            detail = format!("--{}: {detail}", field.replace('_', "-"));
+            detail = format!("{}: {detail}", flag(field));
         }
         problem.detail = detail;
     }
     error
+}
+
+fn flag(field: &str) -> String {
+    format!("--{}", field.replace('_', "-"))
 }

@@ -1,7 +1,8 @@
 //! `stint cluster export` and `stint cluster import`, and the file between them.
 //!
 //! The file is JSON with a checksum of its values. So it can be formatted or saved in another way, but a floor or a time
-//! that has changed is refused, because it could repeat IDs.
+//! that has changed is refused, because it could repeat IDs. The file has the keys of scrambled namespaces, so only its
+//! owner can read it.
 
 use std::fs::File;
 use std::io::{self, Read, Write as _};
@@ -37,7 +38,8 @@ pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Cons
     if path == "-" {
         console.print(text)?;
     } else {
-        let written = AtomicFile::create(path).and_then(|mut file| writeln!(file.writer, "{text}").and(Ok(file)));
+        let written =
+            AtomicFile::create_private(path).and_then(|mut file| writeln!(file.writer, "{text}").and(Ok(file)));
         written.and_then(AtomicFile::commit).with_context(|| format!("can't write {}", path.display()))?;
     }
     console.note(format_args!("exported {}", describe(&export)?));

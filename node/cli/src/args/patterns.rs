@@ -1,0 +1,99 @@
+//! Arguments of `stint patterns …`.
+
+use clap::{ArgGroup, Args, Subcommand};
+use stint_idgen::allocator::NamespaceName;
+
+use super::client::ClientArgs;
+use super::ids::SettingsArgs;
+
+const CREATE_EXAMPLES: &str = "\
+Each name that matches becomes a namespace with these settings at its first use. A pattern can't be deleted. Example:
+  stint patterns create 'tickets.*' --ordered --max-namespaces 5000";
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  stint patterns set 'tickets.*' --max-namespaces 0         no further namespaces
+  stint patterns set 'tickets.*' --resume --floor 250001    end the pause after a restore";
+
+/// `stint patterns …`
+#[derive(Debug, Subcommand)]
+pub enum PatternsCommand {
+    /// Create a pattern, unless it exists with the same settings
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(CreatePatternArgs),
+    /// List the patterns, and how many namespaces each has
+    List(PatternOutputArgs),
+    /// Change how many namespaces a pattern may have, raise its floor, or end its pause
+    #[command(after_help = SET_EXAMPLES)]
+    Set(SetPatternArgs),
+}
+
+/// What all commands for patterns have.
+#[derive(Debug, Args)]
+pub struct PatternOutputArgs {
+    /// Print each pattern as a line of JSON
+    #[arg(long)]
+    pub json: bool,
+    /// The server to connect to.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// `stint patterns create`
+#[derive(Debug, Args)]
+pub struct CreatePatternArgs {
+    /// The pattern: a name that ends in `.`, `-` or `_`, and then `*`
+    #[arg(value_parser = parse_pattern)]
+    pub pattern: String,
+    /// How many namespaces it may have [default: 1000]
+    #[arg(long, value_name = "N")]
+    pub max_namespaces: Option<u32>,
+    /// The settings of each of its namespaces.
+    #[command(flatten)]
+    pub settings: SettingsArgs,
+    /// The server, and the form of the output.
+    #[command(flatten)]
+    pub output: PatternOutputArgs,
+}
+
+/// `stint patterns set`
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("change").args(["max_namespaces", "floor", "resume"]).required(true).multiple(true)))]
+pub struct SetPatternArgs {
+    /// The pattern, such as `tickets.*`
+    #[arg(value_parser = parse_pattern)]
+    pub pattern: String,
+    /// How many namespaces it may have; those that exist stay
+    #[arg(long, value_name = "N")]
+    pub max_namespaces: Option<u32>,
+    /// The first ID of its new namespaces; it never goes down again
+    #[arg(long, value_name = "ID")]
+    pub floor: Option<u64>,
+    /// End the pause of the pattern and its namespaces after a restore; name a floor above the IDs of all of them
+    #[arg(long, requires = "floor")]
+    pub resume: bool,
+    /// The server, and the form of the output.
+    #[command(flatten)]
+    pub output: PatternOutputArgs,
+}
+
+impl PatternsCommand {
+    /// The arguments that all commands have.
+    pub const fn output(&self) -> &PatternOutputArgs {
+        match self {
+            Self::Create(CreatePatternArgs { output, .. })
+            | Self::List(output)
+            | Self::Set(SetPatternArgs { output, .. }) => output,
+        }
+    }
+}
+
+/// Checks a pattern, which can then stand in a URL as it is.
+fn parse_pattern(text: &str) -> Result<String, String> {
+    let Some(prefix) = text.strip_suffix('*').filter(|prefix| prefix.ends_with(['.', '-', '_'])) else {
+        return Err(
+            "a pattern ends in `.*`, `-*` or `_*`; put it in quotes, so that the shell keeps the `*`".to_owned()
+        );
+    };
+    prefix.parse::<NamespaceName>().map(|_| text.to_owned()).map_err(|error| error.to_string())
+}
