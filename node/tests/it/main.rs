@@ -29,6 +29,7 @@ mod growing;
 mod id_clients;
 mod id_commands;
 mod id_faults;
+mod id_kinds;
 mod ids;
 mod import_chains;
 mod import_csv;

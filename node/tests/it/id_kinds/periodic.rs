@@ -1,0 +1,119 @@
+//! Numbers that start again each day, month or year.
+
+use serde_json::json;
+
+use super::{Dev, NAMESPACES, TwoNodes, ask, assert_invalid, create, draw, next, parcels, printed, with};
+use crate::support::{Client, TestNode, eventually, in_parallel};
+
+const PARCELS: &str = "/api/v1/namespaces/parcels";
+
+/// Waits for the first ID of a period.
+async fn wait_for_first(client: &Client, first: u64) {
+    eventually("the next period", || async {
+        let id = ask(client, "parcels", 1).await.json()["ids"][0].as_u64();
+        assert!(id.is_none_or(|id| id <= first), "{id:?} came before {first}");
+        id == Some(first)
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn two_nodes_count_together_on_every_route() {
+    let two = TwoNodes::start().await;
+    let clients = &two.clients();
+    let created = create(&clients[0], NAMESPACES, &parcels("year", 6)).await;
+    let shown = ["kind", "period", "digits", "time_zone", "ordered"].map(|field| created[field].clone());
+    assert_eq!(json!(shown), json!(["periodic", "year", 6, "UTC", true]));
+    let first = next(&clients[1], "parcels").await;
+    assert!(first % 1_000_000 == 1 && (2026..2200).contains(&(first / 1_000_000)), "{first}");
+
+    let mut ids = in_parallel(8, 0..100, |n: usize| draw(&clients[n % 2], "parcels", 3)).await.concat();
+    ids.sort_unstable();
+    assert_eq!(ids, (first + 1..=first + 300).collect::<Vec<_>>());
+    let mut redis = two.redis().await;
+    assert_eq!(redis.number("INCR parcels").await, Some(first + 301));
+    assert_eq!(redis.number("INCRBY parcels 9").await, Some(first + 310));
+    let shown = clients[1].get(PARCELS).await.json();
+    assert_eq!((&shown["floor"], &shown["left"]), (&json!(first + 311), &json!(999_999 - 311)));
+    let ranges = json!({ "namespace": "parcels", "count": 2, "as": "ranges" });
+    clients[0].post("/api/v1/ids", &ranges).await.problem(409, "ids-not-reservable");
+    assert_eq!(next(&clients[0], "parcels").await, first + 311, "a refusal uses no ID");
+}
+
+#[tokio::test]
+async fn settings_that_make_no_sense_are_refused_with_their_field() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    for (field, value) in [
+        ("digits", json!(0)),
+        ("digits", json!(11)),
+        ("digits", json!(null)),
+        ("period", json!(null)),
+        ("time_zone", json!("Europe/Atlantis")),
+        ("start", json!(5)),
+        ("stride", json!(2)),
+        ("offset", json!(1)),
+        ("remainder", json!(1)),
+        ("max", json!(999)),
+        ("int53", json!(true)),
+        ("max_block", json!(10)),
+    ] {
+        assert_invalid(&client.post(NAMESPACES, &with(parcels("day", 4), field, value)).await, field);
+    }
+    for too_long in [parcels("month", 13), parcels("year", 15)] {
+        assert_invalid(&client.post(NAMESPACES, &too_long).await, "digits");
+    }
+    assert_invalid(&client.post(NAMESPACES, &json!({ "name": "parcels", "digits": 4 })).await, "digits");
+
+    create(&client, NAMESPACES, &parcels("day", 4)).await;
+    assert_eq!(client.post(NAMESPACES, &parcels("day", 4)).await.status, 200);
+    let elsewhere = with(parcels("day", 4), "time_zone", json!("Asia/Tokyo"));
+    for other in [parcels("day", 5), parcels("month", 4), elsewhere, json!({ "name": "parcels", "ordered": true })] {
+        client.post(NAMESPACES, &other).await.problem(409, "namespace-differs");
+    }
+    for (field, value) in [("max", 999_912_319_999_u64), ("floor", 43), ("floor", 299_901_010_001)] {
+        assert_invalid(&client.patch(PARCELS, &json!({ field: value })).await, field);
+    }
+}
+
+#[tokio::test]
+async fn a_full_day_ends_at_local_midnight_also_when_the_clocks_change() {
+    // In Berlin, 28 March 2027 has 23 hours, and 31 October has 25.
+    let dev = Dev::start_at("2027-03-27 22:30:00").await;
+    let client = dev.program.client();
+    create(&client, NAMESPACES, &with(parcels("day", 2), "time_zone", json!("Europe/Berlin"))).await;
+    assert_eq!(draw(&client, "parcels", 98).await[97], 2_027_032_798);
+    ask(&client, "parcels", 2).await.problem(409, "period-full");
+    assert_eq!(next(&client, "parcels").await, 2_027_032_799);
+    ask(&client, "parcels", 1).await.problem(409, "period-full");
+    for (after_midnight, first, before_next_midnight) in [
+        ("2027-03-27 23:00:30", 2_027_032_801, "2027-03-28 21:30:00"),
+        ("2027-03-28 22:00:30", 2_027_032_901, "2027-03-29 21:30:00"),
+        ("2027-10-30 22:00:30", 2_027_103_101, "2027-10-31 22:30:00"),
+        ("2027-10-31 23:00:30", 2_027_110_101, "2027-11-01 22:30:00"),
+    ] {
+        dev.set_clock(after_midnight);
+        wait_for_first(&client, first).await;
+        dev.set_clock(before_next_midnight);
+        assert_eq!(draw(&client, "parcels", 98).await[97], first + 98);
+    }
+}
+
+#[tokio::test]
+async fn a_clock_that_goes_back_repeats_no_number() {
+    let dev = Dev::start_at("2027-01-31 12:00:00").await;
+    let client = dev.program.client();
+    create(&client, NAMESPACES, &parcels("month", 4)).await;
+    assert_eq!(next(&client, "parcels").await, 2_027_010_001);
+    dev.set_clock("2027-02-01 12:00:00");
+    wait_for_first(&client, 2_027_020_001).await;
+
+    dev.set_clock("2027-01-31 12:05:00");
+    let dev = dev.restart(":", &[]).await;
+    let client = dev.program.client();
+    assert_eq!(next(&client, "parcels").await, 2_027_020_002, "the group's time doesn't go back by itself");
+    printed(&dev.program, "cluster reset-time").await;
+    ask(&client, "parcels", 1).await.problem(409, "period-is-past");
+    dev.set_clock("2027-02-01 12:10:00");
+    wait_for_first(&client, 2_027_020_003).await;
+}
