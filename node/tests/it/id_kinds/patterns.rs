@@ -26,6 +26,7 @@ async fn two_nodes_begin_the_same_namespaces_at_once_and_repeat_no_id() {
         }
     }
 
+    ask(&clients[0], "tickets.", 1).await.problem(404, "namespace-not-found");
     let mut redis = two.redis().await;
     assert_eq!(redis.number("EXISTS tickets:acme").await, Some(1));
     clients[0].get("/api/v1/namespaces/tickets.acme").await.problem(404, "namespace-not-found");

@@ -20,7 +20,9 @@ use crate::client::table::printable;
 use crate::client::{Console, GroupAccess};
 
 /// The version of the file.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
+/// The version without the list `more`. It is written while that is empty, so that older programs can read the file.
+const PLAIN_FORMAT: u32 = 1;
 /// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
 const MAX_BYTES: u64 = 64 << 20;
 
@@ -33,7 +35,8 @@ struct ExportFile<G> {
 
 pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
     let export = allocators(access)?.export().await?;
-    let file = ExportFile { format: FORMAT, sha256: checksum(&export)?, allocators: &export };
+    let format = if serde_json::to_value(&export.state)?.get("more").is_some() { FORMAT } else { PLAIN_FORMAT };
+    let file = ExportFile { format, sha256: checksum(&export)?, allocators: &export };
     let text = serde_json::to_string_pretty(&file)?;
     if path == "-" {
         console.print(text)?;
