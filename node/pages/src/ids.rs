@@ -1,5 +1,7 @@
 //! `/ui/ids`: how much is left of each namespace, drawing IDs, and where an ID comes from.
 
+mod create;
+mod kinds;
 mod origin;
 mod requests;
 
@@ -19,12 +21,15 @@ use stint_api::http::html::format::{rounded, sentence, span};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::state::Api;
-use stint_model::domain::permit::UseIds;
+use stint_idgen::allocator::Shape;
+use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::ports::id_source::SNOWFLAKE;
 use stint_service::namespaces::Supply;
 
+use self::create::{CreateForm, NewNamespace};
+use self::kinds::PatternRow;
 use self::origin::Origin;
-use self::requests::{Drawn, NewNamespace, NewQuota, Wanted, find_origin};
+use self::requests::{Drawn, NewQuota, Wanted, find_origin};
 
 /// How many namespaces the table shows. Those that end first come first.
 const LISTED: usize = 100;
@@ -50,6 +55,11 @@ struct IdsPage {
     rows: Vec<Row>,
     /// How many namespaces the table doesn't show.
     more: usize,
+    /// Only admins see them.
+    patterns: Vec<PatternRow>,
+    /// Whether the visitor types the name of a namespace, because those of a pattern are too many to choose from.
+    names_are_typed: bool,
+    create_forms: Vec<CreateForm>,
     /// The namespaces from which the visitor can draw.
     drawable: Vec<Choice>,
     /// The namespaces whose IDs the visitor can look up.
@@ -62,7 +72,11 @@ struct IdsPage {
 struct Row {
     name: String,
     is_for_links: bool,
+    /// What its IDs look like, unless they are plain counters.
+    kind: Option<String>,
     left: String,
+    /// The period to which `left` belongs, such as "today".
+    period: Option<&'static str>,
     quota: Option<String>,
     /// How much of the range or quota is used, in percent.
     used: f64,
@@ -170,6 +184,7 @@ impl Visit {
         match problem.kind() {
             kind if kind.status().is_server_error() => Err(problem),
             ProblemKind::QuotaReached => Ok("Its limit is reached. An admin can raise it.".to_owned()),
+            ProblemKind::IdsNotReservable => Ok("Numbers with a date can’t be drawn as “From–to”.".to_owned()),
             ProblemKind::NamespaceNotFound => Ok("There is no such namespace.".to_owned()),
             _ => Ok(sentence(problem.detail())),
         }
@@ -178,20 +193,32 @@ impl Visit {
     async fn show(self, api: &Api, session: &Session) -> Result<Response, Problem> {
         let layout = Layout::new(api, Some(session), Section::Ids);
         let supplies = api.namespaces.supplies(&session.identity, api.clock.unix_ms()).await?;
-        let mut names: Vec<_> = supplies.iter().map(|supply| &supply.name).collect();
-        names.sort_unstable();
-        let choices = |has_snowflakes: bool, has_links: bool| -> Vec<_> {
-            let own = names.iter().filter(|name| has_links || !name.is_links()).map(|name| name.as_str());
+        let patterns = match session.permit::<Administer>() {
+            Ok(admin) => api.patterns.list(&admin).await?,
+            Err(_) => Vec::new(),
+        };
+        let shown = kinds::thin_out(&supplies);
+        let mut by_name = shown.clone();
+        by_name.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        let choices = |has_snowflakes: bool, has_links: bool, has_scrambled: bool| -> Vec<_> {
+            let own = by_name
+                .iter()
+                .filter(|it| has_links || !it.name.is_links())
+                .filter(|it| has_scrambled || !matches!(it.shape, Some(Shape::Scrambled { .. })))
+                .map(|it| it.name.as_str());
             let choice = |name: &str| Choice { name: name.to_owned(), is_chosen: name == self.namespace };
             own.chain((has_snowflakes && session.identity.may_use(SNOWFLAKE)).then_some(SNOWFLAKE))
                 .map(choice)
                 .collect()
         };
         let ids = IdsPage {
-            drawable: choices(api.ids.has_snowflakes(), false),
-            known: choices(true, layout.is_admin),
-            more: supplies.len().saturating_sub(LISTED),
-            rows: supplies.iter().take(LISTED).map(Row::new).collect(),
+            drawable: choices(api.ids.has_snowflakes(), false, true),
+            known: choices(true, layout.is_admin, layout.is_admin),
+            more: supplies.len() - shown.len().min(LISTED),
+            rows: shown.iter().copied().take(LISTED).map(Row::new).collect(),
+            names_are_typed: !patterns.is_empty() || shown.iter().any(|it| it.pattern.is_some()),
+            patterns: patterns.iter().map(PatternRow::new).collect(),
+            create_forms: self.new_namespace.forms(self.create_refusal.as_deref()),
             layout,
             visit: self,
         };
@@ -215,6 +242,8 @@ impl Row {
             name: supply.name.to_string(),
             is_for_links: supply.name.is_links(),
             left: if supply.left >= PLENTY { "Plenty".to_owned() } else { rounded(supply.left) },
+            kind: supply.shape.as_ref().map(kinds::describe),
+            period: supply.shape.as_ref().and_then(kinds::current_period),
             quota: supply.quota.map(rounded),
             used: supply.used_percent,
             is_nearly_used: supply.is_nearly_used(),
@@ -233,6 +262,8 @@ mod tests {
     fn supply() -> Supply {
         Supply {
             is_paused: false,
+            shape: None,
+            pattern: None,
             name: "invoices".parse().unwrap(),
             quota: Some(1_000_000),
             used_percent: 93.0,

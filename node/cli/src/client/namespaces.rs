@@ -179,6 +179,7 @@ pub(super) fn text(namespace: &Record, name: &str) -> String {
 pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
     if let Some(ClientError::Refused(problem)) = error.downcast_mut() {
         let mut detail = problem.detail.replace("POST /api/v1/namespaces", "`stint namespaces create`");
+        detail = detail.replace("GET /api/v1/patterns", "`stint patterns list`");
         if let Some((before, name)) = detail.split_once("PATCH /api/v1/namespaces/") {
             detail = format!("{before}`stint namespaces set {name} --quota N`");
         }

@@ -35,7 +35,7 @@ impl Origin {
                 facts: vec![("Status", "It will be given out later".to_owned())],
                 ..Self::default()
             },
-            Trace::Granted { grant, run, state } => Self::granted(id, &grant, run, state),
+            Trace::Granted { grant, run, state } => Self::granted(decoded.counter.unwrap_or(id), &grant, run, state),
             Trace::Forgotten { before_ms } => Self {
                 title: format!("From {} or earlier", day(UnixMs::from_clock(before_ms))),
                 facts: vec![("Status", "Given out or skipped. Only the latest blocks are remembered".to_owned())],
@@ -48,6 +48,7 @@ impl Origin {
                 Self { title: format!("Made on {}", day(made)), facts, block: None }
             }
         };
+        origin.facts.extend(decoded.counter.map(|counter| ("Counter, before scrambling", number(counter))));
         origin.facts.push(("As a number", id.to_string()));
         origin.facts.push(match decoded.code {
             Some(code) => ("In short links", code),
@@ -56,6 +57,7 @@ impl Origin {
         origin
     }
 
+    /// For a scrambled ID, `id` and `run` are counters.
     fn granted(id: u64, grant: &GrantRecord, run: IdRun, state: IdState) -> Self {
         let node = if grant.label.is_empty() { "a node that is gone" } else { &grant.label };
         // Very old records have no time.

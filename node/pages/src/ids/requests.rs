@@ -10,7 +10,7 @@ use stint_model::domain::identity::Identity;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::id_source::IdRun;
 use stint_service::decode_ids::DecodeError;
-use stint_service::namespaces::{NamespaceChange, NamespaceSettings};
+use stint_service::namespaces::NamespaceChange;
 
 use super::origin::Origin;
 
@@ -39,19 +39,6 @@ pub(super) struct Drawn {
     pub(super) title: String,
     /// One line for each ID or range.
     pub(super) text: String,
-}
-
-/// A namespace to create. An empty field has its default.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct NewNamespace {
-    pub(super) name: String,
-    pub(super) quota: String,
-    pub(super) start: String,
-    /// Whether JavaScript must be able to represent all IDs.
-    pub(super) int53: Option<String>,
-    /// Whether IDs must rise in the order of the requests.
-    pub(super) ordered: Option<String>,
 }
 
 /// A new quota for a namespace. Without a number, there is none.
@@ -119,22 +106,6 @@ pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, i
     }
 }
 
-impl NewNamespace {
-    /// Creates the namespace.
-    pub(super) async fn create(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
-        let name = namespace_name("name", self.name.trim().to_owned())?;
-        let settings = NamespaceSettings {
-            start: whole_number("start", &self.start)?,
-            quota: whole_number("quota", &self.quota)?,
-            int53: self.int53.is_some(),
-            ordered: self.ordered.is_some(),
-            ..NamespaceSettings::default()
-        };
-        api.namespaces.create(admin, name, settings).await?;
-        Ok(())
-    }
-}
-
 impl NewQuota {
     /// Sets the quota.
     pub(super) async fn set(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
@@ -146,7 +117,7 @@ impl NewQuota {
 }
 
 /// The number in a field. `None` if it is empty.
-fn whole_number(field: &str, text: &str) -> Result<Option<u64>, Problem> {
+pub(super) fn whole_number(field: &str, text: &str) -> Result<Option<u64>, Problem> {
     let text = text.trim();
     let wrong = |_| Problem::field(ProblemKind::InvalidField, field, format!("`{text}` isn't a whole number"));
     if text.is_empty() { Ok(None) } else { text.parse().map(Some).map_err(wrong) }

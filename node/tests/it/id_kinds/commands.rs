@@ -51,6 +51,7 @@ async fn errors_name_flags_and_no_floor_is_guessed() {
         ("namespaces counters bookings --only-floor", 1, "the input has no IDs"),
         ("namespaces counters bookings --only-floor 482913 48291", 1, "48291"),
         ("patterns create tickets", 64, "put it in quotes"),
+        ("patterns set tickets.* --max-namespaces 5", 1, "`stint patterns list`"),
         ("patterns set tickets.*", 64, "--max-namespaces"),
         ("patterns set tickets.* --resume", 64, "--floor"),
     ] {

@@ -1,0 +1,104 @@
+//! The forms that create a namespace of each kind, or a pattern.
+
+use serde::Deserialize;
+use stint_api::http::error::Problem;
+use stint_api::http::extract::namespace_name;
+use stint_api::http::state::Api;
+use stint_idgen::allocator::PeriodUnit;
+use stint_model::domain::permit::{Administer, Permit};
+use stint_service::namespaces::{Kind, NamespaceSettings};
+
+use super::requests::whole_number;
+
+/// Which of the forms was sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum FormKind {
+    #[default]
+    Counter,
+    Periodic,
+    Scrambled,
+    Pattern,
+}
+
+/// A namespace or a pattern to create. An empty field has its default.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct NewNamespace {
+    kind: FormKind,
+    pub(super) name: String,
+    pub(super) quota: String,
+    pub(super) start: String,
+    /// Whether JavaScript must be able to represent all IDs.
+    pub(super) int53: Option<String>,
+    /// Whether IDs must rise in the order of the requests.
+    pub(super) ordered: Option<String>,
+    pub(super) digits: String,
+    pub(super) period: String,
+    pub(super) time_zone: String,
+    pub(super) max_namespaces: String,
+}
+
+/// One of the forms, as the page shows it.
+pub(super) struct CreateForm {
+    /// The value of its field `kind`, and the end of the IDs of its elements.
+    pub(super) kind: &'static str,
+    pub(super) title: &'static str,
+    pub(super) values: NewNamespace,
+    pub(super) refusal: Option<String>,
+}
+
+impl NewNamespace {
+    /// Creates the namespace or the pattern.
+    pub(super) async fn create(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
+        let (name, settings) = (self.name.trim(), self.settings()?);
+        if self.kind == FormKind::Pattern {
+            let most = whole_number("max_namespaces", &self.max_namespaces)?;
+            let most = most.map(|most| u32::try_from(most).unwrap_or(u32::MAX));
+            api.patterns.create(admin, name, &settings, most).await?;
+        } else {
+            api.namespaces.create(admin, namespace_name("name", name.to_owned())?, settings).await?;
+        }
+        Ok(())
+    }
+
+    fn settings(&self) -> Result<NamespaceSettings, Problem> {
+        let time_zone = self.time_zone.trim();
+        Ok(NamespaceSettings {
+            kind: match self.kind {
+                FormKind::Counter | FormKind::Pattern => Kind::Counter,
+                FormKind::Periodic => Kind::Periodic,
+                FormKind::Scrambled => Kind::Scrambled,
+            },
+            digits: whole_number("digits", &self.digits)?,
+            period: match self.period.as_str() {
+                "day" => Some(PeriodUnit::Day),
+                "month" => Some(PeriodUnit::Month),
+                "year" => Some(PeriodUnit::Year),
+                _ => None,
+            },
+            time_zone: (!time_zone.is_empty()).then(|| time_zone.to_owned()),
+            start: whole_number("start", &self.start)?,
+            quota: whole_number("quota", &self.quota)?,
+            int53: self.int53.is_some(),
+            ordered: self.ordered.is_some(),
+            ..NamespaceSettings::default()
+        })
+    }
+
+    /// All forms. The one that was sent has these values, and the refusal.
+    pub(super) fn forms(&self, refusal: Option<&str>) -> Vec<CreateForm> {
+        let all = [
+            (FormKind::Counter, "counter", "New namespace"),
+            (FormKind::Periodic, "periodic", "New namespace with the date in its numbers"),
+            (FormKind::Scrambled, "scrambled", "New namespace with scrambled numbers"),
+            (FormKind::Pattern, "pattern", "New pattern, with a namespace for each tenant"),
+        ];
+        let form = |(own, kind, title): (FormKind, &'static str, &'static str)| {
+            let was_sent = own == self.kind;
+            let values = if was_sent { self.clone() } else { Self::default() };
+            CreateForm { kind, title, values, refusal: refusal.filter(|_| was_sent).map(str::to_owned) }
+        };
+        all.map(form).into()
+    }
+}
