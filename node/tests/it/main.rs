@@ -31,6 +31,7 @@ mod id_clients;
 mod id_cluster;
 mod id_commands;
 mod id_faults;
+mod id_kinds;
 mod ids;
 mod import_chains;
 mod import_csv;
