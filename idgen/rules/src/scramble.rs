@@ -24,6 +24,12 @@ impl ScrambleKey {
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
+
+    /// Tells the key from others without revealing it. The log has these numbers, so they must never change.
+    pub fn fingerprint(&self) -> u64 {
+        let digest = CodeKey::from_bytes(self.0).derive("fingerprint of a scramble key");
+        digest[..8].iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
+    }
 }
 
 impl fmt::Debug for ScrambleKey {
@@ -117,6 +123,7 @@ mod tests {
             }
             assert_ne!([1, 2].map(|counter| one.id(counter)), [1, 2].map(|counter| other.id(counter)));
         }
+        assert_eq!(ScrambleKey([1; 16]).fingerprint(), 10_638_067_955_348_326_802);
         assert!([5, 19].iter().all(|digits| Scrambler::new(ScrambleKey([1; 16]), *digits).is_none()));
     }
 }

@@ -11,7 +11,8 @@ fn uses_of_shapes_and_patterns(state: &State) -> Vec<Command> {
     let period = Period { number: 2026, begins_ms: 0, ends_ms: u64::MAX };
     let mut commands = Vec::new();
     for (name, _) in state.shapes() {
-        commands.push(Command::TakeScrambled { namespace: name.clone(), count: 1 });
+        let fingerprint = state.scramble_key(name).map_or(0, |key| key.fingerprint());
+        commands.push(Command::TakeScrambled { namespace: name.clone(), count: 1, fingerprint });
         commands.push(Command::TakeInPeriod { namespace: name.clone(), count: 1, period });
     }
     for pattern in state.patterns() {

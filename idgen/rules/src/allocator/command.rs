@@ -216,6 +216,8 @@ pub enum Command {
         label: String,
         /// The request's number.
         request: u64,
+        /// That of the sender's key. It differs if a restore has lost the namespace, and the name was used again.
+        fingerprint: u64,
     },
     /// [`Command::Take`] for a scrambled namespace.
     TakeScrambled {
@@ -223,6 +225,8 @@ pub enum Command {
         namespace: NamespaceName,
         /// The number of counters, at least 1.
         count: u64,
+        /// That of the sender's key.
+        fingerprint: u64,
     },
     /// [`Command::Take`] for a periodic namespace. Its refusal names the state's time if that is outside the period, so
     /// the sender needs no clock.

@@ -339,6 +339,9 @@ pub enum Refusal {
         /// The highest possible limit.
         most: u32,
     },
+    /// A new namespace with a shape has a name that matches the pattern with this prefix.
+    #[error("the name matches the pattern `{0}*`, whose namespaces are plain counters")]
+    ShapeInPattern(NamespaceName),
 }
 
 impl Reply {

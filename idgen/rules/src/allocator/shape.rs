@@ -132,6 +132,11 @@ impl PeriodUnit {
         (days * 24 + 3) * HOUR_MS
     }
 
+    /// Whether such a period can have this number.
+    pub(super) fn has_number(self, number: u32) -> bool {
+        number.checked_ilog10() == Some(u32::from(self.digits()) - 1)
+    }
+
     const fn digits(self) -> u8 {
         match self {
             Self::Day => 8,

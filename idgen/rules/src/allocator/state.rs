@@ -159,11 +159,11 @@ impl State {
             Command::CreateShapedNamespace { name, shape, key, quota, max_block } => {
                 self.create_shaped(name, (shape, *key), (*quota, *max_block))
             }
-            Command::GrantScrambled { namespace, want, holder, label, request } => {
-                self.check_scrambled(namespace).and_then(|()| self.grant((namespace, *want), *holder, label, *request))
-            }
-            Command::TakeScrambled { namespace, count } => {
-                self.check_scrambled(namespace).and_then(|()| self.take_exactly(namespace, *count))
+            Command::GrantScrambled { namespace, want, holder, label, request, fingerprint } => self
+                .check_key(namespace, *fingerprint)
+                .and_then(|()| self.grant((namespace, *want), *holder, label, *request)),
+            Command::TakeScrambled { namespace, count, fingerprint } => {
+                self.check_key(namespace, *fingerprint).and_then(|()| self.take_exactly(namespace, *count))
             }
             Command::TakeInPeriod { namespace, count, period } => self.take_in_period(namespace, *count, *period),
             Command::Pattern { prefix, action } => self.apply_to_pattern(prefix, *action),

@@ -120,12 +120,14 @@ impl World {
     fn draw(&mut self, text: &'static str, count: u64, as_block: bool) -> bool {
         self.holder += 1;
         let (namespace, holder, label) = (name(text), HolderId(self.holder), String::new());
-        let period = day_of(self.now_ms);
+        let (period, fingerprint) = (day_of(self.now_ms), KEY.fingerprint());
         self.apply(Command::BeginNamespace { name: name(text) });
         let command = match (text, as_block) {
             ("daily", _) => Command::TakeInPeriod { namespace, count, period },
-            ("short" | "long", true) => Command::GrantScrambled { namespace, want: count, holder, label, request: 1 },
-            ("short" | "long", false) => Command::TakeScrambled { namespace, count },
+            ("short" | "long", true) => {
+                Command::GrantScrambled { namespace, want: count, holder, label, request: 1, fingerprint }
+            }
+            ("short" | "long", false) => Command::TakeScrambled { namespace, count, fingerprint },
             (_, true) => Command::Grant { namespace, want: count, holder, label, request: 1 },
             (_, false) => Command::Take { namespace, count },
         };
@@ -253,10 +255,10 @@ fn commands_are_pinned() {
             b"\x17\x01a\x01\x06\x010123456789abcdef\x00\x32",
         ),
         (
-            Command::GrantScrambled { namespace: name("a"), want: 9, holder, label, request: 2 },
-            b"\x18\x01a\x09\x01\x01h\x02",
+            Command::GrantScrambled { namespace: name("a"), want: 9, holder, label, request: 2, fingerprint: 3 },
+            b"\x18\x01a\x09\x01\x01h\x02\x03",
         ),
-        (Command::TakeScrambled { namespace: name("a"), count: 9 }, b"\x19\x01a\x09"),
+        (Command::TakeScrambled { namespace: name("a"), count: 9, fingerprint: 3 }, b"\x19\x01a\x09\x03"),
         (Command::TakeInPeriod { namespace: name("a"), count: 9, period }, b"\x1a\x01a\x09\x03\x04\x05"),
         (new_pattern("a.", 9), b"\x1b\x02a.\x00\x01\x09\x32\x01\x00\x00\x00\x02"),
         (pattern("a.", PatternAction::SetMaxNamespaces(9)), b"\x1b\x02a.\x01\x09"),

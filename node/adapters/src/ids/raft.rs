@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use holder::Holder;
 use parking_lot::RwLock;
 use pool::NamespacePool;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Reply, Shape};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
 use stint_idgen::{Key, Lane, Pool};
 use stint_model::ports::clock::Clock;
@@ -129,12 +129,30 @@ impl RaftIds {
         self.start_pool(report)
     }
 
+    /// Drops a pool whose namespace a restore has lost. The next request then finds or begins the new one, and this one
+    /// can be repeated.
+    fn drop_if_lost(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
+        if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
+            return error;
+        }
+        let mut others = self.others.write();
+        if others.get(namespace).is_some_and(|current| Arc::ptr_eq(current, pool)) {
+            others.remove(namespace);
+        }
+        CoordinationError::Unavailable { source: Box::new(error) }.into()
+    }
+
     fn start_pool(&self, report: NamespaceReport) -> Result<Arc<NamespacePool>, IdError> {
         Ok(match self.others.write().entry(report.status.name.clone()) {
             Entry::Occupied(started) => Arc::clone(started.get()),
             Entry::Vacant(place) => Arc::clone(place.insert(Arc::new(NamespacePool::start(report, &self.context)?))),
         })
     }
+}
+
+/// Whether the refusal says that the allocators no longer have the namespace as this node knows it.
+const fn is_lost(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_))
 }
 
 /// The namespace `links` is the whole Raft lane: its IDs are the lane's counters.
@@ -204,14 +222,15 @@ impl KeySource for RaftIds {
 impl NamespaceSource for RaftIds {
     async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
-        let runs = pool.draw(count).await?;
+        let runs = pool.draw(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
         pool.count_issued(count);
         Ok(runs)
     }
 
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
         let pool = self.pool(namespace).await?;
-        Ok(pool.draw_consecutive(count).await?.inspect(|_| pool.count_issued(count)))
+        let run = pool.draw_consecutive(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+        Ok(run.inspect(|_| pool.count_issued(count)))
     }
 
     fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64> {

@@ -98,6 +98,8 @@ pub(super) enum NoBlock {
 #[derive(Clone, Debug)]
 pub(super) enum Ended {
     Refused(Refusal),
+    /// A restore has lost the namespace. The pool is closed, and its task ends.
+    Lost(Refusal),
     Exhausted,
     LaneTaken,
 }
@@ -151,7 +153,7 @@ impl From<Ended> for IdError {
     fn from(ended: Ended) -> Self {
         match ended {
             Ended::Refused(Refusal::Exhausted(_)) | Ended::Exhausted => Self::Exhausted,
-            Ended::Refused(refusal) => Self::Refused(refusal),
+            Ended::Refused(refusal) | Ended::Lost(refusal) => Self::Refused(refusal),
             Ended::LaneTaken => Self::LaneTaken,
         }
     }

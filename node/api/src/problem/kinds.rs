@@ -19,10 +19,12 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             let next = UnixMs::from_clock(*ends_ms);
             with(ProblemKind::PeriodFull, &format!("{fewer}wait until {next}, or use a namespace with more `digits`"))
         }
-        Refusal::PeriodIsPast { .. } => with(
-            ProblemKind::PeriodIsPast,
-            "a clock was wrong, so create another namespace, and raise its floor above this period's numbers",
-        ),
+        Refusal::PeriodIsPast { .. } => {
+            with(ProblemKind::PeriodIsPast, "a clock was wrong: see \"Numbers that start again\" in docs/id-kinds.md")
+        }
+        Refusal::ShapeInPattern(_) => {
+            Problem::field(ProblemKind::InvalidField, "name", format!("{refusal}; use another name"))
+        }
         Refusal::UnknownPattern(_) => with(ProblemKind::PatternNotFound, "GET /api/v1/patterns lists those that exist"),
         Refusal::PatternDiffers(_) => with(ProblemKind::PatternDiffers, "GET /api/v1/patterns shows them"),
         Refusal::PatternsOverlap(_) => with(ProblemKind::PatternDiffers, "use another prefix"),

@@ -153,10 +153,9 @@ async fn open(
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
             let (namespace, count) = (name.clone(), uncounted.min(MAX_IDS_AT_ONCE));
-            let take = if source.key.is_some() {
-                Command::TakeScrambled { namespace, count }
-            } else {
-                Command::Take { namespace, count }
+            let take = match source.key {
+                Some(key) => Command::TakeScrambled { namespace, count, fingerprint: key.fingerprint() },
+                None => Command::Take { namespace, count },
             };
             submit(allocators, take).await?;
             uncounted -= count;

@@ -111,7 +111,7 @@ impl Auditor {
             // With a record for each, these would soon displace all other records.
             (
                 Command::Take { namespace, count }
-                | Command::TakeScrambled { namespace, count }
+                | Command::TakeScrambled { namespace, count, .. }
                 | Command::TakeInPeriod { namespace, count, .. },
                 &Reply::Taken(range),
             ) => {

@@ -50,27 +50,25 @@ impl State {
         if !spec.is_servable() {
             return Err(Refusal::BadSpec);
         }
+        // If a restore lost it, the pattern would begin it again as a plain counter.
+        if let Some((prefix, _)) = self.covering(name).filter(|_| shape.is_some()) {
+            return Err(Refusal::ShapeInPattern(prefix.clone()));
+        }
         self.check_room(name)?;
         let mut namespace = Namespace::new(spec);
         // The database knows which link keys were issued, and nodes refuse a `links` that has skipped without it.
         if !name.is_links() && shape.and_then(Shape::periodic).is_none() {
             namespace.catch_up(self.restores);
         }
-        Ok(self.add_namespace(name, namespace, ordered, shape.is_none()))
+        Ok(self.add_namespace(name, namespace, ordered))
     }
 
-    /// Adds a namespace that doesn't exist yet. If it `is_plain`, it inherits the floor and the pause of its pattern.
-    pub(super) fn add_namespace(
-        &mut self,
-        name: &NamespaceName,
-        mut namespace: Namespace,
-        ordered: bool,
-        is_plain: bool,
-    ) -> Reply {
+    /// Adds a namespace that doesn't exist yet. It inherits the floor and the pause of its pattern.
+    pub(super) fn add_namespace(&mut self, name: &NamespaceName, mut namespace: Namespace, ordered: bool) -> Reply {
         let prefix = self.covering(name).map(|(prefix, _)| prefix.clone());
         if let Some(pattern) = prefix.and_then(|prefix| self.patterns.get_mut(&prefix)) {
             pattern.namespaces += 1;
-            if is_plain && pattern.pass_on(&mut namespace) {
+            if pattern.pass_on(&mut namespace) {
                 self.recovery.paused.insert(name.clone());
             }
         }

@@ -146,7 +146,7 @@ impl State {
         let (prefix, pattern) = self.covering(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         pattern.status(prefix).check_may_begin(name)?;
         let (namespace, ordered) = (pattern.template.clone(), pattern.ordered);
-        Ok(self.add_namespace(name, namespace, ordered, true))
+        Ok(self.add_namespace(name, namespace, ordered))
     }
 
     pub(super) fn apply_to_pattern(&mut self, prefix: &NamespaceName, action: PatternAction) -> Result<Reply, Refusal> {

@@ -52,8 +52,9 @@ impl State {
         if self.shaped.contains_key(name) { Err(Refusal::OtherShape(name.clone())) } else { Ok(()) }
     }
 
-    pub(super) fn check_scrambled(&self, name: &NamespaceName) -> Result<(), Refusal> {
-        if self.scramble_key(name).is_some() { Ok(()) } else { Err(self.lacks_shape(name)) }
+    pub(super) fn check_key(&self, name: &NamespaceName, fingerprint: u64) -> Result<(), Refusal> {
+        let is_same = self.scramble_key(name).is_some_and(|key| key.fingerprint() == fingerprint);
+        if is_same { Ok(()) } else { Err(self.lacks_shape(name)) }
     }
 
     fn lacks_shape(&self, name: &NamespaceName) -> Refusal {
@@ -82,7 +83,7 @@ impl State {
             && self.clock_ms < restored_ms.saturating_add(unit.longest_ms())
             && self.recovery.paused.insert(name.clone())
         {
-            shaped.lost_before_ms = Some(restored_ms);
+            shaped.lost_before_ms = (self.restores.repaired == 0).then_some(restored_ms);
         }
         self.shaped.insert(name.clone(), shaped);
         Ok(reply)
@@ -104,6 +105,9 @@ impl State {
         }
         if lost_before_ms.is_none_or(|lost_ms| period.begins_ms <= lost_ms.saturating_add(MAX_DRIFT_MS)) {
             self.check_not_paused(name)?;
+        }
+        if !periodic.unit.has_number(period.number) {
+            return Err(Refusal::OtherShape(name.clone()));
         }
         let ids = periodic.ids(period.number);
         if stored.floor > ids.end {

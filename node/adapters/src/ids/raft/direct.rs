@@ -29,7 +29,8 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 #[derive(Debug)]
 pub(super) enum Counters {
     Plain,
-    Scrambled,
+    /// With the fingerprint of the key.
+    Scrambled(u64),
     /// With the period that the allocators were last in. Only their clock counts.
     Periodic(Periods, parking_lot::Mutex<Period>),
 }
@@ -42,7 +43,7 @@ impl Counters {
     fn command(&self, namespace: NamespaceName, count: u64) -> Command {
         match self {
             Self::Plain => Command::Take { namespace, count },
-            Self::Scrambled => Command::TakeScrambled { namespace, count },
+            &Self::Scrambled(fingerprint) => Command::TakeScrambled { namespace, count, fingerprint },
             Self::Periodic(_, period) => Command::TakeInPeriod { namespace, count, period: *period.lock() },
         }
     }

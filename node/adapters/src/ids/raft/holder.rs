@@ -11,8 +11,8 @@ use stint_idgen::{BlockUse, IdRange, Lane};
 use stint_model::ports::entropy::random_128;
 use tokio::time::timeout;
 
-use super::Context;
 use super::stock::Stock;
+use super::{Context, is_lost};
 use crate::ids::supply::{BlockSource, Ended, NoBlock};
 
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
@@ -25,7 +25,8 @@ pub(super) struct Holder {
     namespace: NamespaceName,
     /// `None` for link keys, which are practically unlimited.
     stock: Option<Arc<Stock>>,
-    pub(super) is_scrambled: bool,
+    /// That of the key, if the namespace is scrambled.
+    pub(super) fingerprint: Option<u64>,
     /// Whether a pattern covers the namespace.
     pub(super) has_pattern: bool,
     /// The number of the next request, or of the current one until it is answered.
@@ -42,7 +43,7 @@ impl Holder {
             id,
             namespace,
             stock,
-            is_scrambled: false,
+            fingerprint: None,
             has_pattern: false,
             request: 1,
             grants: VecDeque::new(),
@@ -54,8 +55,8 @@ impl Holder {
     async fn request_block(&self, want: u64) -> Result<Grant, NoBlock> {
         let (namespace, label) = (self.namespace.clone(), self.context.options.label.clone());
         let (holder, request) = (self.id, self.request);
-        let command = if self.is_scrambled {
-            Command::GrantScrambled { namespace, want, holder, label, request }
+        let command = if let Some(fingerprint) = self.fingerprint {
+            Command::GrantScrambled { namespace, want, holder, label, request, fingerprint }
         } else {
             Command::Grant { namespace, want, holder, label, request }
         };
@@ -63,6 +64,9 @@ impl Holder {
         let grant = match allocator.submit(command).await? {
             Reply::Granted(grant) => grant,
             Reply::Wait { ms } => return Err(NoBlock::HeldBack(Duration::from_millis(ms))),
+            Reply::Refused(refusal) if is_lost(&refusal) && !self.namespace.is_links() => {
+                return Err(NoBlock::Ended(Ended::Lost(refusal)));
+            }
             Reply::Refused(refusal) => return Err(NoBlock::Ended(Ended::Refused(refusal))),
             reply => unreachable!("unexpected reply to a request for a block: {reply:?}"),
         };

@@ -58,7 +58,8 @@ impl NamespacePool {
                 (Counters::in_periods(Periods::of(periodic).ok_or_else(unusable)?), None)
             }
             Some(Shape::Scrambled { digits }) => {
-                (Counters::Scrambled, Some(key.and_then(|key| Scrambler::new(key, *digits)).ok_or_else(unusable)?))
+                let key = key.ok_or_else(unusable)?;
+                (Counters::Scrambled(key.fingerprint()), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
             }
         };
         let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
@@ -67,7 +68,7 @@ impl NamespacePool {
         } else {
             let stock = Arc::new(Stock::new(status));
             let mut holder = Holder::new(name.clone(), Some(Arc::clone(&stock)), Arc::clone(context));
-            (holder.is_scrambled, holder.has_pattern) = (scrambler.is_some(), pattern.is_some());
+            (holder.fingerprint, holder.has_pattern) = (key.map(|key| key.fingerprint()), pattern.is_some());
             Source::Blocks(start_supply(name.clone(), holder, context), stock)
         };
         Ok(Self { spec, scrambler, shape, label: pattern.unwrap_or(name), source, direct, issued: OnceLock::new() })

@@ -75,6 +75,9 @@ impl Refill {
             let asked = supply.asked.swap(false, Ordering::AcqRel);
             if self.wants_block() && supply.arrivals.borrow().ended.is_none() && (asked || !refused) {
                 let filled = self.fill().await;
+                if matches!(supply.arrivals.borrow().ended, Some(Ended::Lost(_))) {
+                    break;
+                }
                 if !filled && !refused {
                     tracing::warn!(
                         namespace = %supply.namespace,

@@ -122,8 +122,8 @@ impl MemberResponse {
     }
 }
 
-impl From<(ClusterStatus, Condition)> for ClusterResponse {
-    fn from((status, condition): (ClusterStatus, Condition)) -> Self {
+impl ClusterResponse {
+    fn new((status, condition): (ClusterStatus, Condition), now_ms: u64) -> Self {
         let members = status.members.into_iter();
         Self {
             cluster_id: status.cluster_id,
@@ -137,7 +137,11 @@ impl From<(ClusterStatus, Condition)> for ClusterResponse {
             worker_leases: status.worker_leases,
             audit_violations: status.audit_violations,
             time_ahead_ms: condition.time_ahead_ms,
-            namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
+            namespaces: status
+                .namespaces
+                .into_iter()
+                .map(|it| NamespaceResponse::new(condition.report(it), now_ms))
+                .collect(),
         }
     }
 }
@@ -158,7 +162,8 @@ pub(crate) async fn show_cluster(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
 ) -> Result<Json<ClusterResponse>, Problem> {
-    Ok(Json(api.allocators.as_admin(&authenticated.permit()?).status_and_condition().await?.into()))
+    let known = api.allocators.as_admin(&authenticated.permit()?).status_and_condition().await?;
+    Ok(Json(ClusterResponse::new(known, api.clock.unix_ms())))
 }
 
 /// Add a member to the cluster

@@ -201,8 +201,9 @@ impl NamespaceSettingsBody {
 }
 
 impl NamespaceResponse {
-    fn new(report: NamespaceReport, api: &IdApi) -> Self {
-        let Rest { floor, left, .. } = Rest::of(&report, api.clock.unix_ms());
+    /// The namespace at `now_ms`, in Unix milliseconds.
+    pub(super) fn new(report: NamespaceReport, now_ms: u64) -> Self {
+        let Rest { floor, left, .. } = Rest::of(&report, now_ms);
         let NamespaceReport {
             status: NamespaceStatus { name, spec, totals, ordered, .. }, paused, shape, pattern, ..
         } = report;
@@ -294,7 +295,8 @@ pub(crate) async fn list_namespaces(
     let page = api.namespaces.list(&sender, params.after.as_deref().unwrap_or_default(), limit).await?;
     let last = page.namespaces.last().filter(|_| page.more);
     let next_after = last.map(|namespace| namespace.status.name.as_str().to_owned());
-    let namespaces = page.namespaces.into_iter().map(|report| NamespaceResponse::new(report, &api)).collect();
+    let namespaces =
+        page.namespaces.into_iter().map(|report| NamespaceResponse::new(report, api.clock.unix_ms())).collect();
     Ok(Json(ListNamespacesResponse { namespaces, next_after }))
 }
 
@@ -318,7 +320,7 @@ pub(crate) async fn get_namespace(
     name: Result<Path<String>, PathRejection>,
 ) -> Result<Json<NamespaceResponse>, Problem> {
     let (sender, name) = (authenticated.permit::<UseIds>()?, named(name)?);
-    Ok(Json(NamespaceResponse::new(api.namespaces.get(&sender, &name).await?, &api)))
+    Ok(Json(NamespaceResponse::new(api.namespaces.get(&sender, &name).await?, api.clock.unix_ms())))
 }
 
 /// Change a namespace, or end its pause
@@ -350,7 +352,7 @@ pub(crate) async fn update_namespace(
     let admin = authenticated.permit::<Administer>()?;
     let UpdateNamespaceRequest { quota, floor, max, max_block, resume } = request;
     let change = NamespaceChange { quota, max_block, max, floor, resume };
-    Ok(Json(NamespaceResponse::new(api.namespaces.change(&admin, &named(name)?, change).await?, &api)))
+    Ok(Json(NamespaceResponse::new(api.namespaces.change(&admin, &named(name)?, change).await?, api.clock.unix_ms())))
 }
 
 /// The namespace in a path. If the text can't be a name, there is no such namespace.

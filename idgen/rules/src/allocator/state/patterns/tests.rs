@@ -2,7 +2,8 @@
 
 use super::super::recovery::tests::{Group, name};
 use super::*;
-use crate::allocator::{Command, Loss};
+use crate::allocator::{Command, Loss, Shape};
+use crate::scramble::ScrambleKey;
 
 const SMALL: NamespaceSpec = NamespaceSpec::contiguous(1, 1_000_000, 100);
 const LARGE: NamespaceSpec = NamespaceSpec::contiguous(1, 1 << 63, 100);
@@ -56,6 +57,9 @@ fn patterns_neither_overlap_nor_take_each_others_room() {
     let mut group = group();
     assert_eq!(create(&mut group, "small.eu.", SMALL, 1), Err(Refusal::PatternsOverlap(name("small."))));
     assert_eq!(create(&mut group, "link", SMALL, 1), Err(Refusal::BadSpec));
+    let (shape, key) = (Shape::Scrambled { digits: 6 }, Some(ScrambleKey::from_bytes([7; 16])));
+    let shaped = Command::CreateShapedNamespace { name: name("small.a"), shape, key, quota: None, max_block: 1 };
+    assert_eq!(group.apply(shaped), Reply::Refused(Refusal::ShapeInPattern(name("small."))));
     group.apply(Command::CreateNamespace { name: name("rest-old"), spec: LARGE });
     assert_eq!(create(&mut group, "rest-", SMALL, 9_995), Err(Refusal::NoRoomForPattern { most: 9_994 }));
     assert_eq!(create(&mut group, "rest-", SMALL, 9_994), Ok(1));

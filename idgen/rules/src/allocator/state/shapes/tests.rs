@@ -133,7 +133,7 @@ fn commands_of_older_nodes_get_nothing_from_a_namespace_with_a_shape() {
             assert_eq!(group.apply(command), Reply::Refused(refusal.clone()));
         }
     }
-    let wrong = Command::TakeScrambled { namespace: name("daily"), count: 1 };
+    let wrong = Command::TakeScrambled { namespace: name("daily"), count: 1, fingerprint: KEY.fingerprint() };
     assert_eq!(first(group.apply(wrong)), Err(Refusal::OtherShape(name("daily"))));
     assert_eq!(group.apply(scrambled("tiny", 5, KEY)), Reply::Refused(Refusal::BadShape));
     assert_eq!((daily().entry_version(), group.state.used_entry_version()), (8, 8));
@@ -145,13 +145,28 @@ fn a_scrambled_namespace_keeps_its_key_and_skips_or_pauses_like_any_other() {
     let again = group.apply(scrambled("short", 6, ScrambleKey::from_bytes([8; 16])));
     assert!(matches!(again, Reply::Namespace { created: false, spec } if spec.limit == 900_001));
     let (holder, label) = (HolderId(1), String::new());
-    let granted = group.apply(Command::GrantScrambled { namespace: name("short"), want: 9, holder, label, request: 1 });
+    let granted = group.apply(Command::GrantScrambled {
+        namespace: name("short"),
+        want: 9,
+        holder,
+        label,
+        request: 1,
+        fingerprint: KEY.fingerprint(),
+    });
     assert!(matches!(granted, Reply::Granted(grant) if grant.range.start() == 1));
+    let stale = Command::TakeScrambled { namespace: name("short"), count: 1, fingerprint: KEY.fingerprint() ^ 1 };
+    assert_eq!(first(group.apply(stale)), Err(Refusal::OtherShape(name("short"))));
     let mut imported = group.imported_at(group.now_ms + 1_000);
     group.apply(Command::Recover(Loss::Copy));
     for group in [&mut group, &mut imported] {
         assert_eq!(group.state.scramble_key(&name("short")), Some(KEY));
-        let mut take = |text| first(group.apply(Command::TakeScrambled { namespace: name(text), count: 1 }));
+        let mut take = |text| {
+            first(group.apply(Command::TakeScrambled {
+                namespace: name(text),
+                count: 1,
+                fingerprint: KEY.fingerprint(),
+            }))
+        };
         assert_eq!(take("short"), paused("short"));
         assert!(take("long").unwrap() > 1 << 28);
     }
