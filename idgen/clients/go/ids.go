@@ -14,6 +14,7 @@ package stint
 
 import (
 	"bytes"
+	"container/list"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -100,10 +101,14 @@ type IDs struct {
 	random  *rand.Rand         // the same
 	closing context.Context    // ends all requests
 	cancel  context.CancelFunc // ends this context
+	// Whether Stint has said that these IDs can't be reserved. Used only by the goroutine that requests IDs.
+	isOnDemand bool
 
 	mutex        sync.Mutex
 	changed      chan struct{} // closed and replaced to wake all waiting calls
+	calls        list.List     // each *call that waits, the oldest first
 	ranges       []idRange
+	maxCount     int
 	left         int
 	size         int // of the last request
 	used         int
@@ -119,6 +124,13 @@ type server struct {
 	due      time.Time // when to ask it again
 	failure  error     // the last one, since the last refill
 	refusals int       // in a row, since the last refill
+}
+
+// call waits for an ID. If IDs can't be reserved, a request that began after it brings one.
+type call struct {
+	place *list.Element
+	id    int64
+	hasID bool
 }
 
 type idRange struct {
@@ -151,7 +163,7 @@ func New(config Config) *IDs {
 	key := strings.Trim(config.Key, " \t\r\n") // Keys from files end with a line break.
 	config.Key = ""
 	ids := &IDs{config: config, maxAge: maxAge, changed: make(chan struct{}), size: 10, usedSince: time.Now()}
-	ids.key, ids.failure = func() string { return key }, errNoAnswer
+	ids.key, ids.failure, ids.maxCount = func() string { return key }, errNoAnswer, maxCount
 	if strings.IndexFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
 		ids.refusal = &RefusedError{http.StatusUnauthorized, "unauthorized", invalidKey}
 		ids.refusedUntil = time.Now().Add(100 * 365 * 24 * time.Hour)
@@ -193,8 +205,21 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 func (ids *IDs) Next(ctx context.Context) (int64, error) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
-	for !ids.hasIDs() {
+	if ids.hasIDs() {
+		return ids.take(), nil
+	}
+	return ids.wait(ctx)
+}
+
+// wait is Next for a call that has found no IDs. It holds the mutex, except while it waits.
+func (ids *IDs) wait(ctx context.Context) (int64, error) {
+	waiting := &call{}
+	waiting.place = ids.calls.PushBack(waiting)
+	defer ids.calls.Remove(waiting.place)
+	for !waiting.hasID {
 		switch {
+		case ids.hasIDs():
+			return ids.take(), nil
 		case ids.closing.Err() != nil:
 			return 0, ErrClosed
 		case time.Now().Before(ids.refusedUntil):
@@ -211,6 +236,11 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 		}
 		ids.mutex.Lock()
 	}
+	return waiting.id, nil
+}
+
+// take returns the first of the reserved IDs.
+func (ids *IDs) take() int64 {
 	isAging := ids.maxAge > 0 && time.Since(ids.ranges[len(ids.ranges)-1].received) > ids.maxAge/2
 	current := &ids.ranges[0]
 	id := current.Start
@@ -220,10 +250,10 @@ func (ids *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	ids.left--
 	ids.used++
-	if ids.left <= ids.size/2 || isAging {
+	if !ids.isRefilling && (ids.left <= ids.size/2 || isAging) {
 		ids.refill()
 	}
-	return int64(id), nil
+	return int64(id)
 }
 
 // hasIDs drops the IDs that have expired, and returns whether any are left.
@@ -270,7 +300,7 @@ func (ids *IDs) refill() {
 	}
 	// At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
 	enough := float64(ids.used) / math.Max(now.Sub(ids.usedSince).Seconds(), 0.001) * ids.config.Reserve.Seconds()
-	count := math.Min(math.Min(math.Max(enough, 100), maxCount), float64(10*ids.size))
+	count := math.Min(math.Min(math.Max(enough, 100), float64(ids.maxCount)), float64(10*ids.size))
 	ids.isRefilling, ids.used, ids.usedSince = true, 0, now
 	needed := (finalRefusals + len(ids.servers) - 1) / len(ids.servers)
 	if ids.refusal != nil {
@@ -297,20 +327,30 @@ func (ids *IDs) request(count, needed int) {
 			return
 		case <-time.After(time.Until(next.due)):
 		}
-		ranges, retryAfter, err := ids.post(next.url, count)
+		calls, asked := ids.demand(count)
+		if asked == 0 { // All calls have given up.
+			ids.finish(count, nil, nil, nil)
+			return
+		}
+		ranges, retryAfter, err := ids.post(next.url, asked)
 		refused, isRefused := err.(*RefusedError)
-		if isRefused && refused.Status == http.StatusConflict && count > 1 {
-			count /= 2 // Fewer IDs may be left.
+		isConflict := isRefused && refused.Status == http.StatusConflict
+		if isConflict && refused.Type == "ids-not-reservable" && !ids.isOnDemand {
+			ids.isOnDemand = true
+			continue
+		}
+		if isConflict && asked > 1 {
+			count = asked / 2 // Fewer IDs may be left.
 			continue
 		}
 		if err == nil {
 			next.due = time.Time{} // The client stays with a server that works.
-			ids.finish(count, ranges, nil)
+			ids.finish(count, ranges, calls, nil)
 			return
 		}
 		next.due = time.Now()
 		if ids.noteFailure(next, err, isRefused) >= needed {
-			ids.finish(count, nil, refused)
+			ids.finish(count, nil, nil, refused)
 			return
 		}
 		if isRefused && next.refusals <= needed {
@@ -324,6 +364,19 @@ func (ids *IDs) request(count, needed int) {
 			pause *= 2
 		}
 	}
+}
+
+// demand returns how many of count IDs to request. If they can't be reserved, it also returns the call for each.
+func (ids *IDs) demand(count int) (calls []*call, asked int) {
+	if !ids.isOnDemand {
+		return nil, count
+	}
+	ids.mutex.Lock()
+	defer ids.mutex.Unlock()
+	for place := ids.calls.Front(); place != nil && len(calls) < count; place = place.Next() {
+		calls = append(calls, place.Value.(*call))
+	}
+	return calls, len(calls)
 }
 
 // noteFailure returns how often in a row every server has refused.
@@ -350,9 +403,25 @@ func (ids *IDs) noteFailure(failed *server, err error, isRefused bool) int {
 	return fewest
 }
 
-func (ids *IDs) finish(count int, ranges []idRange, refused *RefusedError) {
+// finish gives the IDs to the calls for which they were requested, or reserves them if there are none.
+func (ids *IDs) finish(count int, ranges []idRange, calls []*call, refused *RefusedError) {
 	ids.mutex.Lock()
 	defer ids.mutex.Unlock()
+	for _, served := range calls {
+		served.id, served.hasID, ranges = int64(ranges[0].Start), true, ranges[1:]
+		ids.calls.Remove(served.place)
+	}
+	highest, isScrambled := uint64(0), false
+	for _, received := range ranges {
+		if received.Start < highest {
+			isScrambled = true // Other IDs rise.
+		} else {
+			highest = received.Start
+		}
+	}
+	if isScrambled { // Their digits say how few there are, so take at most about a thousandth.
+		ids.maxCount = int(math.Min(math.Max(float64(highest/1_000), 100), maxCount))
+	}
 	if ids.closing.Err() == nil {
 		ids.ranges = append(ids.ranges, ranges...)
 	}
@@ -371,7 +440,11 @@ func (ids *IDs) finish(count int, ranges []idRange, refused *RefusedError) {
 func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ids.closing, ids.config.Timeout)
 	defer cancel()
-	body, err := json.Marshal(map[string]any{"namespace": ids.config.Namespace, "count": count, "as": "ranges"})
+	form, read := "ranges", rangesOf
+	if ids.isOnDemand {
+		form, read = "string", func(text []byte) []idRange { return singlesOf(text, count) }
+	}
+	body, err := json.Marshal(map[string]any{"namespace": ids.config.Namespace, "count": count, "as": form})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -398,7 +471,7 @@ func (ids *IDs) post(url string, count int) ([]idRange, time.Duration, error) {
 		return nil, 0, fmt.Errorf("%s: the answer is larger than 8 MiB", url)
 	}
 	status := response.StatusCode
-	if ranges := rangesOf(text); status == http.StatusOK && len(ranges) > 0 {
+	if ranges := read(text); status == http.StatusOK && len(ranges) > 0 {
 		return ranges, 0, nil
 	}
 	refused := ids.problem(status, text)
@@ -452,6 +525,22 @@ func rangesOf(text []byte) (ranges []idRange) {
 			return nil
 		}
 		ranges = append(ranges, idRange{start, end, step, time.Now()})
+	}
+	return ranges
+}
+
+// singlesOf returns a range for each ID of an answer, or none unless it has count decimal strings.
+func singlesOf(text []byte, count int) (ranges []idRange) {
+	var answer struct{ IDs []string }
+	if json.Unmarshal(text, &answer) != nil || len(answer.IDs) != count {
+		return nil
+	}
+	for _, decimal := range answer.IDs {
+		id, err := strconv.ParseUint(decimal, 10, 63)
+		if err != nil {
+			return nil
+		}
+		ranges = append(ranges, idRange{Start: id, End: id + 1, Step: 1})
 	}
 	return ranges
 }

@@ -54,7 +54,10 @@ export class Ids {
   #namespace;
   #options;
   #maxAge;
-  #ranges = []; // { next, end, step, expires }
+  #ranges = []; // { next, step, left, expires }, the oldest last: `shift` would copy a long array each time
+  #calls = new Set(); // { id } of each call that waits, the oldest first
+  #isOnDemand = false; // whether Stint has said that these IDs can't be reserved
+  #maxCount = MAX_COUNT;
   #left = 0;
   #size = 10; // of the last request
   #used = 0;
@@ -103,8 +106,8 @@ export class Ids {
    * @returns {Promise<Big extends true ? bigint : number>}
    */
   async next() {
-    const id = await this.#next();
-    if (this.#options.bigint) return id;
+    const id = this.#take() ?? (await this.#wait());
+    if (this.#options.bigint) return BigInt(id);
     if (id <= Number.MAX_SAFE_INTEGER) return Number(id);
     throw new RangeError(`${id} is too large for a number: set \`bigint\`, or use a namespace with \`int53\``);
   }
@@ -116,7 +119,7 @@ export class Ids {
    * @returns {Promise<string>}
    */
   async text(prefix) {
-    const digits = (await this.#next()).toString(32).padStart(13, '0');
+    const digits = BigInt(this.#take() ?? (await this.#wait())).toString(32).padStart(13, '0');
     return `${prefix}_${digits.replace(/./g, (digit) => DIGITS[parseInt(digit, 32)])}`;
   }
 
@@ -127,38 +130,51 @@ export class Ids {
     this.#wake();
   }
 
-  async #next() {
-    let now = performance.now();
-    const deadline = now + this.#options.patience;
-    while (!this.#hasIdsAt(now)) {
-      if (this.#isClosed) throw new Error('the client is closed');
-      if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
-      if (now >= deadline) {
-        const failures = [...this.#failures.values()].join('; ') || 'no server has answered yet';
-        throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
-      }
-      this.#refill();
-      await this.#change(deadline - now);
-      now = performance.now();
-    }
-    const isAging = this.#ranges[this.#ranges.length - 1].expires - now < this.#maxAge / 2;
-    const range = this.#ranges[0];
+  /** Returns a reserved ID, if there is one. It is a BigInt only if a number may not be exact. */
+  #take() {
+    const isAging = this.#maxAge !== Infinity && this.#dropExpired();
+    if (this.#ranges.length === 0) return undefined;
+    const range = this.#ranges[this.#ranges.length - 1];
     const id = range.next;
     range.next += range.step;
-    if (range.next >= range.end) this.#ranges.shift();
+    range.left -= 1;
+    if (range.left === 0) this.#ranges.pop();
     this.#left -= 1;
     this.#used += 1;
-    if (this.#left <= this.#size / 2 || isAging) this.#refill();
+    if (!this.#isRefilling && (this.#left <= this.#size / 2 || isAging)) this.#refill();
     return id;
   }
 
-  /** Drops the IDs that have expired, and returns whether any are left. */
-  #hasIdsAt(now) {
-    while (this.#ranges.length > 0 && this.#ranges[0].expires <= now) {
-      const { next, end, step } = this.#ranges.shift();
-      this.#left -= Number((end - next) / step);
+  /** Drops the IDs that have expired, and returns whether even the newest have reached half of their age. */
+  #dropExpired() {
+    const now = performance.now();
+    while (this.#ranges.at(-1)?.expires <= now) this.#left -= this.#ranges.pop().left;
+    return this.#ranges[0]?.expires - now < this.#maxAge / 2;
+  }
+
+  /** Waits for an ID. If IDs can't be reserved, a request that begins after this call brings it. */
+  async #wait() {
+    let now = performance.now();
+    const deadline = now + this.#options.patience;
+    const call = { id: undefined };
+    this.#calls.add(call);
+    try {
+      while (call.id === undefined) {
+        if (this.#isClosed) throw new Error('the client is closed');
+        if (now < this.#refusedUntil) throw new Refused(...this.#refusal);
+        if (now >= deadline) {
+          const failures = [...this.#failures.values()].join('; ') || 'no server has answered yet';
+          throw new Unavailable(`no IDs within ${this.#options.patience} ms: ${failures}`);
+        }
+        this.#refill();
+        await this.#change(deadline - now);
+        now = performance.now();
+        call.id ??= this.#take();
+      }
+      return call.id;
+    } finally {
+      this.#calls.delete(call);
     }
-    return this.#ranges.length > 0;
   }
 
   /** Requests more IDs in the background, unless a request is in progress or was just refused. */
@@ -167,7 +183,7 @@ export class Ids {
     if (this.#isRefilling || now < this.#refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     const enough = (this.#used / Math.max(now - this.#usedSince, 1)) * this.#options.reserve;
-    const count = Math.floor(Math.min(Math.max(enough, 100), MAX_COUNT, this.#size * 10));
+    const count = Math.floor(Math.min(Math.max(enough, 100), this.#maxCount, this.#size * 10));
     this.#isRefilling = true;
     this.#used = 0;
     this.#usedSince = now;
@@ -183,22 +199,34 @@ export class Ids {
       const [server, due] = [...this.#due].reduce((first, other) => (other[1] < first[1] ? other : first));
       while (!this.#isClosed && performance.now() < due) await this.#change(due - performance.now(), true);
       if (this.#isClosed) return;
+      const calls = this.#isOnDemand ? [...this.#calls].slice(0, count) : [];
+      const asked = this.#isOnDemand ? calls.length : count;
+      if (asked === 0) return this.#finish([], undefined, count); // All calls have given up.
       let retryAfter = 0;
       let status;
       let refusal;
       try {
-        const answer = await this.#post(server, count);
+        const answer = await this.#post(server, asked);
         status = answer.status;
-        const ranges = status === 200 ? rangesOf(answer.body, performance.now() + this.#maxAge) : [];
+        const body = status === 200 ? answer.body : {};
+        const ranges = this.#isOnDemand ? singlesOf(body, asked) : rangesOf(body, performance.now() + this.#maxAge);
         if (ranges.length > 0) {
           this.#due.set(server, -1); // The client stays with a server that works.
-          return this.#finish(ranges, undefined, count);
-        }
-        if (status === 409 && count > 1) {
-          count = Math.floor(count / 2); // Fewer IDs may be left.
-          continue;
+          for (const [place, call] of calls.entries()) {
+            call.id = ranges[place].next;
+            this.#calls.delete(call);
+          }
+          return this.#finish(this.#isOnDemand ? [] : ranges, undefined, count);
         }
         const problem = this.#problem(status, answer.body);
+        if (status === 409 && problem[1] === 'ids-not-reservable' && !this.#isOnDemand) {
+          this.#isOnDemand = true;
+          continue;
+        }
+        if (status === 409 && asked > 1) {
+          count = Math.floor(asked / 2); // Fewer IDs may be left.
+          continue;
+        }
         if (status >= 300 && status < 500 && ![408, 425, 429].includes(status)) refusal = problem;
         this.#failures.set(server, `${server} answered ${status} ${problem[1]}: ${problem[2]}`);
         retryAfter = answer.retryAfter;
@@ -228,8 +256,13 @@ export class Ids {
   }
 
   #finish(ranges, refusal, count) {
-    if (!this.#isClosed) this.#ranges = this.#ranges.concat(ranges);
-    for (const { next, end, step } of ranges) this.#left += Number((end - next) / step);
+    // Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
+    if (ranges.some(({ next }, place) => place > 0 && next < ranges[place - 1].next)) {
+      const highest = ranges.reduce((most, { next }) => Math.max(most, Number(next)), 0);
+      this.#maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
+    }
+    if (!this.#isClosed) this.#ranges = ranges.reverse().concat(this.#ranges);
+    for (const { left } of ranges) this.#left += left;
     this.#refusal = refusal;
     this.#refusedUntil = refusal ? performance.now() + 1_000 : 0;
     this.#size = count;
@@ -243,7 +276,7 @@ export class Ids {
     const answer = await send(server, {
       method: 'POST',
       headers: this.#headers,
-      body: JSON.stringify({ namespace: this.#namespace, count, as: 'ranges' }),
+      body: JSON.stringify({ namespace: this.#namespace, count, as: this.#isOnDemand ? 'string' : 'ranges' }),
       redirect: 'manual',
       signal: AbortSignal.timeout(this.#options.timeout),
     }).catch((error) => {
@@ -334,7 +367,15 @@ function rangesOf(body, expires) {
     if (!numbers.every((number) => /^\d+$/.test(number))) return [];
     const [next, end, step] = numbers.map(BigInt);
     if (next >= end || step === 0n || (end - next) % step !== 0n) return [];
-    ranges.push({ next, end, step, expires });
+    const exact = end <= Number.MAX_SAFE_INTEGER ? Number : BigInt; // Numbers are much faster.
+    ranges.push({ next: exact(next), step: exact(step), left: Number((end - next) / step), expires });
   }
   return ranges;
+}
+
+/** Returns the IDs of an answer as the starts of ranges, or none unless it has `count` decimal strings. */
+function singlesOf(body, count) {
+  const isValid = (id) => typeof id === 'string' && /^\d{1,19}$/.test(id) && BigInt(id) < 2n ** 63n;
+  if (!Array.isArray(body?.ids) || body.ids.length !== count || !body.ids.every(isValid)) return [];
+  return body.ids.map((id) => ({ next: BigInt(id) }));
 }

@@ -17,6 +17,7 @@ import json
 import math
 import os
 import random
+import re
 import socket
 import ssl
 import threading
@@ -95,19 +96,22 @@ class Ids:
         return _text(prefix, self.next())
 
     async def next_async(self) -> int:
-        """Like `next`, but other tasks of asyncio run while it waits. A cancelled call takes no ID."""
+        """Like `next`, but other tasks of asyncio run while it waits. A cancelled call takes no reserved ID."""
         deadline = time.monotonic() + self._patience
+        call = _Call()
         while True:
             reserved = self._reserved()
-            with reserved.changed:
-                reserved.drop_expired()
-                if reserved.ranges:
-                    return reserved.take()
-                reserved.refill_or_raise(deadline)
+            with reserved.lock:
+                number = reserved.poll(call, deadline)
+                if number is not None:
+                    return number
                 woken = asyncio.get_running_loop().create_future()
                 reserved.futures.add(woken)
             try:
                 await asyncio.wait([woken], timeout=deadline - time.monotonic())
+            except BaseException:
+                reserved.calls.pop(call, None)
+                raise
             finally:
                 reserved.futures.discard(woken)
 
@@ -152,17 +156,27 @@ class MigrationDefault:
 vars(Ids.next)["deconstruct"] = MigrationDefault.deconstruct
 
 
+class _Call:
+    """A call that waits. If IDs can't be reserved, a request that began after it brings its `number`."""
+
+    number: int | None = None
+
+
 class _Reserved:
     """The reserved IDs of one process."""
 
     def __init__(self, ids: Ids) -> None:
         self.ids = ids
-        self.changed = threading.Condition()
+        self.lock = threading.RLock()  # Entering it directly is faster than through the condition.
+        self.changed = threading.Condition(self.lock)
+        self.calls: dict[_Call, None] = {}  # that wait, the oldest first; they may leave without the lock
+        self.is_on_demand = False  # whether Stint has said that these IDs can't be reserved
         self.futures: set[asyncio.Future[None]] = set()  # of the async calls that wait for a change
         self.ranges: collections.deque[list[Any]] = collections.deque()  # [next ID, end, step, when it expires]
         self.can_expire = ids._max_age != math.inf  # Otherwise, a call saves the time to check that.
         self.left = 0
         self.size = 10  # of the last request
+        self.max_count = _MAX_COUNT
         self.used, self.used_since = 0, time.monotonic()
         self.is_refilling = False
         self.refusal: tuple[int, str, str] | None = None
@@ -173,12 +187,10 @@ class _Reserved:
         self.due = {server: -random.random() for server in ids._servers}  # when to ask each again; in random order
 
     def next(self) -> int:
-        with self.changed:
+        with self.lock:
             if self.can_expire:
                 self.drop_expired()
-            if not self.ranges:
-                self.wait()
-            return self.take()
+            return self.take() if self.ranges else self.wait()
 
     def take(self) -> int:
         is_aging = self.can_expire and self.is_aging()
@@ -202,12 +214,30 @@ class _Reserved:
         """Returns whether even the newest IDs have reached half of their age."""
         return bool(self.ranges[-1][3] - time.monotonic() < self.ids._max_age / 2)
 
-    def wait(self) -> None:
-        deadline = time.monotonic() + self.ids._patience
-        while not self.ranges:
-            self.refill_or_raise(deadline)
-            self.changed.wait(deadline - time.monotonic())
+    def wait(self) -> int:
+        call, deadline = _Call(), time.monotonic() + self.ids._patience
+        try:
+            while (number := self.poll(call, deadline)) is None:
+                self.changed.wait(deadline - time.monotonic())
+            return number
+        finally:
+            self.calls.pop(call, None)
+
+    def poll(self, call: _Call, deadline: float) -> int | None:
+        """Returns the ID of a call, or raises its error. Otherwise, the call is in `calls` and should wait."""
+        try:
             self.drop_expired()
+            if call.number is None and self.ranges:
+                call.number = self.take()
+            if call.number is None:
+                self.refill_or_raise(deadline)
+                self.calls[call] = None
+                return None
+        except BaseException:
+            self.calls.pop(call, None)
+            raise
+        self.calls.pop(call, None)
+        return call.number
 
     def refill_or_raise(self, deadline: float) -> None:
         """For a call that has found no IDs. If this returns, the call should wait for a change."""
@@ -240,7 +270,7 @@ class _Reserved:
             return
         # At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
         enough = self.used / max(now - self.used_since, 0.001) * self.ids._reserve
-        count = int(min(max(enough, 100), _MAX_COUNT, self.size * 10))
+        count = int(min(max(enough, 100), self.max_count, self.size * 10))
         # If no thread can be started, the reserved IDs are still issued, and the next call tries again.
         with contextlib.suppress(RuntimeError):
             threading.Thread(target=self.request, args=(count,), name="stint-ids", daemon=True).start()
@@ -249,6 +279,7 @@ class _Reserved:
     def request(self, count: int) -> None:
         """Asks the servers until one issues IDs or all refuse."""
         ranges: list[list[Any]] = []
+        calls: list[_Call] = []
         refusal, pause = None, 0.02
         refusals = dict.fromkeys(self.due, 0)  # in a row
         needed = 1 if self.refusal else math.ceil(_REFUSALS / len(refusals))  # Confirming a refusal takes fewer.
@@ -257,17 +288,26 @@ class _Reserved:
             with self.changed:
                 if self.changed.wait_for(lambda: self.ids._is_closed, max(self.due[server] - time.monotonic(), 0)):
                     break
+                calls = list(self.calls.copy())[:count] if self.is_on_demand else []
+            asked = len(calls) if self.is_on_demand else count
+            if asked == 0:  # All calls have given up.
+                break
             status, retry_after, is_refusal = 0, 0, False
             try:
-                status, retry_after, answer = self.post(server, count)
-                ranges = _ranges(answer, time.monotonic() + self.ids._max_age) if status == 200 else []
+                status, retry_after, answer = self.post(server, asked)
+                if status == 200:
+                    expires = time.monotonic() + self.ids._max_age
+                    ranges = _singles(answer, asked) if calls else _ranges(answer, expires)
                 if ranges:
                     self.due[server] = -1  # The client stays with a server that works.
                     break
-                if status == 409 and count > 1:
-                    count //= 2  # Fewer IDs may be left.
-                    continue
                 problem = self.problem(status, answer)
+                if problem[:2] == (409, "ids-not-reservable") and not self.is_on_demand:
+                    self.is_on_demand = True
+                    continue
+                if status == 409 and asked > 1:
+                    count = asked // 2  # Fewer IDs may be left.
+                    continue
                 is_refusal = 300 <= status < 500 and status not in (408, 425, 429)
                 failure = "answered {} {}: {}".format(*problem)
             except Exception as error:  # noqa: BLE001 (Whatever it is, another server may work.)
@@ -283,8 +323,21 @@ class _Reserved:
             if not is_refusal or refusals[server] > needed:
                 self.due[server] += max(retry_after, pause * random.uniform(0.5, 1))
                 pause = min(pause * 2, 1)
+        self.finish(ranges, calls, refusal, count)
+
+    def finish(
+        self, ranges: list[list[Any]], calls: list[_Call], refusal: tuple[int, str, str] | None, count: int
+    ) -> None:
+        """Gives the IDs to the calls for which they were requested, or reserves them if there are none."""
+        starts = [part[0] for part in ranges]
         with self.changed:
-            if not self.ids._is_closed:
+            for call, number in zip(calls, starts):
+                call.number = number
+                self.calls.pop(call, None)
+            if not calls and not self.ids._is_closed:
+                # Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
+                if any(first > second for first, second in zip(starts, starts[1:])):
+                    self.max_count = min(max(max(starts) // 1_000, 100), _MAX_COUNT)
                 self.ranges.extend(ranges)
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)
             self.refusal, self.refused_until = refusal, time.monotonic() + 1 if refusal else 0
@@ -316,7 +369,8 @@ class _Reserved:
         deadline.daemon = True
         deadline.start()
         try:
-            body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": "ranges"})
+            form = "string" if self.is_on_demand else "ranges"
+            body = json.dumps({"namespace": self.ids._namespace, "count": count, "as": form})
             headers = {"Authorization": "Bearer " + self.ids._key, "Content-Type": "application/json"}
             connection.request("POST", server.path.rstrip("/") + "/api/v1/ids", body, headers)
             with connection.getresponse() as answer:
@@ -375,6 +429,16 @@ def _ranges(answer: dict[str, Any], expires: float) -> list[list[Any]]:
         if {type(start), type(end), type(step)} != {int} or not 0 <= start < end or step < 1 or (end - start) % step:
             return []
     return [[*part, expires] for part in ranges]
+
+
+def _singles(answer: dict[str, Any], count: int) -> list[list[Any]]:
+    """Returns a range for each ID of an answer, or none unless it has `count` decimal strings."""
+    texts = answer.get("ids")
+    if not isinstance(texts, list) or len(texts) != count:
+        return []
+    if not all(isinstance(text, str) and re.fullmatch("[0-9]{1,19}", text) and int(text) < 2**63 for text in texts):
+        return []
+    return [[int(text), int(text) + 1, 1, math.inf] for text in texts]
 
 
 def _shut_down(connection: socket.socket) -> None:

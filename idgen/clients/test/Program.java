@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Scanner;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -41,6 +42,7 @@ public class Program {
         }
         case "next" -> next(Integer.parseInt(line[1]));
         case "runs" -> runs(Integer.parseInt(line[1]));
+        case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
         case "text" -> ids.text(line[1]);
         case "why" -> why();
         case "pickle" -> pickle();
@@ -101,6 +103,14 @@ public class Program {
 
   private static Duration time(String seconds) {
     return Duration.ofMillis((long) (Double.parseDouble(seconds) * 1000));
+  }
+
+  private static String repeat(boolean isId, int count) {
+    for (int i = 0; i < count; i++) {
+      if (isId) ids.next();
+      else UUID.randomUUID();
+    }
+    return "ok";
   }
 
   private static String runs(int count) {

@@ -4,6 +4,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
@@ -64,6 +65,9 @@ func run(line []string) (string, error) {
 	case "runs":
 		count, _ := strconv.Atoi(line[1])
 		return runs(ctx, count)
+	case "repeat":
+		count, _ := strconv.Atoi(line[2])
+		return "ok", repeat(ctx, line[1] == "id", count)
 	case "text":
 		return ids.Text(ctx, line[1])
 	case "why":
@@ -78,6 +82,19 @@ func run(line []string) (string, error) {
 func seconds(text string) time.Duration {
 	number, _ := strconv.ParseFloat(text, 64)
 	return time.Duration(number * float64(time.Second))
+}
+
+// Go's library has no UUIDs. Packages such as github.com/google/uuid read 16 random bytes, and set six bits.
+func repeat(ctx context.Context, isID bool, count int) (err error) {
+	var uuid [16]byte
+	for n := 0; n < count && err == nil; n++ {
+		if isID {
+			_, err = ids.Next(ctx)
+		} else {
+			_, err = rand.Read(uuid[:])
+		}
+	}
+	return err
 }
 
 func runs(ctx context.Context, count int) (string, error) {

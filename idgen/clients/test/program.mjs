@@ -1,16 +1,25 @@
 // The test program of the JavaScript client. See program.py.
+import { randomUUID } from 'node:crypto';
 import { createInterface } from 'node:readline/promises';
 import { inspect } from 'node:util';
 import { Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
 
 let ids;
+let withNumbers; // the same client without `bigint`, as it is by default
 let lastError;
 const commands = {
   open(servers, key, namespace, ...seconds) {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
     const options = { reserve, timeout, patience, bigint: true };
     ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
+    withNumbers = new Ids(servers.split(','), decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
+  },
+  async repeat(what, count) {
+    let last;
+    if (what === 'id') for (let i = Number(count); i > 0; i--) last = await withNumbers.next();
+    else for (let i = Number(count); i > 0; i--) last = randomUUID();
+    return last === undefined ? 'nothing' : 'ok';
   },
   async next(count) {
     const drawn = [];

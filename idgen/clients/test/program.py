@@ -5,6 +5,7 @@ It reads commands from stdin and answers each with a line:
     open SERVERS KEY NAMESPACE RESERVE TIMEOUT PATIENCE    ok (SERVERS are separated by commas, times are seconds)
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
+    repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     text PREFIX                                            a new ID as text
     close                                                  ok
     why                                                    the last error and the client, as a log would show them
@@ -25,6 +26,7 @@ import pickle
 import sys
 import traceback
 import urllib.parse
+import uuid
 
 import stint_ids
 
@@ -96,6 +98,10 @@ for line in sys.stdin:
             answer = draw_in_threads(int(arguments[0]))
         elif command == "runs":
             answer = runs(int(arguments[0]))
+        elif command == "repeat":
+            make = ids.next if arguments[0] == "id" else uuid.uuid4
+            for _ in range(int(arguments[1])):
+                make()
         elif command == "text":
             answer = [ids.text(arguments[0])]
         elif command == "fork":

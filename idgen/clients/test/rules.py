@@ -12,10 +12,11 @@ import unittest
 import urllib.parse
 
 sys.dont_write_bytecode = True
+from kinds import Kinds
 from servers import KEY, Server, TlsServer, balancer, problem
 
 
-class Rules:
+class Rules(Kinds):
     """The rules for one language, which the name of the class says."""
 
     @classmethod

@@ -26,6 +26,7 @@ class Server(http.server.ThreadingHTTPServer):
     def __init__(self, first: int = 1, answer: Answer | None = None, namespace: str = "orders") -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.next, self.namespace = first, namespace
+        self.form = "ranges"  # in which it issues IDs
         self.answer: Answer = answer or self.issue
         self.times: list[float] = []  # of all requests
         self.counts: list[int] = []
@@ -39,6 +40,36 @@ class Server(http.server.ThreadingHTTPServer):
     def issue(self, count: int) -> tuple[Any, ...]:
         self.next += count
         return 200, {"namespace": self.namespace, "ranges": [{"start": self.next - count, "end": self.next}]}
+
+
+class Periodic(Server):
+    """Issues a day's numbers up to `last`, and only as strings. `times` and `counts` leave out requests for ranges."""
+
+    def __init__(self) -> None:
+        super().__init__(first=2026_12_29_0001)
+        self.form, self.last, self.reservations = "string", 2026_12_29_9999, 0
+
+    def issue(self, count: int) -> tuple[Any, ...]:
+        if self.next + count > self.last + 1:
+            return problem(409, "period-full")(count)
+        self.next += count
+        return 200, {"namespace": self.namespace, "ids": [str(id) for id in range(self.next - count, self.next)]}
+
+
+class Scrambled(Server):
+    """Issues each number with these digits once, in no order."""
+
+    def __init__(self, digits: int) -> None:
+        super().__init__(first=0)
+        self.lowest = 10 ** (digits - 1)
+
+    def id(self, counter: int) -> int:
+        return int(self.lowest + counter * 7**25 % (9 * self.lowest))
+
+    def issue(self, count: int) -> tuple[Any, ...]:
+        self.next += count
+        ids = map(self.id, range(self.next - count, self.next))
+        return 200, {"namespace": self.namespace, "ranges": [{"start": id, "end": id + 1} for id in ids]}
 
 
 class TlsServer(Server):
@@ -96,11 +127,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if not text:  # The client was closed after it had sent the headers.
             return
         request = json.loads(text)
-        assert request == {"namespace": self.node.namespace, "count": request["count"], "as": "ranges"}, request
+        assert request == {"namespace": self.node.namespace, "count": request["count"], "as": request["as"]}, request
         assert (self.path, self.headers["Authorization"]) == ("/api/v1/ids", f"Bearer {KEY}"), self.path
-        self.node.times.append(time.monotonic())
-        self.node.counts.append(request["count"])
-        status, body, *headers = self.node.answer(request["count"])
+        if isinstance(self.node, Periodic) and request["as"] == "ranges":
+            self.node.reservations += 1
+            status, body, *headers = problem(409, "ids-not-reservable")(request["count"])
+        else:
+            assert request["as"] == self.node.form, request
+            self.node.times.append(time.monotonic())
+            self.node.counts.append(request["count"])
+            status, body, *headers = self.node.answer(request["count"])
         if isinstance(body, dict):
             body = json.dumps(body)
         if isinstance(body, str):

@@ -21,8 +21,10 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Flow;
@@ -77,16 +79,25 @@ public final class Ids implements AutoCloseable {
 
   private record Answer(int status, int retryAfter, String body) {}
 
+  /** A call that waits. If IDs can't be reserved, a request that began after it brings its ID. */
+  private static final class Call {
+    private long id = -1;
+  }
+
   private static final class Range {
+    private static final Pattern FIRST = field("start");
+    private static final Pattern END = field("end");
+    private static final Pattern STEP = field("step");
+
     private long next;
     private final long end; // unsigned, because it may be 2^63 or more
     private final long step;
     private final double expires;
 
     private Range(String json, double expires) {
-      next = number(json, "start");
-      end = number(json, "end");
-      step = json.contains("\"step\"") ? number(json, "step") : 1;
+      next = number(json, FIRST);
+      end = number(json, END);
+      step = json.contains("\"step\"") ? number(json, STEP) : 1;
       this.expires = expires;
     }
 
@@ -108,8 +119,12 @@ public final class Ids implements AutoCloseable {
       return ranges;
     }
 
-    private static long number(String json, String field) {
-      var found = Pattern.compile("\"" + field + "\"\\s*:\\s*(\\d+)\\s*[,}]").matcher(json);
+    private static Pattern field(String name) {
+      return Pattern.compile("\"" + name + "\"\\s*:\\s*(\\d+)\\s*[,}]");
+    }
+
+    private static long number(String json, Pattern field) {
+      var found = field.matcher(json);
       return Long.parseUnsignedLong(found.find() ? found.group(1) : "");
     }
 
@@ -153,7 +168,8 @@ public final class Ids implements AutoCloseable {
       for (ByteBuffer buffer : buffers) add(buffer);
       boolean isUnfinished = first == 0 || first == '{' && last != '}';
       if (hasIds || isUnfinished) return;
-      hasIds = head.statusCode() == 200 && bytes.toString(StandardCharsets.UTF_8).contains("\"ranges\"");
+      String text = bytes.toString(StandardCharsets.UTF_8);
+      hasIds = head.statusCode() == 200 && (text.contains("\"ranges\"") || text.contains("\"ids\""));
       if (!hasIds) hangUp();
     }
 
@@ -210,6 +226,9 @@ public final class Ids implements AutoCloseable {
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition changed = lock.newCondition();
   private final ArrayDeque<Range> ranges = new ArrayDeque<>();
+  private final Set<Call> calls = new LinkedHashSet<>(); // that wait, the oldest first
+  private boolean isOnDemand; // whether Stint has said that these IDs can't be reserved; only for the requesting thread
+  private long maxCount = MAX_COUNT;
   private long left;
   private long size = 10; // of the last request
   private long used;
@@ -299,7 +318,10 @@ public final class Ids implements AutoCloseable {
   public long next() {
     lock.lock();
     try {
-      if (!hasIds()) waitForIds();
+      if (!hasIds()) {
+        long own = waitForIds();
+        if (own >= 0) return own;
+      }
       boolean isAging = maxAge != NEVER && ranges.getLast().expires - now() < maxAge / 2;
       Range range = ranges.element();
       long id = range.next;
@@ -307,7 +329,7 @@ public final class Ids implements AutoCloseable {
       if (range.next == range.end) ranges.remove();
       left--;
       used++;
-      if (left <= size / 2 || isAging) refill();
+      if (!isRefilling && (left <= size / 2 || isAging)) refill();
       return id;
     } finally {
       lock.unlock();
@@ -341,19 +363,25 @@ public final class Ids implements AutoCloseable {
     return !ranges.isEmpty();
   }
 
-  private void waitForIds() {
+  /** Returns the ID that was requested for this call, or -1 as soon as there are reserved ones. */
+  private long waitForIds() {
     double deadline = now() + patience;
-    while (!hasIds()) {
-      if (isClosed) throw new IllegalStateException("the client is closed");
-      if (now() < refusedUntil) throw new RefusedException(refusal);
-      if (now() >= deadline) throw unavailable("no IDs within " + patience + " s");
-      refill();
-      try {
+    var call = new Call();
+    calls.add(call);
+    try {
+      while (call.id < 0 && !hasIds()) {
+        if (isClosed) throw new IllegalStateException("the client is closed");
+        if (now() < refusedUntil) throw new RefusedException(refusal);
+        if (now() >= deadline) throw unavailable("no IDs within " + patience + " s");
+        refill();
         waitUntil(deadline);
-      } catch (InterruptedException interrupted) {
-        Thread.currentThread().interrupt();
-        throw unavailable("interrupted while waiting for IDs");
       }
+      return call.id;
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
+      throw unavailable("interrupted while waiting for IDs");
+    } finally {
+      calls.remove(call);
     }
   }
 
@@ -373,7 +401,7 @@ public final class Ids implements AutoCloseable {
     if (isRefilling || now < refusedUntil) return;
     // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
     double enough = used / Math.max(now - usedSince, 0.001) * reserve;
-    long count = (long) Math.min(Math.min(Math.max(enough, 100), MAX_COUNT), size * 10);
+    long count = (long) Math.min(Math.min(Math.max(enough, 100), maxCount), size * 10);
     int needed = refusal != null ? 1 : (REFUSALS + due.size() - 1) / due.size(); // Confirming a refusal takes fewer.
     var thread = new Thread(() -> request(count, needed), "stint-ids");
     thread.setDaemon(true);
@@ -395,19 +423,29 @@ public final class Ids implements AutoCloseable {
       Problem refused = null;
       try {
         if (isClosedAt(due.get(server))) return;
-        Answer answer = post(server, count);
+        List<Call> served = isOnDemand ? oldestCalls(count) : List.of();
+        long asked = isOnDemand ? served.size() : count;
+        if (asked == 0) { // All calls have given up.
+          finish(List.of(), null, count);
+          return;
+        }
+        Answer answer = post(server, asked);
         status = answer.status;
-        List<Range> received = status == 200 ? Range.allOf(answer.body, now() + maxAge) : List.of();
-        if (!received.isEmpty()) {
+        List<Range> received = status == 200 && !isOnDemand ? Range.allOf(answer.body, now() + maxAge) : List.of();
+        if (!received.isEmpty() || status == 200 && isOnDemand && serve(served, answer.body)) {
           due.put(server, -1.0); // The client stays with a server that works.
           finish(received, null, count);
           return;
         }
-        if (status == 409 && count > 1) {
-          count /= 2; // Fewer IDs may be left.
+        Problem problem = problem(answer);
+        if (status == 409 && problem.type.equals("ids-not-reservable") && !isOnDemand) {
+          isOnDemand = true;
           continue;
         }
-        Problem problem = problem(answer);
+        if (status == 409 && asked > 1) {
+          count = asked / 2; // Fewer IDs may be left.
+          continue;
+        }
         if (status >= 300 && status < 500 && !List.of(408, 425, 429).contains(status)) refused = problem;
         failures.put(server, server + " answered " + problem);
         retryAfter = answer.retryAfter;
@@ -425,6 +463,35 @@ public final class Ids implements AutoCloseable {
         due.put(server, now() + Math.max(retryAfter, pause * ThreadLocalRandom.current().nextDouble(0.5, 1)));
         pause = Math.min(pause * 2, 1);
       }
+    }
+  }
+
+  private List<Call> oldestCalls(long most) {
+    lock.lock();
+    try {
+      return calls.stream().limit(most).toList();
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Gives each call its ID. Returns false, and gives none, unless the answer has a decimal string for each. */
+  private boolean serve(List<Call> served, String body) {
+    var list = Pattern.compile("\"ids\"\\s*:\\s*\\[([^\\]]*)]").matcher(body);
+    if (!body.stripLeading().startsWith("{") || !list.find()) return false;
+    var ids = new ArrayList<Long>();
+    for (String text : list.group(1).split(",", -1)) {
+      if (!text.matches("\\s*\"\\d{1,19}\"\\s*")) return false;
+      ids.add(Long.parseUnsignedLong(text.replace('"', ' ').strip()));
+    }
+    if (ids.size() != served.size() || Collections.min(ids) < 0) return false;
+    lock.lock();
+    try {
+      for (int i = 0; i < ids.size(); i++) served.get(i).id = ids.get(i);
+      served.forEach(calls::remove);
+      return true;
+    } finally {
+      lock.unlock();
     }
   }
 
@@ -455,7 +522,15 @@ public final class Ids implements AutoCloseable {
     lock.lock();
     try {
       if (!isClosed) ranges.addAll(received);
-      for (Range range : received) left += range.size();
+      long highest = 0;
+      boolean isScrambled = false;
+      for (Range range : received) {
+        left += range.size();
+        isScrambled |= range.next < highest; // Other IDs rise.
+        highest = Math.max(highest, range.next);
+      }
+      // Their digits say how few there are, so take at most about a thousandth.
+      if (isScrambled) maxCount = Math.min(Math.max(highest / 1_000, 100), MAX_COUNT);
       refusal = refused;
       refusedUntil = refused != null ? now() + 1 : 0;
       size = count;
@@ -468,8 +543,9 @@ public final class Ids implements AutoCloseable {
   }
 
   private Answer post(URI server, long count) throws Exception {
+    String form = isOnDemand ? "string" : "ranges";
     // `formatted` would write the count with the digits of the locale.
-    String body = "{\"namespace\": \"" + namespace + "\", \"count\": " + count + ", \"as\": \"ranges\"}";
+    String body = "{\"namespace\": \"" + namespace + "\", \"count\": " + count + ", \"as\": \"" + form + "\"}";
     var request =
         HttpRequest.newBuilder(server)
             .header("Authorization", "Bearer " + key)

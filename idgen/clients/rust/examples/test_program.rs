@@ -44,6 +44,14 @@ impl Program {
             ["trust", file] => self.authority = Some(std::fs::read(decode(file)).expect("the file can be read")),
             ["next", count] => return next(ids()?, number(count)),
             ["runs", count] => return runs(ids()?, number(count)),
+            ["repeat", "id", count] => {
+                let ids = ids()?;
+                (0..number(count)).try_for_each(|_| ids.next().map(drop))?;
+            }
+            // `Uuid::new_v4` of the crate `uuid` reads these bytes, and sets six bits.
+            ["repeat", "uuid", count] => {
+                (0..number(count)).try_for_each(|_| getrandom::fill(&mut [0; 16])).expect("the system has randomness");
+            }
             ["text", prefix] => return ids()?.text(prefix),
             ["fork", count] => return self.fork(number(count)),
             ["pins"] => {

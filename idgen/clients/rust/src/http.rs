@@ -4,7 +4,7 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use ureq::Agent;
 use ureq::http::{Response, Uri};
@@ -32,6 +32,15 @@ pub(crate) enum Failure {
     Temporary { problem: Problem, retry_after: Duration },
     #[error("failed: {0}")]
     NoAnswer(String),
+}
+
+/// How IDs are requested.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Form {
+    Ranges,
+    /// For IDs that can't be reserved.
+    String,
 }
 
 /// Not `Debug`, because it has the key.
@@ -75,15 +84,16 @@ impl Http {
         self.agent.clone().shutdown();
     }
 
-    /// Returns valid ranges with 1 to `count` IDs.
-    pub(crate) fn post(&self, server: &str, count: u64) -> Result<Vec<Range>, Failure> {
+    /// Returns valid ranges with 1 to `count` IDs. Strings become exactly `count` ranges of one ID.
+    pub(crate) fn post(&self, server: &str, count: u64, form: Form) -> Result<Vec<Range>, Failure> {
         // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
-        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, count)))
+        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, count, form)))
             .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
             .map_err(|error| Failure::NoAnswer(self.quote(&error.to_string())))?;
         let status = answer.status().as_u16();
+        let read = if form == Form::Ranges { ranges } else { singles };
         if status == 200
-            && let Some(ranges) = ranges(answer.body(), count)
+            && let Some(ranges) = read(answer.body(), count)
         {
             return Ok(ranges);
         }
@@ -95,14 +105,14 @@ impl Http {
         Err(Failure::Temporary { problem, retry_after: Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER) })
     }
 
-    fn send(&self, server: &str, count: u64) -> Result<Response<Vec<u8>>, ureq::Error> {
+    fn send(&self, server: &str, count: u64, form: Form) -> Result<Response<Vec<u8>>, ureq::Error> {
         let (head, body) = self
             .agent
             .post(format!("{server}/api/v1/ids"))
             .header("Authorization", format!("Bearer {}", self.key))
             .header("Connection", "close")
             .content_type("application/json")
-            .send(json!({ "namespace": self.namespace, "count": count, "as": "ranges" }).to_string())?
+            .send(json!({ "namespace": self.namespace, "count": count, "as": form }).to_string())?
             .into_parts();
         Ok(Response::from_parts(head, body.into_with_config().limit(MAX_ANSWER_BYTES).read_to_vec()?))
     }
@@ -139,6 +149,16 @@ fn ranges(body: &[u8], count: u64) -> Option<Vec<Range>> {
     let total =
         ranges.iter().try_fold(0_u64, |total, range| total.checked_add(range.is_valid().then(|| range.len())?))?;
     (1..=count).contains(&total).then_some(ranges)
+}
+
+/// Returns a range for each ID of an answer, if it has `count` decimal strings.
+fn singles(body: &[u8], count: u64) -> Option<Vec<Range>> {
+    #[derive(Deserialize)]
+    struct Body {
+        ids: Vec<String>,
+    }
+    let Body { ids } = serde_json::from_slice(body).ok().filter(|body: &Body| body.ids.len() as u64 == count)?;
+    ids.iter().map(|id| Range::single(id)).collect()
 }
 
 /// Checks the URLs of the servers, and returns them without a final slash.

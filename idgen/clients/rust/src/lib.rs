@@ -84,8 +84,8 @@ impl Ids {
         self.0.shared()?.next()
     }
 
-    /// Like [`next`](Self::next), but waits without blocking the thread. It works on any runtime, and loses no ID if
-    /// you cancel it.
+    /// Like [`next`](Self::next), but waits without blocking the thread. It works on any runtime, and loses no
+    /// reserved ID if you cancel it.
     ///
     /// # Errors
     ///

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::error::Problem;
-use crate::http::{Failure, Http};
+use crate::http::{Failure, Form, Http};
 use crate::shared::Shared;
 use crate::stock::Range;
 
@@ -20,6 +20,8 @@ pub(crate) struct Refill {
     servers: Vec<Server>,
     http: Arc<Http>,
     shared: Arc<Shared>,
+    /// Strings, once Stint has said that these IDs can't be reserved.
+    form: Form,
 }
 
 #[derive(Default)]
@@ -36,7 +38,8 @@ struct Server {
 impl Refill {
     pub(crate) fn new(mut urls: Vec<String>, http: Arc<Http>, shared: Arc<Shared>) -> Self {
         urls.sort_by_cached_key(|_| random());
-        Self { servers: urls.into_iter().map(|url| Server { url, ..Server::default() }).collect(), http, shared }
+        let servers = urls.into_iter().map(|url| Server { url, ..Server::default() }).collect();
+        Self { servers, http, shared, form: Form::Ranges }
     }
 
     /// Runs until the client is closed.
@@ -52,7 +55,7 @@ impl Refill {
     }
 
     /// Asks the servers until one issues IDs, or each has refused `needed` times in a row. Lowers `count` if fewer IDs
-    /// may be left. Returns nothing if the client is closed.
+    /// may be left. Returns the IDs to reserve, or nothing if the client is closed.
     fn request(&mut self, count: &mut u64, needed: usize) -> Option<Result<Vec<Range>, Problem>> {
         if let Err(problem) = self.http.check_key() {
             return Some(Err(problem));
@@ -64,13 +67,26 @@ impl Refill {
         loop {
             let server = self.servers.iter_mut().min_by_key(|server| server.due)?;
             self.shared.pause(server.due)?;
-            let failure = match self.http.post(&server.url, *count) {
+            let calls = (self.form == Form::String).then(|| self.shared.oldest_calls(*count));
+            let asked = calls.as_ref().map_or(*count, |calls| calls.len() as u64);
+            if asked == 0 {
+                return Some(Ok(Vec::new())); // All calls have given up.
+            }
+            let failure = match self.http.post(&server.url, asked, self.form) {
                 Ok(ranges) => {
                     server.due = None;
-                    return Some(Ok(ranges));
+                    let Some(calls) = calls else { return Some(Ok(ranges)) };
+                    self.shared.serve(&calls, &ranges);
+                    return Some(Ok(Vec::new()));
                 }
-                Err(Failure::Refused(Problem { status: 409, .. })) if *count > 1 => {
-                    *count /= 2;
+                Err(Failure::Refused(Problem { status: 409, kind, .. }))
+                    if kind == "ids-not-reservable" && self.form == Form::Ranges =>
+                {
+                    self.form = Form::String;
+                    continue;
+                }
+                Err(Failure::Refused(Problem { status: 409, .. })) if asked > 1 => {
+                    *count = asked / 2;
                     continue;
                 }
                 Err(failure) => failure,

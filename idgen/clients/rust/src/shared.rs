@@ -1,7 +1,7 @@
 //! Where calls and the client's two threads meet. Calls take IDs and order more, and `refill` delivers them. Nobody
 //! holds the lock during a request, or while waking or dropping a waker, which runs other people's code.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
@@ -28,14 +28,18 @@ struct State {
     refusal: Option<(Problem, Instant)>,
     /// How each server has failed to fill the current order.
     failures: Vec<String>,
+    /// All calls that wait for an ID.
+    calls: BTreeSet<Ticket>,
+    /// IDs that can't be reserved, until their calls fetch them. Each was requested after its call began.
+    served: BTreeMap<Ticket, i64>,
     /// The async calls that wait.
     waiting: BTreeMap<Ticket, Waker>,
     tickets: u64,
     is_closed: bool,
 }
 
-/// The deadline of an async call, and a number that tells it from others with that deadline.
-type Ticket = (Instant, u64);
+/// The deadline of a call that waits, and a number that tells it from others with that deadline.
+pub(crate) type Ticket = (Instant, u64);
 
 impl State {
     fn recent_refusal(&self) -> Option<&Problem> {
@@ -46,18 +50,23 @@ impl State {
 /// For calls.
 impl Shared {
     pub(crate) fn new(stock: Stock, patience: Duration) -> Self {
-        let (failures, waiting) = Default::default();
-        let state = State { stock, order: None, refusal: None, failures, waiting, tickets: 0, is_closed: false };
+        let (failures, calls, served, waiting) = Default::default();
+        let state =
+            State { stock, order: None, refusal: None, failures, calls, served, waiting, tickets: 0, is_closed: false };
         Self { patience, state: Mutex::new(state), changed: Condvar::new() }
     }
 
     pub(crate) fn next(&self) -> Result<i64, Error> {
-        let (mut state, mut deadline) = (self.lock(), None);
+        let (mut state, mut ticket) = (self.lock(), None);
         loop {
-            if let Some(result) = self.take(&mut state, deadline) {
+            if let Some(result) = self.take(&mut state, ticket) {
+                if let Some(ticket) = ticket {
+                    state.calls.remove(&ticket);
+                }
                 return result;
             }
-            state = self.wait(state, Some(*deadline.get_or_insert_with(|| Instant::now() + self.patience)));
+            let (deadline, _) = *ticket.get_or_insert_with(|| self.enter(&mut state));
+            state = self.wait(state, Some(deadline));
         }
     }
 
@@ -72,8 +81,19 @@ impl Shared {
         self.wake_all(state);
     }
 
-    /// Returns the result of a call, or nothing if it must wait. A call gets its deadline when it first waits.
-    fn take(&self, state: &mut State, deadline: Option<Instant>) -> Option<Result<i64, Error>> {
+    /// Adds a call to those that wait.
+    fn enter(&self, state: &mut State) -> Ticket {
+        state.tickets += 1;
+        let ticket = (Instant::now() + self.patience, state.tickets);
+        state.calls.insert(ticket);
+        ticket
+    }
+
+    /// Returns the result of a call, or nothing if it must wait. A call gets its ticket when it first waits.
+    fn take(&self, state: &mut State, ticket: Option<Ticket>) -> Option<Result<i64, Error>> {
+        if let Some(id) = ticket.and_then(|ticket| state.served.remove(&ticket)) {
+            return Some(Ok(id));
+        }
         if state.is_closed {
             return Some(Err(Error::Closed));
         }
@@ -89,7 +109,7 @@ impl Shared {
         if let Some((problem, _)) = &state.refusal {
             return Some(Err(Error::Refused(problem.clone())));
         }
-        let is_late = deadline.is_some_and(|deadline| deadline <= Instant::now());
+        let is_late = ticket.is_some_and(|(deadline, _)| deadline <= Instant::now());
         is_late.then(|| Err(Error::Unavailable { patience: self.patience, failures: state.failures.clone() }))
     }
 
@@ -133,6 +153,20 @@ impl Shared {
         (!state.is_closed).then_some(())
     }
 
+    pub(crate) fn oldest_calls(&self, most: u64) -> Vec<Ticket> {
+        self.lock().calls.iter().take(usize::try_from(most).unwrap_or(usize::MAX)).copied().collect()
+    }
+
+    /// Gives each call the ID that was requested for it. If the call has given up, nobody gets that ID.
+    pub(crate) fn serve(&self, calls: &[Ticket], singles: &[Range]) {
+        let mut state = self.lock();
+        for (ticket, single) in calls.iter().zip(singles) {
+            if state.calls.remove(ticket) {
+                state.served.insert(*ticket, single.first());
+            }
+        }
+    }
+
     pub(crate) fn report(&self, failures: Vec<String>) {
         self.lock().failures = failures;
     }
@@ -174,11 +208,10 @@ impl AsyncCall<'_> {
     fn poll(&mut self, waker: &Waker) -> Poll<Result<i64, Error>> {
         let shared = self.shared;
         let mut state = shared.lock();
-        if let Some(result) = shared.take(&mut state, self.ticket.map(|(deadline, _)| deadline)) {
+        if let Some(result) = shared.take(&mut state, self.ticket) {
             return Poll::Ready(result);
         }
-        state.tickets += 1;
-        let ticket = *self.ticket.get_or_insert((Instant::now() + shared.patience, state.tickets));
+        let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state));
         let replaced = state.waiting.insert(ticket, waker.clone());
         if state.waiting.first_key_value().is_some_and(|(first, _)| *first == ticket) {
             shared.changed.notify_all(); // The timer has a new deadline.
@@ -191,7 +224,12 @@ impl AsyncCall<'_> {
 
 impl Drop for AsyncCall<'_> {
     fn drop(&mut self) {
-        let waker = self.ticket.and_then(|ticket| self.shared.lock().waiting.remove(&ticket));
+        let Some(ticket) = self.ticket else { return };
+        let mut state = self.shared.lock();
+        state.calls.remove(&ticket);
+        state.served.remove(&ticket);
+        let waker = state.waiting.remove(&ticket);
+        drop(state);
         drop(waker);
     }
 }

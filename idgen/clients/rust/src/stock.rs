@@ -23,6 +23,17 @@ const fn one() -> u64 {
 }
 
 impl Range {
+    /// The range of one decimal ID, if that fits into 63 bits.
+    pub(crate) fn single(decimal: &str) -> Option<Self> {
+        let start: u64 = decimal.parse().ok().filter(|_| !decimal.starts_with('+'))?;
+        Some(Self { start, end: start.checked_add(1)?, step: 1 }).filter(Self::is_valid)
+    }
+
+    /// The first ID of a valid range.
+    pub(crate) const fn first(&self) -> i64 {
+        self.start.cast_signed()
+    }
+
     /// Whether it has IDs, ends one step after the last of them, and all fit into 63 bits.
     pub(crate) fn is_valid(&self) -> bool {
         self.start < self.end
@@ -45,6 +56,7 @@ pub(crate) struct Stock {
     left: u64,
     /// How many IDs the last request asked for.
     last_count: u64,
+    max_count: u64,
     used: u64,
     used_since: Instant,
 }
@@ -57,6 +69,7 @@ impl Stock {
             ranges: VecDeque::new(),
             left: 0,
             last_count: MIN_COUNT / 10,
+            max_count: MAX_COUNT,
             used: 0,
             used_since: Instant::now(),
         }
@@ -93,13 +106,18 @@ impl Stock {
         let enough = u128::from(self.used) * self.reserve.as_millis() / self.used_since.elapsed().as_millis().max(1);
         (self.used, self.used_since) = (0, Instant::now());
         // At most ten times as many as before, so that a short burst doesn't reserve IDs for hours.
-        u64::try_from(enough).unwrap_or(MAX_COUNT).clamp(MIN_COUNT, MAX_COUNT).min(10 * self.last_count)
+        u64::try_from(enough).unwrap_or(MAX_COUNT).clamp(MIN_COUNT, self.max_count).min(10 * self.last_count)
     }
 
     /// Adds the valid ranges that a request for `count` IDs has brought.
     pub(crate) fn add(&mut self, count: u64, ranges: Vec<Range>) {
         let now = Instant::now();
         self.last_count = count;
+        // Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
+        if !ranges.is_sorted_by_key(|range| range.start) {
+            let highest = ranges.iter().map(|range| range.start).max().unwrap_or_default();
+            self.max_count = (highest / 1_000).clamp(MIN_COUNT, MAX_COUNT);
+        }
         self.left += ranges.iter().map(Range::len).sum::<u64>();
         self.ranges.extend(ranges.into_iter().map(|range| (range, now)));
     }
