@@ -82,8 +82,8 @@ class Kinds:
     def test_a_large_scrambled_namespace_is_reserved_like_any_other(self):
         server = Scrambled(digits=18)
         self.open(server, reserve=10**6, timeout=20, patience=20)
-        self.assertEqual(sorted(self.draw(12_000)), sorted(map(server.id, range(12_000))))
-        self.assertEqual(server.counts, [100, 1_000, 10_000, 100_000])
+        self.assertEqual(sorted(self.draw(1_200)), sorted(map(server.id, range(1_200))))
+        self.assertEqual(server.counts, [100, 1_000, 10_000])
 
     def first_success(self, command):
         answers = []

@@ -109,6 +109,82 @@ async fn every_client_says_why_stint_refuses() {
     .await;
 }
 
+fn numbers(answer: &str) -> Vec<u64> {
+    answer.split(' ').map(|id| id.parse().unwrap_or_else(|_| panic!("no IDs: {answer:.200}"))).collect()
+}
+
+/// Lets all clients draw `count` IDs each at the same time. Returns them in ascending order.
+async fn all_draw(node: &TestNode, namespace: &str, count: usize) -> Vec<u64> {
+    let open = &format!("open http://{} {} {namespace} 60 20 20", node.node.address, node.key);
+    let drawn = in_parallel(LANGUAGES.len(), LANGUAGES, |language| async move {
+        let mut client = TestClient::start(language).await;
+        assert_eq!(client.ask(open).await, "ok");
+        numbers(&client.ask(&format!("next {count}")).await)
+    });
+    let mut ids = drawn.await.concat();
+    ids.sort_unstable();
+    ids
+}
+
+/// Checks that each client gets this answer instead of an ID.
+async fn all_are_refused(node: &TestNode, namespace: &str, expected: &str) {
+    let server = &format!("http://{}", node.node.address);
+    in_parallel(LANGUAGES.len(), LANGUAGES, |language| async move {
+        let mut client = TestClient::start(language).await;
+        client.open(server, node.key.as_str(), namespace).await;
+        assert_eq!(client.ask("runs 1").await, expected, "{language}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn clients_waste_no_periodic_number_and_say_when_the_period_is_full() {
+    programs().await;
+    let node = TestNode::start().await;
+    let invoices = json!({ "name": "invoices", "kind": "periodic", "period": "year", "digits": 2 });
+    let made = node.client().post("/api/v1/namespaces", &invoices).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let ids = all_draw(&node, "invoices", 16).await;
+    let year = ids[0] / 100;
+    assert_eq!(ids, (1..=80).map(|counter| year * 100 + counter).collect::<Vec<_>>());
+
+    let rest = node.client().post("/api/v1/ids", &json!({ "namespace": "invoices", "count": 19 })).await;
+    assert_eq!(rest.status, 200, "{rest:?}");
+    all_are_refused(&node, "invoices", "refused 409 period-full").await;
+}
+
+#[tokio::test]
+async fn clients_get_distinct_scrambled_ids_and_leave_most_of_a_small_namespace() {
+    let node = TestNode::start().await;
+    let tickets = json!({ "name": "tickets", "kind": "scrambled", "digits": 6 });
+    let made = node.client().post("/api/v1/namespaces", &tickets).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let mut ids = all_draw(&node, "tickets", 8_000).await;
+    ids.dedup();
+    assert_eq!(ids.len(), 40_000);
+    assert!(ids.iter().all(|id| (100_000..1_000_000).contains(id)));
+
+    // Without their limit, the five clients would have reserved 555,500 IDs.
+    for _ in 0..4 {
+        let request = json!({ "namespace": "tickets", "count": 100_000 });
+        assert_eq!(node.client().post("/api/v1/ids", &request).await.status, 200);
+    }
+}
+
+#[tokio::test]
+async fn clients_begin_a_namespace_of_a_pattern_and_say_when_it_is_full() {
+    let node = TestNode::start().await;
+    let made = node.client().post("/api/v1/patterns", &json!({ "pattern": "shop.*", "max_namespaces": 1 })).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let mut ids = all_draw(&node, "shop.first", 400).await;
+    ids.dedup();
+    assert_eq!(ids.len(), 2_000);
+    all_are_refused(&node, "shop.second", "refused 409 pattern-full").await;
+}
+
 /// Draws until `stop` is set, and returns all IDs. Any error fails the test.
 async fn draw(drawing: (&str, &str), servers: &str, key: &str, rounds: &AtomicU64, stop: &AtomicBool) -> Vec<u64> {
     let (language, command) = drawing;
