@@ -336,7 +336,7 @@ class _Reserved:
                 self.calls.pop(call, None)
             if not calls and not self.ids._is_closed:
                 # Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
-                if any(first > second for first, second in zip(starts, starts[1:])):
+                if starts != sorted(starts):
                     self.max_count = min(max(max(starts) // 1_000, 100), _MAX_COUNT)
                 self.ranges.extend(ranges)
                 self.left += sum((end - start) // step for start, end, step, _ in ranges)
