@@ -3,17 +3,23 @@
 //! **Invariant: an ID is issued only if its timestamp and worker ID belong to the lease, and only once.** This doesn't
 //! depend on the generator or any clock. The clocks are still read before each call, because the crate's generator
 //! would busy-wait if it were asked for more numbers than a millisecond has.
+//!
+//! The generator counts from 0 in each millisecond, so at a low rate all IDs would end with the same bits, and land in
+//! one shard. The maker adds [`first_sequence`] to each number.
 
 use std::time::Duration;
 
 use stint_idgen::WorkerWindow;
 use stint_idgen::allocator::WorkerLease;
-use stint_idgen::snowflake::{EPOCH_MS, Epoch, MAX_PER_MS, Snowflake, decode};
+use stint_idgen::snowflake::{EPOCH_MS, Epoch, MAX_PER_MS, SEQUENCE_BITS, Snowflake, decode};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::id_source::SnowflakeError;
 use stint_process::metrics::Discard;
 
 use super::generator::{Generator, GeneratorFactory};
+
+/// The highest sequence number.
+const LAST_SEQUENCE: u16 = (1 << SEQUENCE_BITS) - 1;
 
 /// Generates the IDs of one lease.
 #[derive(Debug)]
@@ -30,6 +36,7 @@ pub(super) struct Maker {
 struct IssuedId {
     id: u64,
     timestamp_ms: u64,
+    sequence: u16,
     /// How many IDs with this timestamp were issued, including this one.
     in_millisecond: u32,
 }
@@ -41,6 +48,13 @@ pub(super) enum NotMade {
     Unavailable(SnowflakeError),
     /// A number was generated, but it can't be issued.
     Discarded(Discard),
+}
+
+impl IssuedId {
+    /// Whether its millisecond has no further ID.
+    const fn is_last(self) -> bool {
+        self.in_millisecond >= MAX_PER_MS || self.sequence == LAST_SEQUENCE
+    }
 }
 
 impl From<NotMade> for SnowflakeError {
@@ -114,9 +128,7 @@ impl Maker {
             return Err(SnowflakeError::TooLate { by: Duration::from_millis(now_ms - until_ms + 1) });
         }
         match self.last {
-            Some(last) if last.timestamp_ms == now_ms && last.in_millisecond >= MAX_PER_MS => {
-                Err(SnowflakeError::ClockStopped)
-            }
+            Some(last) if last.timestamp_ms == now_ms && last.is_last() => Err(SnowflakeError::ClockStopped),
             _ => Ok(()),
         }
     }
@@ -127,11 +139,11 @@ impl Maker {
         Duration::from_millis(last_ms.saturating_sub(now_ms))
     }
 
-    /// Checks whether the contents of `id` allow it to be issued.
-    fn validate(&self, id: u64) -> Result<IssuedId, Discard> {
+    /// Turns a generator's number into an ID, if its contents allow it to be issued.
+    fn validate(&self, number: u64) -> Result<IssuedId, Discard> {
         // 0 fits the layout, but isn't a valid key.
-        let Some(Snowflake { timestamp_ms, worker, .. }) =
-            decode(id).filter(|parts| id > 0 && parts.timestamp_ms < self.epoch.end_ms())
+        let Some(Snowflake { timestamp_ms, worker, sequence }) =
+            decode(number).filter(|parts| number > 0 && parts.timestamp_ms < self.epoch.end_ms())
         else {
             return Err(Discard::Layout);
         };
@@ -141,6 +153,12 @@ impl Maker {
         if !self.window.accepts(timestamp_ms) {
             return Err(Discard::Window);
         }
+        let first = u16::from(first_sequence(timestamp_ms));
+        let (id, sequence) = (number + u64::from(first), sequence + first);
+        // The sum would have changed the worker ID.
+        if sequence > LAST_SEQUENCE {
+            return Err(Discard::Rate);
+        }
         let in_millisecond = match self.last {
             Some(last) if id <= last.id => return Err(Discard::Order),
             Some(last) if timestamp_ms == last.timestamp_ms => last.in_millisecond + 1,
@@ -149,8 +167,19 @@ impl Maker {
         if in_millisecond > MAX_PER_MS {
             return Err(Discard::Rate);
         }
-        Ok(IssuedId { id, timestamp_ms, in_millisecond })
+        Ok(IssuedId { id, timestamp_ms, sequence, in_millisecond })
     }
+}
+
+/// The sequence number of a millisecond's first ID. It leaves room for at least 3,841 IDs.
+///
+/// It is a hash (the mixing steps of `SplitMix64`), because a counter or the time itself would fall in step with regular
+/// traffic: with a request every 16 ms, or with two services that take turns.
+pub(super) const fn first_sequence(timestamp_ms: u64) -> u8 {
+    let mixed = timestamp_ms.wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+    mixed.to_be_bytes()[0]
 }
 
 #[cfg(test)]

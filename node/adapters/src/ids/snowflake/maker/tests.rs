@@ -57,6 +57,11 @@ fn unavailable(why: SnowflakeError) -> Result<u64, NotMade> {
     Err(NotMade::Unavailable(why))
 }
 
+/// How many IDs a millisecond has.
+fn room(at_ms: u64) -> u32 {
+    MAX_PER_MS.min(4_096 - u32::from(first_sequence(at_ms)))
+}
+
 const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
@@ -67,7 +72,7 @@ async fn ids_are_made_from_the_first_to_the_last_millisecond_of_the_window() {
     assert_eq!(rig.make_at(START_MS - 1), unavailable(SnowflakeError::TooEarly { wait: ms(1) }));
     for at_ms in [START_MS, UNTIL_MS - 1] {
         let made = decode(rig.make_at(at_ms).unwrap()).unwrap();
-        assert_eq!((made.timestamp_ms, made.worker.get(), made.sequence), (at_ms, 7, 0));
+        assert_eq!((made.timestamp_ms, made.worker.get(), made.sequence), (at_ms, 7, first_sequence(at_ms).into()));
     }
     assert_eq!(rig.make_at(UNTIL_MS), unavailable(SnowflakeError::TooLate { by: ms(1) }));
 }
@@ -110,22 +115,55 @@ async fn a_number_that_is_not_above_the_last_one_is_discarded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_millisecond_has_4000_ids_and_the_generator_is_not_asked_for_more() {
+async fn a_millisecond_has_3841_to_4000_rising_ids_and_the_generator_is_not_asked_for_more() {
     let mut rig = Rig::new();
-    for _ in 0..MAX_PER_MS {
-        rig.one();
+    let mut last = 0;
+    for (first, count) in [(0, 4_000), (96, 4_000), (97, 3_999), (255, 3_841)] {
+        let after_ms = decode(last).unwrap().timestamp_ms.max(START_MS);
+        let at_ms = (after_ms + 1..UNTIL_MS).find(|at_ms| first_sequence(*at_ms) == first).unwrap();
+        rig.clock.stop_at(at_ms);
+        for _ in 0..count {
+            let id = rig.one();
+            let made = decode(id).unwrap();
+            assert_eq!((id > last, made.timestamp_ms, made.worker.get()), (true, at_ms, 7));
+            last = id;
+        }
+        for _ in 0..100 {
+            assert_eq!(rig.make(), unavailable(SnowflakeError::ClockStopped));
+        }
     }
-    for _ in 0..100 {
-        assert_eq!(rig.make(), unavailable(SnowflakeError::ClockStopped));
+}
+
+#[tokio::test(start_paused = true)]
+async fn regular_traffic_spreads_over_up_to_256_shards() {
+    for (every_ms, batch) in [(1, 1), (1, 16), (2, 2), (16, 1), (10, 3)] {
+        let mut rig = Rig::new();
+        let (mut all, mut firsts) = (Vec::<u64>::new(), Vec::new());
+        for request in 0..3_500 {
+            rig.clock.stop_at(START_MS + request * every_ms);
+            all.extend((0..batch).map(|_| rig.one()));
+            firsts.push(all[all.len() - batch]);
+        }
+        assert!(all.is_sorted_by(|a, b| a < b));
+        // A client may use only the first ID of each batch.
+        for ids in [all, firsts] {
+            for (shards, percent) in [(2, 90..=110), (16, 75..=125), (256, 1..=250)] {
+                let mut counts = vec![0_usize; shards];
+                for id in &ids {
+                    counts[usize::from(id.to_le_bytes()[0]) % shards] += 1;
+                }
+                let is_even = counts.iter().all(|count| percent.contains(&(count * shards * 100 / ids.len())));
+                assert!(is_even, "{batch} every {every_ms} ms: {counts:?}");
+            }
+        }
     }
-    assert!(rig.make_at(START_MS + 1).is_ok());
 }
 
 /// The generator's clock is set back behind the node's clock, twice, at the moment when a millisecond is full.
 #[tokio::test(start_paused = true)]
 async fn a_generator_whose_clock_repeats_a_full_millisecond_never_busy_waits() {
     let mut rig = Rig::new();
-    for _ in 0..MAX_PER_MS {
+    for _ in 0..room(START_MS) {
         rig.one();
     }
     rig.faults.ahead_ms.store(-1, Ordering::Relaxed);
