@@ -191,7 +191,7 @@ impl RemoteAllocator {
                 let (mut headers, seen) = (self.headers(), *self.seen.lock());
                 Position::put_into(seen, &mut headers);
                 let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
-                    Err(error @ CallError::NoSuchCall { .. }) if path == path::NAMESPACE => {
+                    Err(error @ CallError::NoSuchCall { .. }) if [path::NAMESPACE, path::POOLS].contains(&path) => {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
                     }
                     Ok(answer) => {
@@ -304,9 +304,16 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
-        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
-        let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
-        Ok(worker_pools.unwrap_or_default())
+        let patience = self.patience.min(STATUS_PATIENCE);
+        match self.ask(path::POOLS, Bytes::new(), patience).await {
+            // Older members have the pools only in their status, which also lists all namespaces.
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
+                let answer = self.ask(path::STATUS, Bytes::new(), patience).await?;
+                let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
+                Ok(worker_pools.unwrap_or_default())
+            }
+            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        }
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

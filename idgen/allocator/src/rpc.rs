@@ -31,6 +31,7 @@ pub(crate) mod path {
     pub(crate) const LEADER: &str = "/allocator/leader";
     pub(crate) const STATUS: &str = "/allocator/status";
     pub(crate) const MEMBERS: &str = "/allocator/members";
+    pub(crate) const POOLS: &str = "/allocator/pools";
     pub(crate) const ORIGIN: &str = "/allocator/origin";
     pub(crate) const AUDIT: &str = "/allocator/audit";
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";

@@ -13,6 +13,8 @@ use crate::metrics::{ConditionMetrics, MemberMetrics, PoolMetrics};
 
 /// How often the gauges are set.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How many namespaces are read with one lock of the state.
+const NAMESPACES_AT_ONCE: usize = 100;
 
 impl Group {
     /// Updates the metrics; never returns.
@@ -22,6 +24,24 @@ impl Group {
         loop {
             ticks.tick().await;
             self.report_once(metrics, &mut term);
+            self.report_namespaces(metrics).await;
+        }
+    }
+
+    /// Updates the metrics of all namespaces, a few at a time, so that commands don't wait for all of them.
+    async fn report_namespaces(&self, metrics: &MemberMetrics) {
+        let mut after = None;
+        loop {
+            let used: Vec<_> = self.state.read(|replica| {
+                let namespaces = replica.state.namespaces_after(after.take()).take(NAMESPACES_AT_ONCE);
+                namespaces.map(|it| (it.name.clone(), it.spec.used_ratio(it.floor, it.totals.granted))).collect()
+            });
+            let Some((last, _)) = used.last() else { return };
+            after = Some(last.clone());
+            for (namespace, used) in used {
+                metrics.namespace_used.set(namespace, used);
+            }
+            tokio::task::yield_now().await;
         }
     }
 
@@ -77,13 +97,6 @@ impl Group {
         metrics.entries_written.absolute(self.disk.entries_written());
         metrics.audit_violations.absolute(self.state.audit().violations());
         metrics.stamps_refused.absolute(self.proposer.stamps.refused());
-        let used: Vec<_> = self.state.read(|replica| {
-            let namespaces = replica.state.namespaces();
-            namespaces.map(|it| (it.name.clone(), it.spec.used_ratio(it.floor, it.totals.granted))).collect()
-        });
-        for (namespace, used) in used {
-            metrics.namespace_used.set(namespace, used);
-        }
         metrics.lag.clear();
         metrics.silence.clear();
         for &member in raft.heartbeat.iter().flat_map(|heard| heard.keys()).filter(|_| leads) {

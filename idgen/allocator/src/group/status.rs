@@ -88,6 +88,12 @@ impl Group {
         status
     }
 
+    /// Whether this member has ever sent its full status.
+    #[cfg(test)]
+    pub(crate) async fn has_sent_status(&self) -> bool {
+        self.last_status.lock().await.is_some()
+    }
+
     /// The full status, as this member knows it.
     pub(super) fn full_status(&self) -> ClusterStatus {
         let metrics = self.raft.metrics().borrow_watched().clone();

@@ -1,6 +1,7 @@
 //! Members that communicate over TCP on this machine, each with a log on a real disk.
 
 mod cluster;
+mod questions;
 mod silence;
 
 use std::collections::BTreeSet;

@@ -143,6 +143,7 @@ fn max_body(path: &str) -> Option<usize> {
         | path::SUBMIT
         | path::LEADER
         | path::STATUS
+        | path::POOLS
         | path::MEMBERS
         | path::ORIGIN
         | path::NAMESPACE
@@ -219,7 +220,8 @@ async fn submit(
 /// Answers the other calls of a node or an operator.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
     if !was_passed_on
-        && let Some(path) = [path::STATUS, path::NAMESPACE, path::EXPORT].into_iter().find(|known| *known == path)
+        && let Some(path) =
+            [path::STATUS, path::POOLS, path::NAMESPACE, path::EXPORT].into_iter().find(|known| *known == path)
         && let Some(answer) = group.leaders_answer(path, body).await
     {
         return Ok(answer);
@@ -239,6 +241,7 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             Ok(Bytes::new())
         }
         path::STATUS => Ok(group.status_json().await),
+        path::POOLS => Ok(json(&group.worker_pools().await?)),
         path::NAMESPACE => match group.namespace_report(&decode_record(body).map_err(Refusal::unreadable)?) {
             // The namespace may be in the entries that this member lacks.
             None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),

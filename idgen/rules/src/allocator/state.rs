@@ -23,6 +23,7 @@ mod snapshot;
 mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -160,6 +161,12 @@ impl State {
     /// All namespaces, sorted by name.
     pub fn namespaces(&self) -> impl Iterator<Item = NamespaceStatus<'_>> {
         self.namespaces.iter().map(|(name, namespace)| namespace.status(name))
+    }
+
+    /// The namespaces whose names come after `after`, sorted by name. With `None`, these are all.
+    pub fn namespaces_after(&self, after: Option<NamespaceName>) -> impl Iterator<Item = NamespaceStatus<'_>> {
+        let names = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        self.namespaces.range::<NamespaceName, _>(names).map(|(name, namespace)| namespace.status(name))
     }
 
     /// The namespace with this name.

@@ -128,13 +128,15 @@ impl RaftIds {
     /// Why not: no IDs were drawn yet, or no namespace has reserved IDs left.
     pub fn readiness(&self) -> Result<(), String> {
         let others = self.others.read();
-        let supplies: Vec<_> = self.links.iter().chain(others.values().filter_map(|pool| pool.supply())).collect();
-        let lacking = supplies.iter().find(|supply| supply.lacks_ids());
-        match lacking {
-            _ if supplies.is_empty() => Err("no IDs are reserved yet".to_owned()),
-            Some(lacking) if supplies.iter().all(|supply| supply.readiness().is_err()) => lacking.readiness(),
-            _ => Ok(()),
+        let supplies = || self.links.iter().chain(others.values().filter_map(|pool| pool.supply()));
+        if supplies().next().is_none() {
+            return Err("no IDs are reserved yet".to_owned());
         }
+        // Usually the first one is ready, and the others aren't looked at.
+        if supplies().any(|supply| supply.readiness().is_ok()) {
+            return Ok(());
+        }
+        supplies().find(|supply| supply.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
     }
 
     /// The pool of a namespace. It is started at the first use.

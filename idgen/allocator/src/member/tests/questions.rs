@@ -1,0 +1,35 @@
+//! A question about one thing is answered without the full status, whose size depends on the number of namespaces.
+
+use stint_idgen::allocator::NamespaceName;
+
+use super::cluster::TestCluster;
+use crate::ports::coordination::Allocator;
+use crate::testing::{create_links, grant, granted, links};
+
+/// How many members have sent their full status.
+async fn full_statuses(cluster: &TestCluster) -> usize {
+    let mut count = 0;
+    for node in cluster.nodes() {
+        count += usize::from(node.group().has_sent_status().await);
+    }
+    count
+}
+
+#[tokio::test]
+async fn only_a_request_for_the_status_lists_all_namespaces() {
+    let cluster = TestCluster::found(3).await;
+    cluster.holder().submit(create_links()).await.unwrap();
+    let unknown: NamespaceName = "unknown".parse().unwrap();
+    for node in cluster.nodes() {
+        let holder = cluster.holder_through(node.node_id);
+        assert_eq!(holder.namespace(&links()).await.unwrap().unwrap().status.name, links());
+        assert!(holder.namespace(&unknown).await.unwrap().is_none());
+        assert_eq!(holder.worker_pools().await.unwrap().pools.len(), 1);
+        assert!(holder.find_origin(&unknown, 0).await.unwrap().is_none());
+        granted(holder.submit(grant(u128::from(node.node_id), 1)).await.unwrap());
+    }
+    assert_eq!(full_statuses(&cluster).await, 0);
+    cluster.holder().status().await.unwrap();
+    assert!(full_statuses(&cluster).await > 0);
+    cluster.stop().await;
+}
