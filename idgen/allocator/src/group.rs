@@ -31,7 +31,7 @@ use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 use parking_lot::Mutex;
-use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, Loss, NamespaceName, PoolLease, Reply, WorkerPools};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -397,6 +397,11 @@ impl Allocator for Group {
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
         Ok(self.pools())
+    }
+
+    async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
+        let now_ms = self.now_ms();
+        Ok(self.state.read(|replica| replica.state.pool_leases(pool, now_ms)))
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

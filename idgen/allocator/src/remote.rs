@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PoolLease, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
 use self::roster::Roster;
@@ -314,6 +314,11 @@ impl Allocator for RemoteAllocator {
             }
             answer => serde_json::from_slice(&answer?).map_err(unreadable),
         }
+    }
+
+    async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
+        let answer = self.ask(path::LEASES, encoded(pool), self.patience.min(STATUS_PATIENCE)).await?;
+        serde_json::from_slice(&answer).map_err(unreadable)
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

@@ -32,6 +32,7 @@ pub(crate) mod path {
     pub(crate) const STATUS: &str = "/allocator/status";
     pub(crate) const MEMBERS: &str = "/allocator/members";
     pub(crate) const POOLS: &str = "/allocator/pools";
+    pub(crate) const LEASES: &str = "/allocator/leases";
     pub(crate) const ORIGIN: &str = "/allocator/origin";
     pub(crate) const AUDIT: &str = "/allocator/audit";
     pub(crate) const NAMESPACE: &str = "/allocator/namespace";

@@ -31,7 +31,7 @@ pub use links::{
     CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, ShowLinkArgs, StdioPath,
 };
 pub use moving::MoveArgs;
-pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
+pub use pools::{CreatePoolArgs, PoolLeasesArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
 use stint_process::config::{EXIT_USAGE, Role, WebUrl};

@@ -21,6 +21,7 @@ mod login;
 mod names;
 mod other_hosts;
 mod people;
+mod pools;
 mod qr;
 mod report;
 mod sharing;
@@ -51,6 +52,7 @@ pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
         .merge(bin::routes())
         .merge(import::routes())
         .merge(ids::routes())
+        .merge(pools::routes())
         .merge(cluster::routes())
         .merge(report::routes())
         .merge(abuse::routes())

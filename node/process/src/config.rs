@@ -58,7 +58,7 @@ pub const EXIT_USAGE: u8 = 64;
 pub enum Role {
     /// All functions in one process with embedded storage.
     Dev,
-    /// A stateless shortener.
+    /// A stateless node, with links or only with IDs.
     Serve,
     /// A member of the allocators' group.
     Allocator,

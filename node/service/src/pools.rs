@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolStatus, Refusal, Reply};
+use stint_idgen::allocator::{Command, NamespaceName, PoolAction, PoolLease, PoolStatus, Refusal, Reply};
 use stint_idgen::snowflake::{Epoch, NotAWorkerRange, NotAnEpoch, WorkerRange};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
@@ -121,6 +121,13 @@ impl ManagePools {
         let epoch = all.epochs.current();
         let allowed = all.pools.into_iter().filter(|pool| sender.may_use(pool.name.as_str()));
         Ok(allowed.map(|status| Pool { epoch: status.name.is_snowflake().then_some(epoch), status }).collect())
+    }
+
+    /// The leases that block worker IDs of a pool, sorted by worker ID.
+    pub async fn leases(&self, sender: &Identity, name: &NamespaceName) -> Result<Vec<PoolLease>, PoolError> {
+        sender.check(name)?;
+        let found = self.allocator.pool_leases(name).await.map_err(IdError::from)?;
+        Ok(found.ok_or_else(|| IdError::Refused(Refusal::UnknownPool(name.clone())))?)
     }
 
     async fn submit(

@@ -323,6 +323,7 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
         "/ui/import",
         "/ui/statistics",
         "/ui/ids?quota=orders",
+        "/ui/ids/pools",
         "/ui/cluster",
         "/ui/abuse",
         "/ui/domains",

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 59] = [
+const OPERATIONS: [(&str, &str, &str); 60] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -57,6 +57,7 @@ const OPERATIONS: [(&str, &str, &str); 59] = [
     ("PATCH /namespaces/{name}", "admin", r#"{"floor": 5}"#),
     ("GET /pools", "ids", ""),
     ("POST /pools", "admin", r#"{"name": "billing", "size": 32}"#),
+    ("GET /pools/{name}/leases", "ids", ""),
     ("PATCH /pools/{name}", "admin", "{}"),
     ("POST /namespaces/{name}/next", "ids", ""),
     ("GET /reports", "admin", ""),

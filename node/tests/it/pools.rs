@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::support::fleet::{ready, reports};
-use crate::support::{Client, Cluster, Program, TestNode, commands, eventually, run_client, shell};
+use crate::support::{Browser, Client, Cluster, Program, TestNode, commands, eventually, run_client, shell};
 
 const POOLS: &str = "/api/v1/pools";
 const WORKERS: &str = "/api/v1/workers";
@@ -103,6 +103,37 @@ async fn a_pool_leases_its_own_worker_ids_to_the_keys_that_allow_it() {
 }
 
 #[tokio::test]
+async fn the_api_and_the_page_list_the_leases_of_the_pools_that_a_key_allows() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    admin.get(&format!("{POOLS}/billing/leases")).await.problem(404, "pool-not-found");
+    assert_eq!(admin.post(POOLS, &json!({ "name": "billing", "size": 3 })).await.status, 201);
+    let key = json!({ "name": "invoicer", "scopes": ["ids"], "namespaces": ["billing"] });
+    let key = admin.post("/api/v1/keys", &key).await.json()["key"].as_str().unwrap().to_owned();
+    let service = admin.with_key(Some(key.as_str()));
+    let first = service.post(WORKERS, &json!({ "pool": "billing" })).await.json();
+    let second = service.post(WORKERS, &json!({ "pool": "billing" })).await.json();
+    assert_eq!(release(&service, &first).await, 204);
+
+    let listed = service.get(&format!("{POOLS}/billing/leases")).await.json();
+    let leases = listed["leases"].as_array().unwrap().iter();
+    let found: Value = leases.map(|lease| json!([lease["worker"], lease["holder"], lease["released"]])).collect();
+    assert_eq!(found, json!([[0, "invoicer", true], [1, "invoicer", false]]));
+    let secret = second["lease"].as_str().unwrap().split('-').nth(2).unwrap();
+    assert!(!listed.to_string().contains(secret), "the list doesn't help to release a lease");
+    service.get(&format!("{POOLS}/snowflake/leases")).await.problem(403, "forbidden");
+
+    let browser = Browser::signed_in(&admin, &key).await;
+    let page = browser.open("/ui/ids/pools").await;
+    for text in ["Leases of billing", "invoicer", "has released it"] {
+        assert!(page.text().contains(text), "{text}");
+    }
+    for (pool, status) in [("billing", 200), ("snowflake", 403), ("%3Cb%3E", 404)] {
+        assert_eq!(browser.open(&format!("/ui/ids/pools?pool={pool}")).await.status, status);
+    }
+}
+
+#[tokio::test]
 async fn released_worker_ids_are_counted_and_a_node_without_one_is_not_ready() {
     let cluster = Cluster::of(1).start_all().await;
     let plain = cluster.serve(1, &[]).await;
@@ -112,6 +143,8 @@ async fn released_worker_ids_are_counted_and_a_node_without_one_is_not_ready() {
         assert_eq!(release(&client, &client.post(WORKERS, &json!({})).await.json()).await, 204);
     }
     client.post(WORKERS, &json!({})).await.problem(503, "unavailable");
+    let table = String::from_utf8(run_client(&plain, &["pools", "leases", "snowflake"]).await.stdout).unwrap();
+    assert_eq!(table.lines().filter(|row| row.contains(" released ")).count(), 4, "{table}");
     let allocator = cluster.node(1).admin_client();
     let lines =
         [r#"stint_id_pool_workers{pool="snowflake"} 4"#, r#"stint_id_pool_blocked_workers{pool="snowflake"} 4"#];

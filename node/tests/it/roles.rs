@@ -64,7 +64,7 @@ async fn a_wrong_allocator_setting_prints_one_error_line_and_exits_with_64() {
             &["--listen", "0.0.0.0:7101"],
             &[],
             "`cluster.secret`: is missing: other machines can reach this allocator; set the same STINT_CLUSTER_SECRET \
-             on all allocators and shorteners",
+             on all allocators and nodes",
         ),
         (
             &[],

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{
-    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, RecentGrants,
-    Reply, WorkerPools,
+    AuditRecord, Command, Export, HolderStatus, IdOrigin, NamespaceName, NamespaceSpec, NamespaceTotals, PoolLease,
+    RecentGrants, Reply, WorkerPools,
 };
 
 /// Audit records in the order in which they are committed. An error ends the stream.
@@ -74,6 +74,15 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
         Ok(WorkerPools::default())
+    }
+
+    /// The leases that block worker IDs of a pool, as known to the member that responds. `None` if there is no such
+    /// pool.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds whose version lists leases.
+    async fn pool_leases(&self, _pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
+        Err(CoordinationError::unavailable("this allocator doesn't list leases"))
     }
 
     /// Finds the origin of an ID, as known to the member that responds. `None` if there is no such namespace.

@@ -13,8 +13,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
-use stint_idgen::allocator::Command;
-use stint_idgen::allocator::Reply;
+use stint_idgen::allocator::{Command, NamespaceName, Reply};
 
 use super::super::codec::{decode_record, encode_record};
 use super::super::group::Group;
@@ -144,6 +143,7 @@ fn max_body(path: &str) -> Option<usize> {
         | path::LEADER
         | path::STATUS
         | path::POOLS
+        | path::LEASES
         | path::MEMBERS
         | path::ORIGIN
         | path::NAMESPACE
@@ -220,8 +220,9 @@ async fn submit(
 /// Answers the other calls of a node or an operator.
 async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u8]) -> Answer {
     if !was_passed_on
-        && let Some(path) =
-            [path::STATUS, path::POOLS, path::NAMESPACE, path::EXPORT].into_iter().find(|known| *known == path)
+        && let Some(path) = [path::STATUS, path::POOLS, path::LEASES, path::NAMESPACE, path::EXPORT]
+            .into_iter()
+            .find(|known| *known == path)
         && let Some(answer) = group.leaders_answer(path, body).await
     {
         return Ok(answer);
@@ -242,6 +243,10 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
         }
         path::STATUS => Ok(group.status_json().await),
         path::POOLS => Ok(json(&group.worker_pools().await?)),
+        path::LEASES => {
+            let pool: NamespaceName = decode_record(body).map_err(Refusal::unreadable)?;
+            Ok(json(&group.pool_leases(&pool).await?))
+        }
         path::NAMESPACE => match group.namespace_report(&decode_record(body).map_err(Refusal::unreadable)?) {
             // The namespace may be in the entries that this member lacks.
             None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),

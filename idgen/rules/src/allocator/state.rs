@@ -41,7 +41,7 @@ use workers::Workers;
 pub use activity::{HolderStatus, RecentGrants};
 pub use members::MAX_MEMBERS;
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
-pub use pools::{MAX_POOLS, PoolStatus, WorkerPools};
+pub use pools::{MAX_POOLS, PoolLease, PoolStatus, WorkerPools};
 pub use skips::{forgotten_links, repaired_links};
 pub use workers::{
     MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE, WorkerStatus, WorkerTotals,

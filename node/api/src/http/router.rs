@@ -38,6 +38,7 @@ fn id_routes() -> OpenApiRouter<Arc<IdApi>> {
         .routes(routes!(workers::renew_worker, workers::release_worker))
         .routes(routes!(pools::create_pool, pools::list_pools))
         .routes(routes!(pools::update_pool))
+        .routes(routes!(pools::list_pool_leases))
         .routes(routes!(cluster::show_cluster))
         .routes(routes!(cluster::add_member))
         .routes(routes!(cluster::remove_member))

@@ -22,6 +22,8 @@ pub enum PoolsCommand {
     Create(CreatePoolArgs),
     /// List the pools that the API key may use, and how many of their worker IDs are blocked
     List(PoolOutputArgs),
+    /// List who holds the worker IDs of a pool, and until when
+    Leases(PoolLeasesArgs),
     /// Change the worker IDs of a pool, or the epoch of the cluster's Snowflake IDs
     #[command(after_help = SET_EXAMPLES)]
     Set(SetPoolArgs),
@@ -30,7 +32,7 @@ pub enum PoolsCommand {
 /// What all commands for pools have.
 #[derive(Debug, Args)]
 pub struct PoolOutputArgs {
-    /// Print each pool as a line of JSON
+    /// Print each pool or lease as a line of JSON
     #[arg(long)]
     pub json: bool,
     /// The server to connect to.
@@ -49,6 +51,16 @@ pub struct CreatePoolArgs {
     /// The lowest worker ID
     #[arg(long, value_name = "WORKER", default_value_t = 0, value_parser = value_parser!(u16).range(0..1024))]
     pub first: u16,
+    /// The server, and the form of the output.
+    #[command(flatten)]
+    pub output: PoolOutputArgs,
+}
+
+/// `stint pools leases`
+#[derive(Debug, Args)]
+pub struct PoolLeasesArgs {
+    /// The pool; nodes use `snowflake`
+    pub name: NamespaceName,
     /// The server, and the form of the output.
     #[command(flatten)]
     pub output: PoolOutputArgs,
@@ -80,6 +92,7 @@ impl PoolsCommand {
         match self {
             Self::Create(CreatePoolArgs { output, .. })
             | Self::List(output)
+            | Self::Leases(PoolLeasesArgs { output, .. })
             | Self::Set(SetPoolArgs { output, .. }) => output,
         }
     }

@@ -1,4 +1,4 @@
-//! `stint pools`: creates, lists and changes pools of worker IDs.
+//! `stint pools`: creates, lists and changes pools of worker IDs, and lists their leases.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -16,6 +16,11 @@ struct Pools {
     pools: Vec<Record>,
 }
 
+#[derive(Debug, Deserialize)]
+struct Leases {
+    leases: Vec<Record>,
+}
+
 pub(super) async fn run(
     command: &PoolsCommand,
     connection: &Connection,
@@ -28,6 +33,14 @@ pub(super) async fn run(
             vec![client.json(&Call::repeatable_post(PATH, &request)).await?]
         }
         PoolsCommand::List(_) => client.json::<Pools>(&Call::get(PATH)).await?.pools,
+        PoolsCommand::Leases(args) => {
+            let Leases { leases } = client.json(&Call::get(format!("{PATH}/{}/leases", args.name))).await?;
+            return if args.output.json {
+                console.print_lines(&leases)
+            } else {
+                console.print_lines(lease_table(&leases).lines())
+            };
+        }
         PoolsCommand::Set(args) => {
             let request = json!({ "first": args.first, "size": args.size, "epoch_ms": args.epoch_ms });
             let pool = client.json(&Call::patch(format!("{PATH}/{}", args.name), &request)).await?;
@@ -51,6 +64,16 @@ fn table(pools: &[Record]) -> Table {
     let mut table = Table::new(columns.map(|name| (name, if name == "NAME" { Align::Left } else { Align::Right })));
     for pool in pools {
         table.row(&columns.map(|name| pool.text(&name.to_lowercase())));
+    }
+    table
+}
+
+fn lease_table(leases: &[Record]) -> Table {
+    let columns = ["WORKER", "HOLDER", "STATE", "UNTIL"];
+    let mut table = Table::new(columns.map(|name| (name, if name == "WORKER" { Align::Right } else { Align::Left })));
+    for lease in leases {
+        let state = if lease.get("released") == Some(&json!(true)) { "released" } else { "leased" };
+        table.row(&[lease.text("worker"), lease.text("holder"), state.to_owned(), lease.text("lease_until")]);
     }
     table
 }

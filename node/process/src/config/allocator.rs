@@ -29,7 +29,7 @@ impl Loaded {
             problems.push(self.problem(
                 "cluster.secret",
                 "is missing: other machines can reach this allocator; set the same STINT_CLUSTER_SECRET on all \
-                 allocators and shorteners",
+                 allocators and nodes",
             ));
         }
         ConfigError::check(problems)

@@ -94,7 +94,7 @@ impl Loaded {
     pub(super) fn serve_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         let http = &self.config.http;
-        if http.public_url.is_none() {
+        if http.public_url.is_none() && !self.config.ids.only {
             let assumed = http.public_url_at(http.listen.get());
             let message = format!(
                 "is not set: short URLs begin with {assumed}; behind a proxy, set the URL that visitors use \

@@ -25,6 +25,8 @@ async fn only_a_request_for_the_status_lists_all_namespaces() {
         assert_eq!(holder.namespace(&links()).await.unwrap().unwrap().status.name, links());
         assert!(holder.namespace(&unknown).await.unwrap().is_none());
         assert_eq!(holder.worker_pools().await.unwrap().pools.len(), 1);
+        assert_eq!(holder.pool_leases(&NamespaceName::snowflake()).await.unwrap(), Some(Vec::new()));
+        assert_eq!(holder.pool_leases(&unknown).await.unwrap(), None);
         assert!(holder.find_origin(&unknown, 0).await.unwrap().is_none());
         granted(holder.submit(grant(u128::from(node.node_id), 1)).await.unwrap());
     }

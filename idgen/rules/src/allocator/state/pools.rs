@@ -13,7 +13,7 @@ use super::State;
 use super::workers::{MAX_WORKER_HOLDERS, Terms, WorkerStatus, Workers};
 use crate::allocator::export::ExportedPool;
 use crate::allocator::{Command, NamespaceName, PoolAction, Refusal, Reply};
-use crate::snowflake::{Epoch, Epochs, WORKERS, WorkerRange};
+use crate::snowflake::{Epoch, Epochs, WORKERS, WorkerId, WorkerRange};
 
 /// The maximum number of pools, besides `snowflake`.
 pub const MAX_POOLS: u32 = 256;
@@ -48,6 +48,22 @@ pub struct PoolStatus {
     pub former_until_ms: Option<u64>,
 }
 
+/// A lease that blocks a worker ID, for display. It lacks the holder's number, with which one could release it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PoolLease {
+    /// The worker ID.
+    pub worker: WorkerId,
+    /// The holder's name for people.
+    pub label: String,
+    /// The first Unix millisecond of the window.
+    pub not_before_ms: u64,
+    /// One past the window's last Unix millisecond.
+    pub lease_until_ms: u64,
+    /// Whether it was released before its end.
+    pub is_released: bool,
+}
+
 /// The part of the state that has no place in snapshots of older versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pools {
@@ -63,6 +79,22 @@ impl State {
         let now_ms = now_ms.max(self.clock_ms);
         let pools = self.all_pools().map(|(name, range, workers)| PoolStatus::new(name, range, workers, now_ms));
         WorkerPools { pools: pools.collect(), epochs: self.pools.epochs.clone() }
+    }
+
+    /// The last lease of each worker ID of a pool, if its window hasn't ended at `now_ms`, sorted by worker ID. `None`
+    /// if there is no such pool.
+    pub fn pool_leases(&self, pool: &NamespaceName, now_ms: u64) -> Option<Vec<PoolLease>> {
+        let now_ms = now_ms.max(self.clock_ms);
+        let (_, _, workers) = self.all_pools().find(|(name, ..)| name == pool)?;
+        let blocking = workers.last_leases(now_ms).filter(|(last, _)| last.lease_until_ms > now_ms);
+        let leases = blocking.map(|(last, is_live)| PoolLease {
+            worker: last.worker,
+            label: last.label.to_owned(),
+            not_before_ms: last.not_before_ms,
+            lease_until_ms: last.lease_until_ms,
+            is_released: !is_live,
+        });
+        Some(leases.collect())
     }
 
     /// Whether `command` may be the first in the log that versions without pools can't read.

@@ -7,7 +7,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use stint_idgen::allocator::NamespaceName;
+use stint_idgen::allocator::{NamespaceName, PoolLease};
 use stint_idgen::snowflake::Epoch;
 use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::domain::timestamp::UnixMs;
@@ -76,6 +76,40 @@ pub(crate) struct ListPoolsResponse {
     pools: Vec<PoolResponse>,
 }
 
+/// A lease that blocks a worker ID.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PoolLeaseResponse {
+    /// The worker ID.
+    worker: u16,
+    /// Who holds it: the name of a node, or of the API key with which a service has leased it.
+    holder: String,
+    /// When the lease begins, RFC 3339.
+    not_before: String,
+    /// When it ends unless it is renewed, RFC 3339.
+    lease_until: String,
+    /// Whether it was released. The worker ID stays blocked until `lease_until`.
+    released: bool,
+}
+
+/// The leases of a pool.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ListPoolLeasesResponse {
+    /// At most one for each worker ID, sorted by it.
+    leases: Vec<PoolLeaseResponse>,
+}
+
+impl From<PoolLease> for PoolLeaseResponse {
+    fn from(lease: PoolLease) -> Self {
+        Self {
+            worker: lease.worker.get(),
+            holder: lease.label,
+            not_before: UnixMs::from_clock(lease.not_before_ms).to_string(),
+            lease_until: UnixMs::from_clock(lease.lease_until_ms).to_string(),
+            released: lease.is_released,
+        }
+    }
+}
+
 impl From<Pool> for PoolResponse {
     fn from(Pool { status, epoch }: Pool) -> Self {
         Self {
@@ -138,6 +172,33 @@ pub(crate) async fn list_pools(
     Ok(Json(ListPoolsResponse { pools: api.pools.list(&sender).await?.into_iter().map(Into::into).collect() }))
 }
 
+/// List who holds a pool's worker IDs
+///
+/// The latest lease of each worker ID, until its end. That includes released leases, and worker IDs that have left the
+/// pool.
+#[utoipa::path(
+    get,
+    path = "/api/v1/pools/{name}/leases",
+    tag = "Ids",
+    params(("name" = String, Path, description = "The pool's name", example = "snowflake")),
+    security(("bearer" = []), ("api_key" = [])),
+    responses(
+        (status = 200, description = "The leases", body = ListPoolLeasesResponse),
+        (status = 404, description = "`pool-not-found`", body = ProblemBody, content_type = "application/problem+json"),
+        AccessProblems,
+        ServerProblems,
+    )
+)]
+pub(crate) async fn list_pool_leases(
+    State(api): State<Arc<IdApi>>,
+    authenticated: Authenticated,
+    name: Result<Path<NamespaceName>, PathRejection>,
+) -> Result<Json<ListPoolLeasesResponse>, Problem> {
+    let sender = authenticated.permit::<UseIds>()?;
+    let leases = api.pools.leases(&sender, &named(name)?).await?;
+    Ok(Json(ListPoolLeasesResponse { leases: leases.into_iter().map(Into::into).collect() }))
+}
+
 /// Change a pool's worker IDs, or the epoch
 ///
 /// Leases of worker IDs that leave the pool last until their end, but can't be renewed. Nodes follow both changes
@@ -166,6 +227,10 @@ pub(crate) async fn update_pool(
     JsonBody(UpdatePoolRequest { first, size, epoch_ms }): JsonBody<UpdatePoolRequest>,
 ) -> Result<Json<PoolResponse>, Problem> {
     let admin = authenticated.permit::<Administer>()?;
-    let Path(name) = name.map_err(|_| Problem::new(ProblemKind::PoolNotFound, "no pool can have this name"))?;
-    Ok(Json(api.pools.change(&admin, &name, PoolChange { first, size, epoch_ms }).await?.into()))
+    Ok(Json(api.pools.change(&admin, &named(name)?, PoolChange { first, size, epoch_ms }).await?.into()))
+}
+
+/// The pool that the path names.
+fn named(name: Result<Path<NamespaceName>, PathRejection>) -> Result<NamespaceName, Problem> {
+    name.map(|Path(name)| name).map_err(|_| Problem::new(ProblemKind::PoolNotFound, "no pool can have this name"))
 }

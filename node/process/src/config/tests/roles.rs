@@ -54,7 +54,7 @@ fn each_mistake_in_an_allocator_s_settings_is_reported_in_one_line() {
 #[test]
 fn an_allocator_needs_a_secret_unless_all_members_are_on_one_machine() {
     let without = "`cluster.secret`: is missing: other machines can reach this allocator; set the same \
-         STINT_CLUSTER_SECRET on all allocators and shorteners";
+         STINT_CLUSTER_SECRET on all allocators and nodes";
     let warning =
         "`cluster.secret`: is not set: any program on this machine can use the allocators; set STINT_CLUSTER_SECRET";
     for (listen, peers) in
@@ -224,6 +224,13 @@ fn a_shortener_warns_of_missing_and_unused_settings() {
     );
 }
 
+#[test]
+fn a_node_without_links_does_not_warn_of_their_settings() {
+    let allocators = ("STINT_CLUSTER__ALLOCATORS", "localhost:7101");
+    let ids = [("STINT_IDS__ONLY", "true"), SECRET, allocators, ("STINT_ADMIN_KEY", "sixteen-letters!")];
+    assert_eq!(serve(&ids), (vec![], vec![]));
+}
+
 /// The settings in a manifest: its lines `STINT_…: value`.
 fn settings(manifest: &str) -> Vec<(&str, &str)> {
     let pairs = manifest.lines().filter_map(|line| line.trim().split_once(": "));
@@ -232,12 +239,11 @@ fn settings(manifest: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn the_settings_for_nodes_on_kubernetes_are_complete() {
-    let nothing: [&str; 0] = [];
     let [ids_only, shortener] = ["ids-only", "shortener"]
         .map(|name| std::fs::read_to_string(format!("../../compose/kubernetes/{name}.yaml")).unwrap());
     let mut ids_only = settings(&ids_only);
     ids_only.extend([SECRET, ("STINT_ADMIN_KEY", "sixteen-letters!")]);
-    assert_eq!(serve(&ids_only).0, nothing);
+    assert_eq!(serve(&ids_only), (vec![], vec![]));
     let mut shortener = settings(&shortener);
     shortener.extend([SECRET, CODE_KEY, DATABASE]);
     assert_eq!(serve(&shortener), (vec![], vec![]));
