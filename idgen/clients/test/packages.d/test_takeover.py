@@ -1,0 +1,156 @@
+"""The manual's steps to move a table in Postgres to Stint's IDs, and back, work while the old code writes to it."""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import sys
+import tempfile
+import threading
+import unittest
+import urllib.request
+from collections.abc import Callable, Iterator
+
+import psycopg
+import test_orms
+from project import FIRST_ID, ROOT, block
+
+sys.path.append(str(ROOT / ".ci/bench.d"))
+from servers import Postgres  # noqa: E402
+
+SERVER = contextlib.ExitStack()
+PORT = 0
+OLD_MODEL = """
+from django.db import models
+
+class Order(models.Model):
+    id = models.{field}(primary_key=True)
+    item = models.CharField(max_length=100)
+"""
+
+
+def setUpModule() -> None:
+    global PORT
+    unittest.addModuleCleanup(SERVER.close)
+    work = pathlib.Path(SERVER.enter_context(tempfile.TemporaryDirectory()))
+    work.chmod(0o755)  # Postgres may run as another user.
+    PORT = SERVER.enter_context(Postgres(work)).port
+
+
+def statement(containing: str) -> str:
+    """Returns the one piece of code in the text of docs/unique-ids.md that contains this text."""
+    [found] = re.findall(rf"`([^`\n]*{re.escape(containing)}[^`\n]*)`", (ROOT / "docs/unique-ids.md").read_text())
+    return str(found)
+
+
+def floor() -> int:
+    url, key = os.environ["STINT_SERVERS"] + "/api/v1/namespaces/orders", {"X-Api-Key": os.environ["STINT_KEY"]}
+    with urllib.request.urlopen(urllib.request.Request(url, headers=key), timeout=30) as response:
+        return int(json.load(response)["floor"])
+
+
+class Takeover(test_orms.Recipe):
+    table = "orders"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.url = f"postgresql://postgres@127.0.0.1:{PORT}/postgres"
+        self.database = self.enterContext(psycopg.connect(self.url, autocommit=True))
+        self.database.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+
+    def sql(self, text: str) -> None:
+        self.database.execute(text.replace("orders", self.table))
+
+    def insert_as_old_code(self) -> int:
+        with psycopg.connect(self.url, autocommit=True) as database:
+            [(number,)] = database.execute(f"INSERT INTO {self.table} (item) VALUES ('old') RETURNING id")
+            return int(number)
+
+    @contextlib.contextmanager
+    def old_code_writes(self) -> Iterator[list[int]]:
+        """Inserts rows without an ID before, during and after the block. Yields their IDs."""
+        ids, failures, done = [self.insert_as_old_code()], [], threading.Event()
+
+        def write() -> None:
+            while not done.wait(0.05):
+                try:
+                    ids.append(self.insert_as_old_code())
+                except psycopg.Error as error:
+                    failures.append(str(error))
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            yield ids
+        finally:
+            done.set()
+            writer.join()
+        self.assertEqual(failures[:1], [])
+        ids.append(self.insert_as_old_code())
+
+    def move_and_go_back(self, prepare: Callable[[], None], new_code: str, revert: Callable[[], None]) -> None:
+        with self.old_code_writes() as old:
+            prepare()
+            self.python(new_code)
+        self.assertLess(max(old), FIRST_ID)
+        self.sql(statement("seqmax"))
+        with self.assertRaises(psycopg.errors.SequenceGeneratorLimitExceeded):
+            self.insert_as_old_code()
+        self.python(new_code)
+
+        start = floor() + 1_000_000_000
+        self.sql(statement("setval('orders_id_seq', 2005001001)").replace("2005001001", str(start)))
+        with self.old_code_writes() as old:
+            self.python(new_code)
+            revert()
+        self.assertGreater(min(old), start)
+        of_stint = f"SELECT count(*) FROM {self.table} WHERE item <> 'old' AND id BETWEEN {FIRST_ID} AND {start}"
+        self.assertEqual(self.database.execute(of_stint).fetchall(), [(3 * 501,)])
+
+
+class Django(Takeover):
+    table = "shop_order"
+
+    def migrate(self, model: str) -> None:
+        self.project.write("shop/models.py", model)
+        self.project.run("unset STINT_KEY STINT_SERVERS\n" + test_orms.MIGRATE + test_orms.NO_CHANGES)
+
+    def take_over(self, field: str) -> None:
+        postgres = f'"django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "PORT": {PORT}, '
+        manage = re.sub(r'"django.db.backends.sqlite3".*', postgres + '"HOST": "127.0.0.1"}},', test_orms.MANAGE)
+        self.project.write("manage.py", manage)
+        self.project.write("shop/__init__.py", "")
+        self.project.write("shop/ids.py", block("orms.md", "# shop/ids.py"))
+        self.migrate(OLD_MODEL.format(field=field))
+        self.move_and_go_back(
+            lambda: self.migrate(block("orms.md", "# shop/models.py")),
+            "import manage\n" + block("orms.md", "bulk_create"),
+            lambda: self.migrate(OLD_MODEL.format(field="BigAutoField")),
+        )
+
+    def test_a_table_with_64_bits(self) -> None:
+        self.take_over("BigAutoField")
+
+    def test_a_table_with_32_bits(self) -> None:
+        self.take_over("AutoField")
+
+
+class SQLAlchemy(Takeover):
+    def take_over(self, column: str, *steps: str) -> None:
+        def prepare() -> None:
+            for step in steps:
+                self.sql(statement(step))
+
+        self.sql(f"CREATE TABLE orders (id {column} PRIMARY KEY, item varchar(100) NOT NULL)")
+        self.project.write("models.py", block("orms.md", "# models.py"))
+        url = self.url.replace("postgresql", "postgresql+psycopg")
+        new_code = block("orms.md", "import Session").replace("sqlite:///shop.db", url)
+        self.move_and_go_back(prepare, new_code, lambda: None)
+
+    def test_a_serial_column_with_32_bits(self) -> None:
+        self.take_over("serial", "TYPE bigint", "AS bigint")
+
+    def test_a_column_that_is_always_generated(self) -> None:
+        self.take_over("int GENERATED ALWAYS AS IDENTITY", "TYPE bigint", "AS bigint", "SET GENERATED BY DEFAULT")
