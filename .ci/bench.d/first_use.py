@@ -4,6 +4,7 @@ import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 from servers import Allocator, Failed, Node, free_port
 
@@ -17,7 +18,7 @@ TRIES = 5
 class Cluster:
     """Three allocators with `size` namespaces. `stack` stops them at the end."""
 
-    def __init__(self, work, stint, stack, size):
+    def __init__(self, work: Path, stint: Path, stack: ExitStack, size: int) -> None:
         self.work, self.stint = work / f"namespaces-{size}", stint
         self.work.mkdir()
         self.allocators = [f"127.0.0.1:{free_port()}" for _ in range(3)]
@@ -27,10 +28,10 @@ class Cluster:
         with self.node() as node, ThreadPoolExecutor(CREATORS) as creators:
             list(creators.map(lambda name: create(node, name), self.names))
 
-    def node(self):
+    def node(self) -> Node:
         return Node(self.work, self.stint, self.allocators, STINT_IDS__ONLY="true")
 
-    def first_use(self):
+    def first_use(self) -> float:
         """The median time in milliseconds, for `FEW` namespaces on a new node."""
         times = []
         with self.node() as node:
@@ -41,14 +42,14 @@ class Cluster:
         return statistics.median(times)
 
 
-def create(node, name):
+def create(node: Node, name: str) -> object:
     for _ in range(TRIES - 1):
         with suppress(Failed):
             return node.post("/api/v1/namespaces", {"name": name})
     return node.post("/api/v1/namespaces", {"name": name})
 
 
-def measure(work, stint, rounds):
+def measure(work: Path, stint: Path, rounds: int) -> list[tuple[float, ...]]:
     """Returns the time of each round among `FEW` namespaces, and among `MANY`. The two clusters take turns."""
     with ExitStack() as stack:
         clusters = [Cluster(work, stint, stack, size) for size in (FEW, MANY)]
