@@ -18,7 +18,7 @@ import test_orms
 from project import FIRST_ID, ROOT, block
 
 sys.path.append(str(ROOT / ".ci/bench.d"))
-from servers import Postgres  # noqa: E402
+from servers import Postgres
 
 SERVER = contextlib.ExitStack()
 PORT = 0
