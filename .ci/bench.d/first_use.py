@@ -9,8 +9,8 @@ from pathlib import Path
 from servers import Allocator, Failed, Node, free_port
 
 FEW, MANY = 100, 10_000
-# Requests that create namespaces at the same time.
-CREATORS = 32
+# Requests that create namespaces at the same time. Each waits for the audit log, so more can overload a slow disk.
+CREATORS = 8
 # A machine that does other work can hang for seconds, and then some are refused.
 TRIES = 5
 
