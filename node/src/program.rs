@@ -86,11 +86,8 @@ fn run(invocation: Invocation, manual: Manual) -> anyhow::Result<ExitCode> {
             run_links(&command, connection, &mut console()).await
         }),
         Command::Keys(KeysCommand::Create(CreateKeyArgs { file: Some(file), name, scopes, namespaces, .. })) => {
-            let key = KeysFile::add(&file, name, scopes, namespaces, &OsEntropy)?;
-            print_error(&format!(
-                "added the key's hash to {}; save the key now, because it can't be shown again",
-                file.display()
-            ));
+            let (key, path) = (KeysFile::add(&file, name, scopes, namespaces, &OsEntropy)?, file.display());
+            print_error(&format!("added the key's hash to {path}; save the key now, because it can't be shown again"));
             print_output(&format!("{}\n", key.expose()))
         }
         Command::Keys(command) => run_client_command(config, command.client(), async |connection| {

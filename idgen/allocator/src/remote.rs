@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
-use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, Reply, WorkerPools};
+use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
 use self::roster::Roster;
@@ -191,7 +191,9 @@ impl RemoteAllocator {
                 let (mut headers, seen) = (self.headers(), *self.seen.lock());
                 Position::put_into(seen, &mut headers);
                 let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
-                    Err(error @ CallError::NoSuchCall { .. }) if [path::NAMESPACE, path::PATTERN].contains(&path) => {
+                    Err(error @ CallError::NoSuchCall { .. })
+                        if [path::NAMESPACE, path::PATTERN, path::POOLS].contains(&path) =>
+                    {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
                     }
                     Ok(answer) => {
@@ -312,9 +314,21 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
-        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
-        let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
-        Ok(worker_pools.unwrap_or_default())
+        let patience = self.patience.min(STATUS_PATIENCE);
+        match self.ask(path::POOLS, Bytes::new(), patience).await {
+            // Older members have the pools only in their status, which also lists all namespaces.
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
+                let answer = self.ask(path::STATUS, Bytes::new(), patience).await?;
+                let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
+                Ok(worker_pools.unwrap_or_default())
+            }
+            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        }
+    }
+
+    async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
+        let answer = self.ask(path::LEASES, encoded(pool), self.patience.min(STATUS_PATIENCE)).await?;
+        serde_json::from_slice(&answer).map_err(unreadable)
     }
 
     async fn find_origin(&self, namespace: &NamespaceName, id: u64) -> Result<Option<IdOrigin>, CoordinationError> {

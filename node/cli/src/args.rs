@@ -36,7 +36,7 @@ pub use links::{
 };
 pub use moving::MoveArgs;
 pub use patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPatternArgs};
-pub use pools::{CreatePoolArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
+pub use pools::{CreatePoolArgs, PoolLeasesArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
 use stint_process::config::{EXIT_USAGE, Role, WebUrl};

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::support::{Browser, Client, Cluster, RespClient, TestNode, eventually, free_address, last_line, run};
 
 /// Each operation below `/api/v1`, the scopes that allow it, and a body. Those without a scope are public.
-const OPERATIONS: [(&str, &str, &str); 59] = [
+const OPERATIONS: [(&str, &str, &str); 64] = [
     ("GET /audit", "admin", ""),
     ("GET /domains", "admin", ""),
     ("PUT /domains/{pattern}", "admin", r#"{"action": "block"}"#),
@@ -55,8 +55,13 @@ const OPERATIONS: [(&str, &str, &str); 59] = [
     ("POST /namespaces", "admin", r#"{"name": "orders"}"#),
     ("GET /namespaces/{name}", "ids", ""),
     ("PATCH /namespaces/{name}", "admin", r#"{"floor": 5}"#),
+    ("POST /namespaces/{name}/counters", "admin", r#"{"ids": [123456]}"#),
+    ("GET /patterns", "admin", ""),
+    ("POST /patterns", "admin", r#"{"pattern": "tickets.*"}"#),
+    ("PATCH /patterns/{pattern}", "admin", "{}"),
     ("GET /pools", "ids", ""),
     ("POST /pools", "admin", r#"{"name": "billing", "size": 32}"#),
+    ("GET /pools/{name}/leases", "ids", ""),
     ("PATCH /pools/{name}", "admin", "{}"),
     ("POST /namespaces/{name}/next", "ids", ""),
     ("GET /reports", "admin", ""),

@@ -1,6 +1,6 @@
 //! Updates a member's metrics once a second.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft::ServerState;
@@ -13,6 +13,8 @@ use crate::metrics::{ConditionMetrics, MemberMetrics, PoolMetrics};
 
 /// How often the gauges are set.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// How many namespaces are read with one lock of the state.
+const NAMESPACES_AT_ONCE: usize = 100;
 
 impl Group {
     /// Updates the metrics; never returns.
@@ -22,6 +24,33 @@ impl Group {
         loop {
             ticks.tick().await;
             self.report_once(metrics, &mut term);
+            self.report_namespaces(metrics).await;
+        }
+    }
+
+    /// Updates the metrics of all namespaces, a few at a time, so that commands don't wait for all of them.
+    ///
+    /// The namespaces of a pattern share the gauge of its prefix: the highest of their values, or how full it is.
+    async fn report_namespaces(&self, metrics: &MemberMetrics) {
+        let mut highest: BTreeMap<_, _> = self
+            .state
+            .read(|replica| replica.state.patterns().map(|it| (it.prefix.clone(), it.used_ratio())).collect());
+        let mut after = None;
+        loop {
+            after = self.state.read(|replica| {
+                let (state, mut last) = (&replica.state, None);
+                for namespace in state.namespaces_after(after.take()).take(NAMESPACES_AT_ONCE) {
+                    let label = state.pattern_of(namespace.name).map_or_else(|| namespace.name.clone(), |it| it.prefix);
+                    let used = highest.entry(label).or_insert(0.0);
+                    *used = state.used_ratio(&namespace).max(*used);
+                    last = Some(namespace.name);
+                }
+                last.cloned()
+            });
+            if after.is_none() {
+                return metrics.namespace_used.set_all(highest);
+            }
+            tokio::task::yield_now().await;
         }
     }
 
@@ -77,10 +106,6 @@ impl Group {
         metrics.entries_written.absolute(self.disk.entries_written());
         metrics.audit_violations.absolute(self.state.audit().violations());
         metrics.stamps_refused.absolute(self.proposer.stamps.refused());
-        let used = self
-            .state
-            .read(|replica| replica.state.used_ratios().into_iter().map(|(name, used)| (name.clone(), used)).collect());
-        metrics.namespace_used.set_all(used);
         metrics.lag.clear();
         metrics.silence.clear();
         for &member in raft.heartbeat.iter().flat_map(|heard| heard.keys()).filter(|_| leads) {

@@ -25,6 +25,7 @@ mod snapshot;
 mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -45,7 +46,7 @@ pub use activity::{HolderStatus, RecentGrants};
 pub use members::MAX_MEMBERS;
 pub use pace::{MAX_IDS_AT_ONCE, Pace};
 pub use patterns::{MAX_PATTERNS, PatternStatus};
-pub use pools::{MAX_POOLS, PoolStatus, WorkerPools};
+pub use pools::{MAX_POOLS, PoolLease, PoolStatus, WorkerPools};
 pub use skips::{forgotten_links, repaired_links};
 pub use workers::{
     MAX_WORKER_HOLDERS, MAX_WORKER_LEASE, MAX_WORKER_WAIT, MIN_WORKER_LEASE, WorkerStatus, WorkerTotals,
@@ -187,6 +188,12 @@ impl State {
         self.namespaces.iter().map(|(name, namespace)| namespace.status(name))
     }
 
+    /// The namespaces whose names come after `after`, sorted by name. With `None`, these are all.
+    pub fn namespaces_after(&self, after: Option<NamespaceName>) -> impl Iterator<Item = NamespaceStatus<'_>> {
+        let names = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        self.namespaces.range::<NamespaceName, _>(names).map(|(name, namespace)| namespace.status(name))
+    }
+
     /// The namespace with this name.
     pub fn namespace(&self, name: &NamespaceName) -> Option<NamespaceStatus<'_>> {
         self.namespaces.get_key_value(name).map(|(name, namespace)| namespace.status(name))
@@ -197,24 +204,10 @@ impl State {
         self.ordered.contains(name)
     }
 
-    /// How much of each namespace is used, from 0 to 1; of a periodic one, how much of its last period. The namespaces
-    /// of a pattern have one entry with its prefix: the highest of their values, or how full the pattern is.
-    pub fn used_ratios(&self) -> BTreeMap<&NamespaceName, f64> {
-        let mut ratios = BTreeMap::new();
-        for (prefix, pattern) in &self.patterns {
-            let is_open = pattern.max_namespaces > 0;
-            let used = if is_open { f64::from(pattern.namespaces) / f64::from(pattern.max_namespaces) } else { 0.0 };
-            ratios.insert(prefix, used.min(1.0));
-        }
-        for (name, namespace) in &self.namespaces {
-            let used = self.shape(name).map_or_else(
-                || namespace.spec.used_ratio(namespace.floor, namespace.totals.granted),
-                |shape| shape.used_ratio(&namespace.spec, namespace.floor, namespace.totals.granted),
-            );
-            let highest = ratios.entry(self.covering(name).map_or(name, |(prefix, _)| prefix)).or_insert(used);
-            *highest = highest.max(used);
-        }
-        ratios
+    /// How much of a namespace is used, from 0 to 1. Of a periodic one, only its last period counts.
+    pub fn used_ratio(&self, &NamespaceStatus { name, spec, floor, totals }: &NamespaceStatus<'_>) -> f64 {
+        let (shape, granted) = (self.shape(name), totals.granted);
+        shape.map_or_else(|| spec.used_ratio(floor, granted), |shape| shape.used_ratio(&spec, floor, granted))
     }
 
     /// The next counter that can be granted in the namespace.

@@ -46,10 +46,10 @@ impl Chromium {
         self.command("/url", &json!({ "url": format!("{}{path}", self.site) })).await;
     }
 
-    /// Clicks on the link or button with this text.
+    /// Clicks on the link or button with this text, unless it is in a closed menu.
     pub(crate) async fn press(&self, text: &str) {
-        let element =
-            self.find(&format!("//*[self::a or self::button or self::summary][normalize-space()='{text}']")).await;
+        let shown = "self::summary or (self::a or self::button) and not(ancestor::details[not(@open)])";
+        let element = self.find(&format!("//*[{shown}][normalize-space()='{text}']")).await;
         self.command(&format!("/element/{}/click", id(&element)), &json!({})).await;
     }
 

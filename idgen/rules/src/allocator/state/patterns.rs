@@ -48,6 +48,15 @@ impl PatternStatus {
         covers(&self.prefix, name)
     }
 
+    /// How full it is, from 0 to 1. A pattern that was closed with a limit of 0 counts as empty.
+    pub fn used_ratio(&self) -> f64 {
+        if self.max_namespaces == 0 {
+            0.0
+        } else {
+            (f64::from(self.namespaces) / f64::from(self.max_namespaces)).min(1.0)
+        }
+    }
+
     /// Checks that the pattern would begin the missing namespace `name`.
     ///
     /// # Errors

@@ -44,7 +44,7 @@ fn namespaces_begin_at_their_first_use_up_to_the_limit() {
     for unknown in ["large.", "large", "larger.a", "m", "a"] {
         assert_eq!(first_use(&mut group, unknown), Err(Refusal::UnknownNamespace(name(unknown))));
     }
-    let ratios: Vec<_> = group.state.used_ratios().into_iter().map(|(name, used)| format!("{name} {used}")).collect();
+    let ratios: Vec<_> = group.state.patterns().map(|it| format!("{} {}", it.prefix, it.used_ratio())).collect();
     assert_eq!(ratios, ["large. 0", "small. 1"]);
     act(&mut group, "small.", PatternAction::SetMaxNamespaces(4)).unwrap();
     assert_eq!(first_use(&mut group, "small.d"), Ok(1));

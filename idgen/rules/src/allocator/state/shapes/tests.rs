@@ -53,7 +53,7 @@ fn each_period_counts_from_one_until_it_is_full() {
     assert_eq!([1, 97].map(|count| take(&mut group, 1, count)), [Ok(2_027_010_101), Ok(2_027_010_102)]);
     let full = |left| Err(Refusal::PeriodFull { namespace: name("daily"), left, ends_ms: NEW_YEAR_MS + DAY_MS });
     assert_eq!([2, 1, 1].map(|count| take(&mut group, 1, count)), [full(1), Ok(2_027_010_199), full(0)]);
-    assert!((group.state.used_ratios()[&name("daily")] - 1.0).abs() < 1e-9);
+    assert!((group.state.used_ratio(&group.state.namespace(&name("daily")).unwrap()) - 1.0).abs() < 1e-9);
     group.now_ms = NEW_YEAR_MS + DAY_MS;
     group.apply(Command::SkipAhead { restored: false });
     assert_eq!(take(&mut group, 2, 1), Ok(2_027_010_201), "a start skips nothing");
