@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_idgen::CodeKey;
-use stint_idgen::allocator::{Command, GrantId, HolderId, NamespaceTotals, Reply};
+use stint_idgen::allocator::{Command, GrantId, HolderId, NamespaceSpec, NamespaceTotals, Reply};
 use stint_model::ports::coordination::{AuditStream, ClusterStatus, MemberChange, MemberError, NamespaceStatus};
 
 use super::*;
