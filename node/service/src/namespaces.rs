@@ -117,7 +117,7 @@ impl ManageNamespaces {
         let before = self.get(by, name).await?;
         // Everything is checked first, because neither a raised `max` nor a raised floor can be undone.
         if let Some(shape) = &before.shape {
-            change.check_for(shape, self.clock.unix_ms())?;
+            change.check_for(shape, before.status.floor, self.clock.unix_ms())?;
         }
         let (spec, floor) = change.applied_to(before.status.spec)?;
         if change.resume && before.paused && floor < Some(before.status.floor) {

@@ -71,11 +71,11 @@ fn new_pattern(prefix: &str, limit: u64) -> Command {
     pattern(prefix, PatternAction::Create { spec, ordered: false, max_namespaces: 2 })
 }
 
-/// For the allocator, the numbers of the days only have to rise.
+/// For the allocator, the numbers of the days only have to rise, and to have eight digits.
 fn day_of(unix_ms: u64) -> Period {
     let begins_ms = unix_ms - unix_ms % DAY_MS;
     Period {
-        number: u32::try_from(unix_ms / DAY_MS).expect("it has five digits"),
+        number: u32::try_from(20_000_000 + unix_ms / DAY_MS).expect("it has eight digits"),
         begins_ms,
         ends_ms: begins_ms + DAY_MS,
     }

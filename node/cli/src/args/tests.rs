@@ -160,6 +160,7 @@ fn only_commands_that_exist_are_offered() {
             "links",
             "domains",
             "namespaces",
+            "patterns",
             "ids",
             "pools",
             "cluster",

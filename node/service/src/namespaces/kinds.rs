@@ -82,10 +82,13 @@ impl NamespaceSettings {
 }
 
 impl NamespaceChange {
-    /// Checks that a namespace with this shape can be changed so at `now_ms`.
-    pub(super) fn check_for(&self, shape: &Shape, now_ms: u64) -> Result<(), BadSetting> {
+    /// Checks that a namespace with this shape and this `stored` floor can be changed so at `now_ms`.
+    pub(super) fn check_for(&self, shape: &Shape, stored: u64, now_ms: u64) -> Result<(), BadSetting> {
         refuse(&[("max", self.max.is_some())], DIGITS_DECIDE)?;
-        let Shape::Periodic(periodic) = shape else { return Ok(()) };
+        let periodic = match shape {
+            Shape::Periodic(periodic) => periodic,
+            Shape::Scrambled { digits } => return self.check_step(*digits, stored),
+        };
         refuse(&[("max_block", self.max_block.is_some())], RESERVES_NONE)?;
         // A floor in a later period would stop the namespace until then, and one in an earlier period says nothing.
         let Range { start, end } = current_ids(periodic, now_ms).ok_or(BadSetting::TimeZone)?;
@@ -95,6 +98,13 @@ impl NamespaceChange {
             }
             _ => Ok(()),
         }
+    }
+
+    /// An ID that is mistaken for a counter, or the counter of a number that was never issued, would use up a large part
+    /// of a scrambled namespace for good.
+    fn check_step(&self, digits: u8, stored: u64) -> Result<(), BadSetting> {
+        let highest = stored + scramble::ids(digits).map_or(0, |ids| (ids.end - ids.start) / 10);
+        if self.floor > Some(highest) { Err(BadSetting::FloorOfCounters { highest }) } else { Ok(()) }
     }
 }
 
@@ -125,5 +135,18 @@ impl Rest {
         let floor = status.floor.max(ids.start);
         let used_ratio = shape.used_ratio(spec, floor.min(ids.end), granted);
         Self { floor, left: ids.end.saturating_sub(floor).min(status.left()), used_ratio }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_step_takes_at_most_a_tenth_of_a_scrambled_namespace() {
+        let shape = Shape::Scrambled { digits: 8 };
+        let check = |floor| NamespaceChange { floor, ..NamespaceChange::default() }.check_for(&shape, 2_001, 0);
+        assert_eq!([None, Some(9_002_001)].map(check), [Ok(()), Ok(())]);
+        assert_eq!(check(Some(26_308_831)), Err(BadSetting::FloorOfCounters { highest: 9_002_001 }));
     }
 }

@@ -153,6 +153,16 @@ pub enum BadSetting {
         /// The highest one, which leaves no number in this period.
         last: u64,
     },
+    /// The floor would take more than a tenth of a scrambled namespace at once.
+    #[error(
+        "this would use up more than a tenth of the namespace for good. The floor is a counter, not an ID: find it with \
+         `stint namespaces counters`, from only IDs that the namespace has issued. If it is right, first raise the floor \
+         to {highest}"
+    )]
+    FloorOfCounters {
+        /// The highest floor for this step.
+        highest: u64,
+    },
     /// The text is no pattern.
     #[error("use the beginning of a name up to a `.`, `-` or `_`, followed by `*`, such as `tickets.*`")]
     Pattern,
@@ -176,7 +186,7 @@ impl BadSetting {
             Self::MaxBlock => "max_block",
             Self::Resume => "resume",
             Self::Max { .. } | Self::NewMax { .. } => "max",
-            Self::Floor { .. } | Self::FloorOfPeriod { .. } => "floor",
+            Self::Floor { .. } | Self::FloorOfPeriod { .. } | Self::FloorOfCounters { .. } => "floor",
             Self::NotForKind { field, .. } => field,
             Self::Digits { .. } => "digits",
             Self::Period => "period",

@@ -251,6 +251,18 @@ def click(api: Api) -> None:
         time.sleep(5)
 
 
+def issue_other_kinds(api: Api, issued: dict[str, list[int]]) -> None:
+    """Each call begins another namespace of the pattern. Only the first gets periodic IDs, which a repair pauses."""
+    parcels = {"name": "parcels", "kind": "periodic", "period": "month", "digits": 4, "time_zone": "Asia/Tokyo"}
+    api.ok("POST /api/v1/namespaces", parcels)
+    api.ok("POST /api/v1/namespaces", {"name": "bookings", "kind": "scrambled", "digits": 18})
+    api.ok("POST /api/v1/patterns", {"pattern": "tenants.*", "max_namespaces": 50, "start": 100})
+    tenant = "tenants.second" if "tenants.first" in issued else "tenants.first"
+    issued[tenant] = api.ok("POST /api/v1/ids", {"namespace": tenant, "count": 3})["ids"]
+    for name in ["bookings", "parcels"] if tenant == "tenants.first" else ["bookings"]:
+        api.ok("POST /api/v1/ids", {"namespace": name, "count": 3})
+
+
 def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
     """Adds the IDs to `issued`. A second call finds the namespaces of the first."""
     for namespace in NAMESPACES:
@@ -267,6 +279,8 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         api.ok("PATCH /api/v1/namespaces/orders.us", {"max": 2**61 + len(issued["orders.us"])})
         # A repair pauses this namespace.
         api.ok("POST /api/v1/namespaces", {"name": "pins", "max": 999_999})
+    if api.has("/api/v1/patterns"):
+        issue_other_kinds(api, issued)
     if api.has("/api/v1/workers"):
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})
@@ -320,6 +334,11 @@ class Interview:
             lasting = ["name", "first", "size", "epoch_ms"]
             self.ask("GET /api/v1/pools", lambda body: {"pools": [pick(pool, *lasting) for pool in body["pools"]]})
             self.ask("GET /api/v1/ids/1020616769536020487?namespace=snowflake")
+        if self.api.has("/api/v1/patterns"):
+            self.ask("GET /api/v1/patterns", lambda body: {"patterns": [without(x, "floor") for x in body["patterns"]]})
+            self.ask("GET /api/v1/namespaces/parcels", lambda it: pick(it, "kind", "period", "digits", "time_zone"))
+            # The counters stay the same only if the key does.
+            self.ask("POST /api/v1/namespaces/bookings/counters", body={"ids": [10**17, 10**18 - 1]})
         for name, ids in issued.items():
             # An unpacked directory is a copy, so IDs skip ahead.
             self.ask(f"GET /api/v1/namespaces/{name}", lambda namespace: without(namespace, "floor", "left"))

@@ -3,6 +3,8 @@
 //! Their exact number is unknown, so this skips more IDs than can have been granted since the copy was made. Skipped
 //! IDs are gaps and don't count against quotas. The module `pace` makes sure that no more were granted.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::State;
@@ -90,7 +92,10 @@ impl State {
     pub(super) fn skip_ahead(&mut self, last_ms: u64, restored: bool) -> Reply {
         let since_ms = self.clock_ms.saturating_sub(last_ms);
         let links = NamespaceName::links();
-        for (name, namespace) in &mut self.namespaces {
+        // An operator will name the floor of these. Other paused namespaces still skip, as stored commands made them.
+        let is_new_kind = |name: &&NamespaceName| self.shaped.contains_key(*name) || self.covering(name).is_some();
+        let waiting: BTreeSet<_> = self.paused().iter().filter(is_new_kind).cloned().collect();
+        for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !waiting.contains(*name)) {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
             // A skip would take a large part of a period, or lead into a later one.
             if self.shaped.get(name).is_none_or(|shaped| shaped.shape.periodic().is_none()) {

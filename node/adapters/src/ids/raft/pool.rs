@@ -94,7 +94,7 @@ impl NamespacePool {
 
     pub(super) async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
         let ranges = match &self.source {
-            Source::Blocks(supply, stock) if count > 1 && !stock.blocks_can_serve(count) => {
+            Source::Blocks(supply, stock) if count > 1 && !stock.is_plenty_for(count) => {
                 Box::pin(self.draw_large(supply, stock, count)).await?
             }
             Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
@@ -111,7 +111,9 @@ impl NamespacePool {
     async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
         if count > supply.remaining() {
             stock.refresh(&*self.direct.context.allocator).await;
-            if !stock.blocks_can_serve(count) {
+            // A block may be on its way to this node.
+            let own = supply.remaining() + stock.max_advance(self.direct.context.options.min_block);
+            if !stock.blocks_can_serve(count, own) {
                 return Ok(vec![self.direct.take(count).await?]);
             }
         }

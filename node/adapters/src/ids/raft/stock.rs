@@ -43,9 +43,17 @@ impl Stock {
         (left / SHARE).max(min_block.min(left / SHARE_OF_MIN_BLOCK)).max(1)
     }
 
-    /// Whether blocks can serve a request. One for more than is left would reserve all of it, and still fail.
-    pub(super) fn blocks_can_serve(&self, count: u64) -> bool {
+    /// Whether blocks can serve a request even if half of what was left has been granted since.
+    pub(super) fn is_plenty_for(&self, count: u64) -> bool {
+        let left = self.0.lock().left();
+        count <= left / 2 && self.blocks_can_serve(count, 0)
+    }
+
+    /// Whether blocks can serve a request, if this node has at most `own` IDs. A request for more than is left would
+    /// reserve all of it, and still fail.
+    pub(super) fn blocks_can_serve(&self, count: u64, own: u64) -> bool {
         let known = self.0.lock();
-        count <= known.left() + known.totals.live && count <= known.spec.max_block.saturating_mul(MAX_BLOCKS_PER_DRAW)
+        count <= known.left() + known.totals.live.min(own)
+            && count <= known.spec.max_block.saturating_mul(MAX_BLOCKS_PER_DRAW)
     }
 }

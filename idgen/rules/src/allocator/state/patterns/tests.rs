@@ -91,6 +91,8 @@ fn a_namespace_that_a_restored_copy_lacks_inherits_the_skip_or_the_pause() {
         for text in ["small.old", "small.lost", "large.by-hand"] {
             assert_eq!(first_use(&mut group, text), Err(Refusal::Paused(name(text))));
         }
+        group.now_ms += 1_000;
+        group.apply(Command::SkipAhead { restored: false });
         assert_eq!(act(&mut group, "small.", PatternAction::Resume(100)), Err(Refusal::FloorTooLow { lowest: 101 }));
         assert!(!act(&mut group, "small.", PatternAction::Resume(500)).unwrap().paused);
         let firsts = ["small.old", "small.lost", "small.new"].map(|text| first_use(&mut group, text));
