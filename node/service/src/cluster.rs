@@ -12,7 +12,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use findings::Finding;
+pub use findings::{Bound, Finding};
 use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::Database;
@@ -96,6 +96,8 @@ pub struct Overview {
     pub allocators: Option<ClusterStatus>,
     /// Their clocks and paused namespaces.
     pub condition: Condition,
+    /// When they were asked, in Unix milliseconds. It decides which period is the current one.
+    pub asked_at_ms: u64,
     /// Their pools of worker IDs.
     pub pools: Vec<PoolStatus>,
 }
@@ -143,7 +145,7 @@ impl InspectCluster {
 
     /// The current state. Only the allocators are asked, for 1.5 s at most.
     pub async fn inspect(&self, _: &Permit<Administer>) -> Overview {
-        self.known().with_status_of(&*self.allocator).await
+        self.known().with_status_of(&*self.allocator, self.clock.unix_ms()).await
     }
 
     /// The current state, as far as it is in memory.
@@ -182,7 +184,8 @@ impl Contact {
 
 impl Overview {
     /// Adds what the allocators say about themselves.
-    pub async fn with_status_of(mut self, allocator: &dyn Allocator) -> Self {
+    pub async fn with_status_of(mut self, allocator: &dyn Allocator, now_ms: u64) -> Self {
+        self.asked_at_ms = now_ms;
         if self.contact.is_some() {
             let (status, pools) = tokio::join!(allocator.status_and_condition(), allocator.worker_pools());
             if let Ok((status, condition)) = status {

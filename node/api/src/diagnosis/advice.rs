@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::{Cause, Obstacle};
-use stint_service::cluster::Finding;
+use stint_service::cluster::{Bound, Finding};
 use utoipa::ToSchema;
 
 use crate::http::html::format::{sentence, span};
@@ -83,11 +83,27 @@ impl Advice {
                 "Snowflake IDs, and new links that use them, stop within a minute",
                 "Bring the allocators back.",
             ),
-            Finding::UsedUp { first, more } => Self::new(
+            Finding::UsedUp { first, bound, more } => Self::new(
                 "namespace-used-up",
                 "stintnamespacenearlyused",
                 format!("{} used up", namespaces(first, *more)),
-                "If more IDs are needed, raise the quota with `stint namespaces set`, or begin a new namespace.",
+                match bound {
+                    Bound::Quota => format!("If {first} needs more IDs, raise its quota with `stint namespaces set`."),
+                    Bound::Max => format!("If {first} needs more IDs, widen your columns, then raise its `max`."),
+                    Bound::Digits => format!("If {first} needs more IDs, create another namespace with more digits."),
+                },
+            ),
+            Finding::PeriodFull { first, more } => Self::new(
+                "period-full",
+                "stintnamespacenearlyused",
+                format!("{} out of IDs for the current period", namespaces(first, *more)),
+                "Wait for a later period, or create another namespace with more digits.",
+            ),
+            Finding::PatternFull(prefix) => Self::new(
+                "pattern-full",
+                "stintnamespacenearlyused",
+                format!("the pattern {prefix}* has no room for new names"),
+                "Raise its limit with `stint patterns set --max-namespaces`, or set it to 0 to close the pattern.",
             ),
             Finding::SecondPrimary(server) => Self::new(
                 "second-primary",
@@ -139,7 +155,8 @@ impl Advice {
                     "namespace-paused",
                     "stintnamespacepaused",
                     format!("{which} paused after a restore"),
-                    "Find the highest ID in use, and resume above it.",
+                    "Resume above the highest ID in use. If the IDs are scrambled, get the floor from \
+                     `stint namespaces counters` instead. See “Resume a namespace” in docs/backup.md.",
                 )
             }
             Finding::TimeAhead(by) => Self::new(

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, Obstacle};
-use stint_model::ports::coordination::Condition;
+use stint_model::ports::coordination::{Condition, NamespaceStatus};
 
 use super::{Contact, Member, MemberState, Overview, ReservedIds};
+use crate::namespaces::Rest;
 
 /// The reserved IDs normally last longer than this.
 const MIN_HEADROOM: Duration = Duration::from_secs(150);
@@ -38,8 +39,12 @@ pub enum Finding {
     OwnAllocatorStopped(String),
     /// The node can't renew the lease of its Snowflake worker ID.
     LeaseEnds,
-    /// Namespaces have granted their whole quota or range: the first of them, and how many others there are.
-    UsedUp { first: NamespaceName, more: usize },
+    /// Namespaces have granted their whole quota or range: the first, its bound, and how many others there are.
+    UsedUp { first: NamespaceName, bound: Bound, more: usize },
+    /// Periodic namespaces have no IDs left in the current period: the first, and how many others there are.
+    PeriodFull { first: NamespaceName, more: usize },
+    /// The pattern with this prefix begins no further namespace.
+    PatternFull(NamespaceName),
     /// This server accepts writes, but another one is the primary.
     SecondPrimary(String),
     /// The node has no Snowflake worker ID although the allocators work, and why.
@@ -93,6 +98,17 @@ pub enum Finding {
     FewWorkerIds(PoolStatus),
 }
 
+/// The setting that keeps a namespace from granting more IDs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bound {
+    /// Its quota.
+    Quota,
+    /// Its `max`.
+    Max,
+    /// Its number of digits, which can't be changed.
+    Digits,
+}
+
 impl Finding {
     /// Whether users notice it, even if no use fails completely.
     pub const fn is_urgent(&self) -> bool {
@@ -138,18 +154,46 @@ impl Overview {
         let paused = &self.condition.paused;
         findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
         findings.extend(self.time_ahead().map(Finding::TimeAhead));
-        let namespaces = self.allocators.iter().flat_map(|status| &status.namespaces);
-        let used_up: BTreeSet<_> = namespaces.filter(|it| it.left() == 0).map(|it| &it.name).collect();
+        let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
         findings.extend(self.failed_allocators());
         findings.extend(self.clocks_and_disks());
         findings.extend(self.database.iter().flat_map(weak_spots));
         findings.extend(self.redis.clone().and_then(Result::err).map(Finding::RedisDown));
         findings.extend(self.pools.iter().filter(|pool| pool.is_nearly_blocked()).cloned().map(Finding::FewWorkerIds));
-        findings
-            .extend(used_up.first().map(|&first| Finding::UsedUp { first: first.clone(), more: used_up.len() - 1 }));
+        findings.extend(self.used_up());
+        findings.extend(self.full_periods());
+        let full = self.condition.patterns.iter().filter(|pattern| pattern.used_ratio() >= 1.0);
+        findings.extend(full.map(|pattern| Finding::PatternFull(pattern.prefix.clone())));
         findings.extend(self.warnings.iter().cloned().map(Finding::Warning));
         findings
+    }
+
+    fn all_namespaces(&self) -> impl Iterator<Item = &NamespaceStatus> {
+        self.allocators.iter().flat_map(|status| &status.namespaces)
+    }
+
+    fn used_up(&self) -> Option<Finding> {
+        let mut used_up = self.all_namespaces().filter(|it| it.left() == 0);
+        let first = used_up.next()?;
+        let bound = if first.floor < first.spec.counter_limit() {
+            Bound::Quota
+        } else if self.condition.shapes.contains_key(&first.name) {
+            Bound::Digits
+        } else {
+            Bound::Max
+        };
+        Some(Finding::UsedUp { first: first.name.clone(), bound, more: used_up.count() })
+    }
+
+    fn full_periods(&self) -> Option<Finding> {
+        let mut full = self
+            .all_namespaces()
+            .filter(|it| it.left() > 0 && self.condition.shapes.contains_key(&it.name))
+            .map(|it| self.condition.report(it.clone()))
+            .filter(|report| Rest::of(report, self.asked_at_ms).left == 0);
+        let first = full.next()?.status.name;
+        Some(Finding::PeriodFull { first, more: full.count() })
     }
 
     /// What keeps the node from writing links or from getting IDs.

@@ -1,7 +1,8 @@
 //! The summary of a cluster, for each state of its parts.
 
+use stint_idgen::allocator::{NamespaceSpec, NamespaceTotals, PeriodUnit, Periodic, Shape};
 use stint_model::domain::database::{Cause, Obstacle, Replica, Standbys};
-use stint_model::ports::coordination::Activity;
+use stint_model::ports::coordination::{Activity, NamespaceStatus};
 
 use super::*;
 
@@ -183,4 +184,31 @@ fn wrong_clocks_and_paused_namespaces_are_findings() {
         Finding::WrongClock("allocator-2:7101".to_owned()),
     ];
     assert_eq!(overview.findings(), expected);
+}
+
+/// The findings on 2 January 1970, with a namespace `orders` that has granted 9 IDs.
+fn findings_with(shape: Option<Shape>, spec: NamespaceSpec, floor: u64) -> Vec<Finding> {
+    let mut overview = Overview { asked_at_ms: 86_400_000, ..healthy() };
+    let name: NamespaceName = "orders".parse().unwrap();
+    overview.condition.shapes.extend(shape.map(|shape| (name.clone(), shape)));
+    let totals = NamespaceTotals { granted: 9, ..NamespaceTotals::default() };
+    overview.allocators.as_mut().unwrap().namespaces =
+        vec![NamespaceStatus { name, spec, floor, totals, ordered: false }];
+    overview.findings()
+}
+
+#[test]
+fn a_namespace_without_ids_is_found_with_its_cause() {
+    let used_up = |bound| [Finding::UsedUp { first: "orders".parse().unwrap(), bound, more: 0 }];
+    assert_eq!(findings_with(None, NamespaceSpec::contiguous(1, 10, 1), 10), used_up(Bound::Max));
+    let scrambled = Shape::Scrambled { digits: 6 };
+    let spec = scrambled.spec(None, 1).unwrap();
+    assert_eq!(findings_with(Some(scrambled), spec, 900_001), used_up(Bound::Digits));
+
+    let daily = Shape::Periodic(Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 1 });
+    let of_day = |quota, floor| findings_with(Some(daily.clone()), daily.spec(quota, 1).unwrap(), floor);
+    assert_eq!(of_day(None, 197_001_030), [Finding::PeriodFull { first: "orders".parse().unwrap(), more: 0 }]);
+    assert_eq!(of_day(Some(9), 197_001_030), used_up(Bound::Quota));
+    assert_eq!(of_day(None, 197_001_029).len(), 0, "one is left");
+    assert_eq!(of_day(None, 197_001_020).len(), 0, "the day before was full");
 }

@@ -9,6 +9,7 @@ use stint_adapters::redis_server::RedisServer;
 use stint_allocator::disk::free_bytes;
 use stint_idgen::Lane;
 use stint_model::domain::database::{Cause, Database, Obstacle};
+use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{Allocator, Availability as _};
 use stint_process::config::{Config, IdSourceKind, Role};
 use stint_process::lifecycle::Tasks;
@@ -49,7 +50,7 @@ impl Rehearsal<'_> {
         let allocators = allocators_client(&config.cluster)?;
         if !config.cluster.allocators.is_empty() {
             self.found.contact = Some(Contact::new(allocators.ask_for_leader().await, allocators.is_rejected()));
-            self.found = std::mem::take(&mut self.found).with_status_of(&*allocators).await;
+            self.found = std::mem::take(&mut self.found).with_status_of(&*allocators, SystemClock.unix_ms()).await;
         }
         if !config.cluster.peers.is_empty() {
             self.found.free_bytes = free_bytes(&config.cluster.data_dir);
