@@ -83,6 +83,8 @@ struct Row {
     is_nearly_used: bool,
     is_paused: bool,
     lasts: String,
+    /// When a full period ends.
+    restart: Option<&'static str>,
     rate: Option<String>,
     ends_soon: bool,
 }
@@ -228,7 +230,9 @@ impl Visit {
 
 impl Row {
     fn new(supply: &Supply) -> Self {
+        let restart = supply.shape.as_ref().filter(|_| supply.is_period_full).and_then(kinds::restart);
         let lasts = match supply.lasts {
+            _ if restart.is_some() => "Full".to_owned(),
             None => "–".to_owned(),
             Some(lasts) if lasts.is_zero() => "Used up".to_owned(),
             Some(lasts) if lasts >= CENTURY => "Centuries".to_owned(),
@@ -249,6 +253,7 @@ impl Row {
             is_nearly_used: supply.is_nearly_used(),
             is_paused: supply.is_paused,
             lasts,
+            restart,
             rate,
             ends_soon: supply.lasts.is_some_and(|lasts| lasts < SOON),
         }
@@ -257,6 +262,8 @@ impl Row {
 
 #[cfg(test)]
 mod tests {
+    use stint_idgen::allocator::{PeriodUnit, Periodic};
+
     use super::*;
 
     fn supply() -> Supply {
@@ -268,6 +275,7 @@ mod tests {
             quota: Some(1_000_000),
             used_percent: 93.0,
             left: 61_240,
+            is_period_full: false,
             per_day: Some(51_600),
             lasts: Some(Duration::from_hours(28)),
         }
@@ -280,6 +288,15 @@ mod tests {
         assert_eq!((&*row.lasts, row.rate.as_deref(), row.ends_soon), ("28 hours", Some("2,150 an hour"), true));
         let empty = Row::new(&Supply { left: 0, lasts: Some(Duration::ZERO), ..supply() });
         assert_eq!((&*empty.lasts, empty.ends_soon), ("Used up", true));
+    }
+
+    #[test]
+    fn a_full_day_starts_again_unless_the_quota_is_reached() {
+        let shape = Some(Shape::Periodic(Periodic { unit: PeriodUnit::Day, time_zone: "UTC".to_owned(), digits: 4 }));
+        let empty = Supply { shape, left: 0, lasts: Some(Duration::ZERO), ..supply() };
+        assert_eq!(Row::new(&empty).lasts, "Used up");
+        let full = Row::new(&Supply { is_period_full: true, ..empty });
+        assert_eq!((&*full.lasts, full.restart), ("Full", Some("starts again tomorrow")));
     }
 
     #[test]

@@ -216,11 +216,13 @@ impl Frontend {
 fn check_open_files(max_connections: usize) {
     const OTHER_FILES: usize = 100;
     let files = raise_open_file_limit();
-    if files < max_connections.saturating_add(OTHER_FILES) {
+    let needed = max_connections.saturating_add(OTHER_FILES);
+    if files < needed {
         tracing::warn!(
             files,
             max_connections,
-            "the limit of open files (ulimit -n) is too low: raise it, or lower http.max_connections"
+            "the limit of open files (ulimit -n) is too low: raise it to {needed}, or lower http.max_connections to \
+             {OTHER_FILES} below it"
         );
     }
 }

@@ -120,11 +120,16 @@ fn instructions(leader: &Member, members: &Members) -> String {
     let mut followers = members.running.iter().filter(|member| member.number != leader.number);
     let first = followers.next().unwrap_or(leader);
     let (http, resp, key) = (first.ports.http, followers.next().unwrap_or(first).ports.resp, &members.key);
+    let next = if members.running.len() > SIZE / 2 + 1 {
+        "Kill the leader, and get IDs again"
+    } else {
+        "Killing this leader too ends the majority. The last member then issues only the IDs that it has reserved"
+    };
     format!(
         "\nMember {} leads. Get IDs in another terminal; each member has its own block of them:\n\
          \x20   curl -s -X POST http://{http}/api/v1/namespaces/{NAMESPACE}/next -H 'X-Api-Key: {key}'; echo\n\
          \x20   redis-cli -h {} -p {} --no-auth-warning -a {key} INCR {NAMESPACE}\n\
-         Kill the leader, and get IDs again:\n\
+         {next}:\n\
          \x20   kill -9 {}\n",
         leader.number,
         resp.ip(),

@@ -107,7 +107,8 @@ impl From<IdError> for Problem {
             ),
             IdError::Refused(Refusal::Exhausted(_)) | IdError::Exhausted => Self::new(
                 ProblemKind::IdsExhausted,
-                "the namespace has too few IDs left; request fewer, raise its `max`, or create another one",
+                "the namespace has too few IDs left; request fewer, raise its `max` (unless it is scrambled), or \
+                 create another one",
             ),
             IdError::Refused(Refusal::BadSpec) => {
                 Self::field(ProblemKind::InvalidField, "start", "use a `start` below the namespace's limit")
@@ -188,7 +189,8 @@ impl From<IssueError> for Problem {
                 ProblemKind::InvalidField,
                 "count",
                 format!(
-                    "request 1 to {most} IDs at a time, or {MAX_COUNT_IN_RANGES} as `ranges` (not for Snowflake or scrambled IDs)"
+                    "request 1 to {most} IDs at a time, or {MAX_COUNT_IN_RANGES} as `ranges` (not for Snowflake, \
+                     periodic or scrambled IDs)"
                 ),
             ),
             IssueError::NoSnowflakes => Self::field(

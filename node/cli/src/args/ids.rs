@@ -23,7 +23,8 @@ const SET_EXAMPLES: &str = "\
 Nodes and clients still issue the IDs that they have reserved. Examples:
   stint namespaces set orders --quota 1000000
   stint namespaces set orders --no-quota --floor 9000001
-  stint namespaces set tickets --resume --floor 250001";
+  stint namespaces set tickets --resume --floor 250001
+The floor of a scrambled namespace is a counter, not an ID: `stint namespaces counters --only-floor` finds it.";
 
 pub(super) const IDS_EXAMPLES: &str = "\
 Examples:
@@ -161,7 +162,7 @@ pub struct SetNamespaceArgs {
     /// The lowest ID (if scrambled: counter) that nodes can receive from now on; it never goes down again
     #[arg(long, value_name = "ID")]
     pub floor: Option<u64>,
-    /// End the pause after a restore; first restart the nodes and clients, then name a floor above all issued IDs
+    /// End the pause after a restore; first restart the nodes and clients, then name a floor above all that was issued
     #[arg(long, requires = "floor")]
     pub resume: bool,
     /// The new highest ID; it can only rise

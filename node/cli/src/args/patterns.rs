@@ -90,6 +90,9 @@ impl PatternsCommand {
 
 /// Checks a pattern, which can then stand in a URL as it is.
 fn parse_pattern(text: &str) -> Result<String, String> {
+    if text.contains(':') {
+        return Err(format!("a `:` in a Redis key is a `.` in a namespace, so write `{}`", text.replace(':', ".")));
+    }
     let Some(prefix) = text.strip_suffix('*').filter(|prefix| prefix.ends_with(['.', '-', '_'])) else {
         return Err(
             "a pattern ends in `.*`, `-*` or `_*`; put it in quotes, so that the shell keeps the `*`".to_owned()

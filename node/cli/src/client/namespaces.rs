@@ -34,6 +34,8 @@ const FLAGS: [&str; 16] = [
 /// The fields that `show` prints last, so that the first lines are the same in every release.
 const LATER_FIELDS: [&str; 8] =
     ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern"];
+/// The fields that say nothing about a periodic namespace.
+const NOT_FOR_PERIODIC: [&str; 6] = ["start", "max", "max_block", "stride", "offset", "remainder"];
 
 #[derive(Debug, Deserialize)]
 struct NamespacePage {
@@ -81,6 +83,17 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
         console.note(format_args!("created the namespace `{name}`"));
     } else {
         console.note(format_args!("the namespace `{name}` already exists with these settings"));
+    }
+    if kind.as_deref() == Some("periodic") {
+        // The namespace exists now, so the command succeeds even if this request fails.
+        let shown = client.json::<Record>(&Call::get(format!("{PATH}/{name}"))).await;
+        if shown.is_ok_and(|shown| shown.get("paused") == Some(&Value::Bool(true))) {
+            console.note(format_args!(
+                "note: it is paused, because it may have issued IDs before a restore. If it never did, run `stint \
+                 namespaces set {name} --resume --floor N` with the floor from `stint namespaces show {name}`. \
+                 Otherwise, see \"Resume a namespace\" in docs/backup.md"
+            ));
+        }
     }
     if namespace.json { console.print(settings) } else { Ok(()) }
 }
@@ -150,6 +163,7 @@ fn print(namespace: &Record, args: &NamespaceArgs, console: &mut Console<'_>) ->
     let mut names: Vec<&str> = namespace.names().collect();
     names.sort_by_key(|name| LATER_FIELDS.contains(name));
     let names = names.into_iter().map(|name| if name == "limit" { "max" } else { name });
+    let names = names.filter(|name| applies(namespace, name));
     console.print_lines(names.map(|name| format!("{name:<9} {}", text(namespace, name))))
 }
 
@@ -165,9 +179,15 @@ fn table(namespaces: &[Record]) -> Table {
     table
 }
 
+/// Whether a field means something for this kind of namespace.
+fn applies(namespace: &Record, name: &str) -> bool {
+    namespace.text("kind") != "periodic" || !NOT_FOR_PERIODIC.contains(&name)
+}
+
 /// A field for people. They get `max`, as in the flag, where the API has `limit`, which is one more.
 pub(super) fn text(namespace: &Record, name: &str) -> String {
     match namespace.get("limit").and_then(Value::as_u64) {
+        _ if !applies(namespace, name) => "-".to_owned(),
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
         // Older servers have only this kind.
         _ if name == "kind" && namespace.get(name).is_none() => "counter".to_owned(),

@@ -69,3 +69,12 @@ pub(super) fn current_period(shape: &Shape) -> Option<&'static str> {
         PeriodUnit::Year => "this year",
     })
 }
+
+/// When the next period of a periodic namespace begins.
+pub(super) fn restart(shape: &Shape) -> Option<&'static str> {
+    shape.periodic().map(|periodic| match periodic.unit {
+        PeriodUnit::Day => "starts again tomorrow",
+        PeriodUnit::Month => "starts again next month",
+        PeriodUnit::Year => "starts again next year",
+    })
+}

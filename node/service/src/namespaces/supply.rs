@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, RecentGrants, Shape};
+use stint_model::domain::periods::Periods;
 use stint_model::ports::coordination::NamespaceReport;
 
 use super::Rest;
@@ -28,6 +29,8 @@ pub struct Supply {
     pub is_paused: bool,
     /// How many more nodes can receive. For a periodic namespace, only the current period counts.
     pub left: u64,
+    /// Whether none is left only because the current period is full.
+    pub is_period_full: bool,
     /// How many are issued on a day. `None` if the last day gives no measure of that.
     pub per_day: Option<u64>,
     /// How long the rest lasts at this rate.
@@ -48,6 +51,7 @@ impl Supply {
         });
         let Rest { left, used_ratio, .. } = Rest::of(&report, now_ms);
         let lasts = rate.map(|(ids, span_ms)| Duration::from_millis(clamp(u128::from(left) * span_ms / ids)));
+        let is_period_full = report.status.left() > 0 && end_of_period(&report, now_ms) == Some(report.status.floor);
         Self {
             name: report.status.name,
             shape: report.shape,
@@ -56,10 +60,17 @@ impl Supply {
             used_percent: (100.0 * used_ratio).floor(),
             is_paused: report.paused,
             left,
+            is_period_full,
             per_day: rate.map(|(ids, span_ms)| clamp(ids * DAY_MS / span_ms)),
             lasts: if left == 0 { Some(Duration::ZERO) } else { lasts },
         }
     }
+}
+
+/// One past the last ID of the current period, if the namespace is periodic.
+fn end_of_period(report: &NamespaceReport, now_ms: u64) -> Option<u64> {
+    let periodic = report.shape.as_ref()?.periodic()?;
+    Some(periodic.ids(Periods::of(periodic)?.at(now_ms)?.number).end)
 }
 
 fn clamp(number: u128) -> u64 {

@@ -18,6 +18,7 @@ async fn the_documented_commands_print_what_the_page_shows() {
     for line in ["kind      periodic", "digits    4", "period    day", "time_zone Europe/Berlin"] {
         assert!(shown.lines().any(|shown| shown == line), "{shown}");
     }
+    assert!(!shown.lines().any(|line| line.starts_with("start") || line.starts_with("max")), "{shown}");
     let table = printed(&dev.program, "namespaces list").await;
     let kinds: Vec<_> = table.lines().filter_map(|line| line.split(' ').next_back()).collect();
     assert_eq!(kinds, ["KIND", "scrambled", "counter", "periodic", "counter", "counter"]);
@@ -51,6 +52,7 @@ async fn errors_name_flags_and_no_floor_is_guessed() {
         ("namespaces counters bookings --only-floor", 1, "the input has no IDs"),
         ("namespaces counters bookings --only-floor 482913 48291", 1, "48291"),
         ("patterns create tickets", 64, "put it in quotes"),
+        ("patterns create u:*", 64, "write `u.*`"),
         ("patterns set tickets.* --max-namespaces 5", 1, "`stint patterns list`"),
         ("patterns set tickets.*", 64, "--max-namespaces"),
         ("patterns set tickets.* --resume", 64, "--floor"),

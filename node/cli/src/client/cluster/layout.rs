@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use stint_idgen::allocator::NamespaceTotals;
 use stint_model::ports::coordination::Condition;
 
@@ -51,15 +53,31 @@ fn members(cluster: &Cluster) -> Table {
     table
 }
 
+/// The namespaces of a pattern share a line with their sums. Only the paused ones have their own too.
 fn namespaces(namespaces: &[Namespace]) -> Table {
     let numbers = ["FROM", "TO", "FLOOR", "GRANTED", "LIVE", "USED", "RETURNED", "LOST"];
     let [from, to, floor, granted, live, used, returned, lost] = numbers.map(|name| (name, Align::Right));
     let mut table = Table::new([("NAMESPACE", Align::Left), from, to, floor, granted, live, used, returned, lost]);
+    let mut patterns = BTreeMap::<&str, [u128; 5]>::new();
     for n in namespaces {
         let NamespaceTotals { granted, live, used, returned, lost } = n.totals;
+        if let Some(pattern) = n.pattern.as_deref() {
+            let sums = patterns.entry(pattern).or_default();
+            for (sum, count) in sums.iter_mut().zip([granted, live, used, returned, lost]) {
+                *sum += u128::from(count);
+            }
+            if !n.paused {
+                continue;
+            }
+        }
         let [from, to, floor, granted, live, used, returned, lost] =
             [n.start, n.limit, n.floor, granted, live, used, returned, lost].map(|count| count.to_string());
         table.row(&[n.name.clone(), from, to, floor, granted, live, used, returned, lost]);
+    }
+    for (pattern, sums) in patterns {
+        let [name, from, to, floor] = [pattern, "-", "-", "-"].map(str::to_owned);
+        let [granted, live, used, returned, lost] = sums.map(|sum| sum.to_string());
+        table.row(&[name, from, to, floor, granted, live, used, returned, lost]);
     }
     table
 }

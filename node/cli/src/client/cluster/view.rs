@@ -54,6 +54,9 @@ pub(super) struct Namespace {
     pub(super) floor: u64,
     #[serde(default)]
     pub(super) paused: bool,
+    /// The pattern that its name matches, such as `tickets.*`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) pattern: Option<String>,
     #[serde(flatten)]
     pub(super) totals: NamespaceTotals,
 }
@@ -97,7 +100,7 @@ impl Member {
 }
 
 impl From<NamespaceReport> for Namespace {
-    fn from(NamespaceReport { status, paused, .. }: NamespaceReport) -> Self {
+    fn from(NamespaceReport { status, paused, pattern, .. }: NamespaceReport) -> Self {
         let NamespaceStatus { name, spec, floor, totals, .. } = status;
         Self {
             name: name.to_string(),
@@ -105,6 +108,7 @@ impl From<NamespaceReport> for Namespace {
             limit: spec.limit,
             floor: spec.id(floor).unwrap_or(spec.limit),
             paused,
+            pattern: pattern.map(|prefix| format!("{prefix}*")),
             totals,
         }
     }

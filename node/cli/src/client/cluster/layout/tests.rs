@@ -56,6 +56,20 @@ fn a_group_is_shown_with_its_members_and_namespaces() {
 }
 
 #[test]
+fn the_namespaces_of_a_pattern_share_a_line_unless_they_are_paused() {
+    let tenant = |name: &str, paused: bool| {
+        json!({ "name": name, "pattern": "t.*", "paused": paused, "start": 1, "limit": 900, "floor": 11,
+            "granted": 10, "live": 4, "used": 3, "returned": 2, "lost": 1 })
+    };
+    let mut cluster = group(Some(1), &voters(&[Some(0)]));
+    cluster["namespaces"] = json!([tenant("t.a", false), tenant("t.b", true), tenant("t.c", false)]);
+    let lines = shown(cluster);
+    let rows = lines.iter().filter(|line| line.starts_with("t."));
+    let rows: Vec<_> = rows.map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+    assert_eq!(rows, ["t.b 1 900 11 10 4 3 2 1", "t.* - - - 30 12 9 6 3"]);
+}
+
+#[test]
 fn the_last_line_says_that_the_group_is_healthy() {
     assert_eq!(
         last(Some(1), &voters(&[Some(0), Some(HEALTHY_LAG), Some(0)])),
