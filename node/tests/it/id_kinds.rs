@@ -77,6 +77,12 @@ impl Dev {
         fs::rename(new, self.home.path().join("clock")).unwrap();
     }
 
+    /// A running program doesn't follow a clock that jumps ahead.
+    async fn restart_at(self, time: &str) -> Self {
+        self.set_clock(time);
+        self.restart(":", &[]).await
+    }
+
     /// Stops the program, runs the commands in its home, and starts it again.
     async fn restart(self, commands: &str, flags: &[&str]) -> Self {
         assert_eq!(self.program.terminate().await, Some(0));

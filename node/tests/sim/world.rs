@@ -208,7 +208,9 @@ impl World {
         let mut expected_answers = BTreeSet::new();
         for name in &self.plan.holders {
             expected_answers.insert((name.clone(), IDS));
-            expected_answers.extend(kinds::ALL.map(|kind| (name.clone(), kind)));
+            // A node whose clock is well into the next day refuses periodic numbers.
+            let available = kinds::ALL.into_iter().filter(|kind| *kind != kinds::PERIODIC || !self.plan.wild_clocks);
+            expected_answers.extend(available.map(|kind| (name.clone(), kind)));
             if !self.plan.wild_clocks {
                 expected_answers.insert((name.clone(), SNOWFLAKES));
             }

@@ -19,6 +19,14 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             let next = UnixMs::from_clock(*ends_ms);
             with(ProblemKind::PeriodFull, &format!("{fewer}wait until {next}, or use a namespace with more `digits`"))
         }
+        Refusal::OtherPeriod { now_ms } => Problem::new(
+            ProblemKind::Unavailable,
+            format!(
+                "the allocators' time, {}, is in a period that has ended on this node; correct the clock that is wrong, \
+                 and restart the allocators if it was theirs",
+                UnixMs::from_clock(*now_ms)
+            ),
+        ),
         Refusal::PeriodIsPast { .. } => {
             with(ProblemKind::PeriodIsPast, "a clock was wrong: see \"Numbers that start again\" in docs/id-kinds.md")
         }

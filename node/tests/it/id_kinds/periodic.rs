@@ -3,19 +3,9 @@
 use serde_json::json;
 
 use super::{Dev, NAMESPACES, TwoNodes, ask, assert_invalid, create, draw, next, parcels, printed, with};
-use crate::support::{Client, TestNode, eventually, in_parallel};
+use crate::support::{TestNode, in_parallel};
 
 const PARCELS: &str = "/api/v1/namespaces/parcels";
-
-/// Waits for the first ID of a period.
-async fn wait_for_first(client: &Client, first: u64) {
-    eventually("the next period", || async {
-        let id = ask(client, "parcels", 1).await.json()["ids"][0].as_u64();
-        assert!(id.is_none_or(|id| id <= first), "{id:?} came before {first}");
-        id == Some(first)
-    })
-    .await;
-}
 
 #[tokio::test]
 async fn two_nodes_count_together_on_every_route() {
@@ -79,7 +69,7 @@ async fn settings_that_make_no_sense_are_refused_with_their_field() {
 #[tokio::test]
 async fn a_full_day_ends_at_local_midnight_also_when_the_clocks_change() {
     // In Berlin, 28 March 2027 has 23 hours, and 31 October has 25.
-    let dev = Dev::start_at("2027-03-27 22:30:00").await;
+    let mut dev = Dev::start_at("2027-03-27 22:30:00").await;
     let client = dev.program.client();
     create(&client, NAMESPACES, &with(parcels("day", 2), "time_zone", json!("Europe/Berlin"))).await;
     assert_eq!(draw(&client, "parcels", 98).await[97], 2_027_032_798);
@@ -92,28 +82,29 @@ async fn a_full_day_ends_at_local_midnight_also_when_the_clocks_change() {
         ("2027-10-30 22:00:30", 2_027_103_101, "2027-10-31 22:30:00"),
         ("2027-10-31 23:00:30", 2_027_110_101, "2027-11-01 22:30:00"),
     ] {
-        dev.set_clock(after_midnight);
-        wait_for_first(&client, first).await;
-        dev.set_clock(before_next_midnight);
-        assert_eq!(draw(&client, "parcels", 98).await[97], first + 98);
+        dev = dev.restart_at(after_midnight).await;
+        assert_eq!(next(&dev.program.client(), "parcels").await, first);
+        dev = dev.restart_at(before_next_midnight).await;
+        assert_eq!(draw(&dev.program.client(), "parcels", 98).await[97], first + 98);
     }
 }
 
 #[tokio::test]
-async fn a_clock_that_goes_back_repeats_no_number() {
+async fn a_clock_that_jumps_repeats_no_number_and_gives_none_a_past_date() {
     let dev = Dev::start_at("2027-01-31 12:00:00").await;
     let client = dev.program.client();
     create(&client, NAMESPACES, &parcels("month", 4)).await;
     assert_eq!(next(&client, "parcels").await, 2_027_010_001);
     dev.set_clock("2027-02-01 12:00:00");
-    wait_for_first(&client, 2_027_020_001).await;
-
-    dev.set_clock("2027-01-31 12:05:00");
+    ask(&client, "parcels", 1).await.problem(503, "unavailable");
     let dev = dev.restart(":", &[]).await;
+    assert_eq!(next(&dev.program.client(), "parcels").await, 2_027_020_001);
+
+    let dev = dev.restart_at("2027-01-31 12:05:00").await;
     let client = dev.program.client();
     assert_eq!(next(&client, "parcels").await, 2_027_020_002, "the group's time doesn't go back by itself");
     printed(&dev.program, "cluster reset-time").await;
     ask(&client, "parcels", 1).await.problem(409, "period-is-past");
-    dev.set_clock("2027-02-01 12:10:00");
-    wait_for_first(&client, 2_027_020_003).await;
+    let dev = dev.restart_at("2027-02-01 12:10:00").await;
+    assert_eq!(next(&dev.program.client(), "parcels").await, 2_027_020_003);
 }

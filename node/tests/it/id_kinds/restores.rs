@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use serde_json::{Value, json};
 
 use super::{Dev, NAMESPACES, PATTERNS, TwoNodes, ask, bookings, create, draw, next, parcels, printed, with};
-use crate::support::{Client, Cluster, commands, eventually, last_line};
+use crate::support::{Client, Cluster, commands, last_line};
 
 const RESTORE: &str = "rm -rf data && cp -a backup data";
 
@@ -32,11 +32,8 @@ async fn a_periodic_namespace_waits_for_a_floor_or_for_the_next_period() {
     assert_paused(&client, &["parcels", "letters", "young"]).await;
     printed(&dev.program, "namespaces set parcels --resume --floor 202701050043").await;
     assert_eq!(next(&client, "parcels").await, 202_701_050_043);
-    dev.set_clock("2027-01-06 12:00:00");
-    eventually("the next day", || async {
-        ask(&client, "letters", 1).await.json()["ids"] == json!([202_701_060_001_u64])
-    })
-    .await;
+    let dev = dev.restart_at("2027-01-06 12:00:00").await;
+    assert_eq!(next(&dev.program.client(), "letters").await, 202_701_060_001);
 }
 
 #[tokio::test]

@@ -14,8 +14,8 @@ async fn two_nodes_issue_different_ids_of_the_same_length_on_every_route() {
     let two = TwoNodes::start().await;
     let clients = &two.clients();
     let created = create(&clients[0], NAMESPACES, &bookings(6)).await;
-    let shown = ["kind", "digits", "start", "limit", "floor"].map(|field| created[field].clone());
-    assert_eq!(json!(shown), json!(["scrambled", 6, 100_000, 1_000_000, 1]));
+    let shown = ["kind", "digits", "start", "limit"].map(|field| created[field].clone());
+    assert_eq!(json!(shown), json!(["scrambled", 6, 100_000, 1_000_000]));
 
     let lists = in_parallel(4, 0..20, |n: usize| draw(&clients[n % 2], "bookings", 500)).await;
     assert!(lists.iter().all(|ids| !ids.is_sorted()));

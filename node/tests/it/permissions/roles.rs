@@ -86,6 +86,7 @@ const PAGES: &[(&str, &str, &str)] = &[
     ("POST /ui/ids", "ids", "namespace=orders&count=1&as=number"),
     ("GET /ui/ids/namespaces", "ids", ""),
     ("POST /ui/ids/namespaces", "admin", "name=orders"),
+    ("GET /ui/ids/pools", "ids", ""),
     ("GET /ui/ids/quota", "ids", ""),
     ("POST /ui/ids/quota", "admin", "namespace=orders&quota=5"),
     ("GET /ui/cluster", "admin", ""),

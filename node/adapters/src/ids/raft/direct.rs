@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use stint_idgen::IdRange;
 use stint_idgen::allocator::{Command, NamespaceName, Period, Refusal, Reply};
 use stint_model::domain::periods::Periods;
+use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::id_source::IdError;
 use stint_process::batch::Batcher;
@@ -24,6 +25,8 @@ use super::Context;
 pub(super) const MAX_SHARED: u64 = 100_000;
 /// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
+/// How long after its end, by this node's clock, a period may still last for the allocators.
+const CLOCK_TOLERANCE_MS: u64 = 60_000;
 
 /// Which command takes the counters of a namespace.
 #[derive(Debug)]
@@ -31,7 +34,7 @@ pub(super) enum Counters {
     Plain,
     /// With the fingerprint of the key.
     Scrambled(u64),
-    /// With the period that the allocators were last in. Only their clock counts.
+    /// With the period that the allocators were last in. Their clock decides.
     Periodic(Periods, parking_lot::Mutex<Period>),
 }
 
@@ -40,19 +43,29 @@ impl Counters {
         Self::Periodic(periods, parking_lot::Mutex::default())
     }
 
-    fn command(&self, namespace: NamespaceName, count: u64) -> Command {
+    fn command(&self, namespace: NamespaceName, count: u64, clock: &dyn Clock) -> Command {
         match self {
             Self::Plain => Command::Take { namespace, count },
             &Self::Scrambled(fingerprint) => Command::TakeScrambled { namespace, count, fingerprint },
-            Self::Periodic(_, period) => Command::TakeInPeriod { namespace, count, period: *period.lock() },
+            Self::Periodic(_, known) => {
+                // Without a period, the allocators only answer with their time.
+                let period = Some(*known.lock()).filter(|period| !has_ended(*period, clock)).unwrap_or_default();
+                Command::TakeInPeriod { namespace, count, period }
+            }
         }
     }
 
-    /// Moves to the period of the allocators' time. Returns `false` if there is none.
-    fn follow(&self, now_ms: u64) -> bool {
+    /// Moves to the period of the allocators' time. Returns `false` if it has ended by this node's clock.
+    fn follow(&self, now_ms: u64, clock: &dyn Clock) -> bool {
         let Self::Periodic(periods, current) = self else { return false };
-        periods.at(now_ms).map(|period| *current.lock() = period).is_some()
+        periods.at(now_ms).filter(|period| !has_ended(*period, clock)).map(|period| *current.lock() = period).is_some()
     }
+}
+
+/// The allocators' time doesn't follow a clock that jumps ahead, as after a machine has slept. Their numbers would then
+/// have a past date.
+fn has_ended(period: Period, clock: &dyn Clock) -> bool {
+    clock.unix_ms() > period.ends_ms.saturating_add(CLOCK_TOLERANCE_MS)
 }
 
 /// Takes IDs of one namespace with a command for each request.
@@ -79,11 +92,12 @@ impl DirectIds {
     /// The same without waiting for other requests.
     async fn send(&self, count: u64) -> Result<IdRange, IdError> {
         loop {
-            let command = self.counters.command(self.namespace.clone(), count);
+            let command = self.counters.command(self.namespace.clone(), count, &*self.context.clock);
             match self.context.ask(self.context.allocator.submit(command)).await? {
                 Reply::Taken(range) => return Ok(range),
                 Reply::Wait { ms } => sleep(Duration::from_millis(ms)).await,
-                Reply::Refused(Refusal::OtherPeriod { now_ms }) if self.counters.follow(now_ms) => {}
+                Reply::Refused(Refusal::OtherPeriod { now_ms })
+                    if self.counters.follow(now_ms, &*self.context.clock) => {}
                 Reply::Refused(refusal) => return Err(IdError::Refused(refusal)),
                 reply => unreachable!("unexpected reply to a request for IDs: {reply:?}"),
             }

@@ -177,10 +177,11 @@ impl Calendar {
         self.starts().iter().map(|start| Day((start.date() - EPOCH).get_days()))
     }
 
-    /// The days of UTC that have a part in the range.
+    /// The days of UTC that have a part in the range, or whose date has its noon there. Far in the east, a range can end
+    /// after its last noon, but before that date begins in UTC.
     pub fn days(&self) -> impl DoubleEndedIterator<Item = Day> + use<> {
         let (first, end) = (self.quarters[0], self.quarters[self.len()]);
-        (first.day().0..=Quarter(end.0 - 1).day().0).map(Day)
+        (first.day().0..=Quarter(end.0 - 1).day().max(self.window().last).0).map(Day)
     }
 }
 
