@@ -252,14 +252,17 @@ def click(api: Api) -> None:
 
 
 def issue_other_kinds(api: Api, issued: dict[str, list[int]]) -> None:
-    """Each call begins another namespace of the pattern. Only the first gets periodic IDs, which a repair pauses."""
+    """Each call begins another namespace of the pattern."""
     parcels = {"name": "parcels", "kind": "periodic", "period": "month", "digits": 4, "time_zone": "Asia/Tokyo"}
     api.ok("POST /api/v1/namespaces", parcels)
     api.ok("POST /api/v1/namespaces", {"name": "bookings", "kind": "scrambled", "digits": 18})
     api.ok("POST /api/v1/patterns", {"pattern": "tenants.*", "max_namespaces": 50, "start": 100})
     tenant = "tenants.second" if "tenants.first" in issued else "tenants.first"
     issued[tenant] = api.ok("POST /api/v1/ids", {"namespace": tenant, "count": 3})["ids"]
-    for name in ["bookings", "parcels"] if tenant == "tenants.first" else ["bookings"]:
+    # A repair pauses a periodic namespace.
+    floor = api.ok("GET /api/v1/namespaces/parcels")["floor"]
+    api.ok("PATCH /api/v1/namespaces/parcels", {"resume": True, "floor": floor})
+    for name in ["bookings", "parcels"]:
         api.ok("POST /api/v1/ids", {"namespace": name, "count": 3})
 
 

@@ -109,7 +109,7 @@ async fn ids_of_failed_requests_are_returned_at_a_clean_stop() {
     assert_eq!(issue(&node, 20).await.unwrap(), [(0, 20)]);
     assert_reached(&issue(&node, 140).await);
     assert!(node.tasks.finish(PATIENCE).await);
-    assert_eq!(rig.allocator.totals(&name("orders")), settled(150, 20), "after a request for too many");
+    assert_eq!(rig.allocator.totals(&name("orders")), settled(20, 20), "a request for too many reserves none");
 
     let rig = Rig::new();
     rig.create_with(name("orders"), quota(None));
