@@ -12,17 +12,20 @@ RULES = [
     r"^(invalid-url|invalid-alias|alias-reserved) ",
     r" (rules\[\d+\]\.url|address|pattern|restore\.(drawn_code|former_codes|password_hash)):",
     r"at least one visible character",
-    r" (host|logo|home_url|unknown_url|expired_url): (?!invalid)",
+    r" (host|other|logo|home_url|unknown_url|expired_url): (?!invalid)",
     # The description lists or names the possible values.
     r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
+    r" time_zone: use the IANA name| ids: item \d+ isn't a decimal number",
     # From 10^14 on, a floating-point number may have been rounded, so it doesn't count as an integer.
     r"invalid type: floating point `(\d{15,}\.0|[\d.]+e\+?\d\d+)`",
     # It depends on the time, or on what is stored.
     r"use a time in the future|between the years",
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` (must be|is unknown)",
     r"is not a short domain of this service|no team has ",
+    r"isn't scrambled|has another number of digits|the name matches the pattern",
     # One field depends on another.
     r" (start|stride|offset|remainder|max|floor|resume|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
+    r" (digits: use|period: say when) |: leave `\w+` out, because ",
     r" (restore\.(deleted|visits)|rules\[\d+\](\.until)?): (?!invalid)",
     r"`sort=clicks` can't be combined|with `owner=all`|`interval=hour`|a `tag` on a `domain`",
     r"either `from` or `days`|`from` and `until` with|`tagged=now` can't|such a light colour",
