@@ -18,11 +18,13 @@ RULES = [
     r" time_zone: use the IANA name| ids: item \d+ isn't a decimal number",
     # From 10^14 on, a floating-point number may have been rounded, so it doesn't count as an integer.
     r"invalid type: floating point `(\d{15,}\.0|[\d.]+e\+?\d\d+)`",
+    # An ID is never a floating-point number.
+    r" ids\[\d+\]: a whole number, or a string of digits",
     # It depends on the time, or on what is stored.
     r"use a time in the future|between the years",
     r"^(idempotency-key-reused|target-refused|link-loop) |`cursor` (must be|is unknown)",
     r"is not a short domain of this service|no team has ",
-    r"isn't scrambled|has another number of digits|the name matches the pattern",
+    r"isn't scrambled|has another number of digits|the name matches the pattern|is decided when it is added",
     # One field depends on another.
     r" (start|stride|offset|remainder|max|floor|resume|count|namespaces|reuse|valid_from|size|epoch_ms): (?!invalid)",
     r" (digits: use|period: say when) |: leave `\w+` out, because ",

@@ -75,7 +75,7 @@ def fleet(network: Network) -> None:
         network["admin"].run(f'psql "$(cat /etc/stint/{url})&target_session_attrs=primary" -c "{statement}"')
     restore_directory(network["admin"], backup)
     # node/tests/it/small_namespaces.rs runs this one.
-    backup.expect_all_used("resume a namespace")
+    backup.expect_all_used("resume a namespace", "resume a scrambled namespace")
 
     stop_shorteners(network)
     check_nginx(visitor, network["lb-1"], apps)
