@@ -74,7 +74,7 @@ def fleet(network: Network) -> None:
     for url, statement in {"owner_url": "CREATE TABLE later ()", "database_url": "DELETE FROM later"}.items():
         network["admin"].run(f'psql "$(cat /etc/stint/{url})&target_session_attrs=primary" -c "{statement}"')
     restore_directory(network["admin"], backup)
-    # node/tests/it/small_namespaces.rs runs this one.
+    # small_namespaces.rs and id_kinds/restores.rs in node/tests/it run these.
     backup.expect_all_used("resume a namespace", "resume a scrambled namespace")
 
     stop_shorteners(network)

@@ -2,11 +2,11 @@
 from __future__ import annotations
 
 import contextlib
+import importlib.util
 import json
 import os
 import pathlib
 import re
-import sys
 import tempfile
 import threading
 import unittest
@@ -17,8 +17,10 @@ import psycopg
 import test_orms
 from project import FIRST_ID, ROOT, block
 
-sys.path.append(str(ROOT / ".ci/bench.d"))
-from servers import Postgres
+# The clients' tests have another module with the name `servers`.
+SPEC = importlib.util.spec_from_file_location("bench_servers", ROOT / ".ci/bench.d/servers.py")
+bench_servers = importlib.util.module_from_spec(SPEC)
+SPEC.loader.exec_module(bench_servers)
 
 SERVER = contextlib.ExitStack()
 PORT = 0
@@ -36,7 +38,7 @@ def setUpModule() -> None:
     unittest.addModuleCleanup(SERVER.close)
     work = pathlib.Path(SERVER.enter_context(tempfile.TemporaryDirectory()))
     work.chmod(0o755)  # Postgres may run as another user.
-    PORT = SERVER.enter_context(Postgres(work)).port
+    PORT = SERVER.enter_context(bench_servers.Postgres(work)).port
 
 
 def statement(containing: str) -> str:
