@@ -99,14 +99,15 @@ func repeat(ctx context.Context, isID bool, count int) (err error) {
 
 func runs(ctx context.Context, count int) (string, error) {
 	last, err := ids.Next(ctx)
-	text := fmt.Sprint(last)
+	var text strings.Builder
+	fmt.Fprint(&text, last)
 	for n := 1; n < count && err == nil; n++ {
 		previous := last
 		if last, err = ids.Next(ctx); last != previous+1 {
-			text += fmt.Sprint("-", previous, " ", last)
+			fmt.Fprint(&text, "-", previous, " ", last)
 		}
 	}
-	return fmt.Sprint(text, "-", last), err
+	return fmt.Sprint(text.String(), "-", last), err
 }
 
 func next(ctx context.Context, count int) (string, error) {
