@@ -51,8 +51,8 @@ use super::types::{LogId, Member, NodeId, SeededRuntime, TypeConfig};
 use crate::admin_log::AdminLog;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::{
-    Allocator, AuditStream, ClusterStatus, Condition, CoordinationError, GroupExport, MemberChange, MemberError,
-    NamespaceReport,
+    Allocator, AuditStream, ClusterStatus, Condition, CoordinationError, GroupExport, Listed, MemberChange,
+    MemberError, NamespaceReport,
 };
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
@@ -372,11 +372,15 @@ impl Allocator for Group {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        Ok(self.full_status())
+        Ok(self.listing(&Listed::All).0)
     }
 
     async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        Ok((self.full_status(), self.condition()))
+        Ok(self.listing(&Listed::All))
+    }
+
+    async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        Ok(self.listing(listed))
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {

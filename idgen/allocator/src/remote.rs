@@ -17,6 +17,7 @@ use futures_util::future::join_all;
 use http::{HeaderMap, Response};
 use parking_lot::Mutex;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, WorkerPools};
 use tokio::time::{Instant, sleep};
 
@@ -31,8 +32,8 @@ use super::rpc::{
 use super::trail::Position;
 use super::transport::{Connections, Dial};
 use crate::ports::coordination::{
-    Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, MemberChange,
-    MemberError, NamespaceReport, namespace_in_status,
+    Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
+    MemberChange, MemberError, NamespaceReport, namespace_in_status,
 };
 use crate::ports::error_chain::Chain;
 
@@ -49,6 +50,10 @@ const PATIENCE_AFTER_SILENCE: Duration = Duration::from_secs(4);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after all members were asked without success.
 const PAUSE: Duration = Duration::from_millis(25);
+/// How long after its start a node waits for the allocators without a warning. They often start at the same time.
+const START_PATIENCE: Duration = Duration::from_secs(10);
+/// The calls that older members don't know. Such a member is asked in another way, instead of asking the next one.
+const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
 
 /// How to reach the allocators.
 #[derive(Clone, Debug)]
@@ -140,20 +145,24 @@ impl RemoteAllocator {
     /// Checks the allocators once a second; never returns. Logs when they become unavailable and when they recover.
     /// This is also how the client learns of new members.
     pub async fn watch(&self) {
-        let mut answered = None;
+        let (began, mut logged) = (Instant::now(), None);
         loop {
             let availability = self.ask_for_leader().await;
+            let may_be_starting = logged.is_none() && began.elapsed() < START_PATIENCE && !self.is_rejected();
             match &availability {
-                Ok(()) if answered != Some(true) => tracing::info!("the allocators answer and have a leader"),
-                Err(error) if answered != Some(false) => {
+                Ok(()) if logged != Some(true) => {
+                    tracing::info!("the allocators answer and have a leader");
+                    logged = Some(true);
+                }
+                Err(error) if logged != Some(false) && !may_be_starting => {
                     tracing::warn!(
                         error,
                         "can't get new IDs: no allocator answers, or there is no leader; see /readyz"
                     );
+                    logged = Some(false);
                 }
                 _ => {}
             }
-            answered = Some(availability.is_ok());
             *self.availability.lock() = availability;
             sleep(WATCH_INTERVAL).await;
         }
@@ -180,6 +189,18 @@ impl RemoteAllocator {
         }
     }
 
+    /// The answer to one of [`NEWER_CALLS`]. `None` if the member's version doesn't know the call.
+    async fn ask_if_known<T: DeserializeOwned>(
+        &self,
+        path: &'static str,
+        question: Bytes,
+    ) -> Result<Option<T>, CoordinationError> {
+        match self.ask(path, question, self.patience.min(STATUS_PATIENCE)).await {
+            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => Ok(None),
+            answer => serde_json::from_slice(&answer?).map(Some).map_err(unreadable),
+        }
+    }
+
     /// Calls one member after the other until one answers, or for `patience`.
     async fn ask(&self, path: &'static str, body: Bytes, patience: Duration) -> Result<Bytes, NoAnswer> {
         let began = Instant::now();
@@ -191,9 +212,7 @@ impl RemoteAllocator {
                 let (mut headers, seen) = (self.headers(), *self.seen.lock());
                 Position::put_into(seen, &mut headers);
                 let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
-                    Err(error @ CallError::NoSuchCall { .. })
-                        if [path::NAMESPACE, path::PATTERN, path::POOLS].contains(&path) =>
-                    {
+                    Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
                     }
                     Ok(answer) => {
@@ -272,26 +291,25 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        self.status_with(&Listed::All).await
+    }
+
+    async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        let answer = self.ask(path::STATUS, json(listed), self.patience.min(STATUS_PATIENCE)).await?;
         let StatusExtras { condition, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
         Ok((serde_json::from_slice(&answer).map_err(unreadable)?, condition))
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
-        match self.ask(path::NAMESPACE, encoded(name), self.patience.min(STATUS_PATIENCE)).await {
-            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
-                namespace_in_status(self, name).await
-            }
-            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        match self.ask_if_known(path::NAMESPACE, encoded(name)).await? {
+            Some(report) => Ok(report),
+            None => namespace_in_status(self, name).await,
         }
     }
 
     async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
-        match self.ask(path::PATTERN, encoded(name), self.patience.min(STATUS_PATIENCE)).await {
-            // A group has no patterns while one of its members is that old.
-            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => Ok(None),
-            answer => serde_json::from_slice(&answer?).map_err(unreadable),
-        }
+        // A group has no patterns while one of its members doesn't know the call.
+        Ok(self.ask_if_known(path::PATTERN, encoded(name)).await?.flatten())
     }
 
     async fn export(&self) -> Result<GroupExport, CoordinationError> {
@@ -314,16 +332,13 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn worker_pools(&self) -> Result<WorkerPools, CoordinationError> {
-        let patience = self.patience.min(STATUS_PATIENCE);
-        match self.ask(path::POOLS, Bytes::new(), patience).await {
-            // Older members have the pools only in their status, which also lists all namespaces.
-            Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => {
-                let answer = self.ask(path::STATUS, Bytes::new(), patience).await?;
-                let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
-                Ok(worker_pools.unwrap_or_default())
-            }
-            answer => serde_json::from_slice(&answer?).map_err(unreadable),
+        if let Some(pools) = self.ask_if_known(path::POOLS, Bytes::new()).await? {
+            return Ok(pools);
         }
+        // Older members have the pools only in their status, which also lists all namespaces.
+        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
+        Ok(worker_pools.unwrap_or_default())
     }
 
     async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
@@ -353,7 +368,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError> {
-        let request = Bytes::from(serde_json::to_vec(&change).expect("a value in memory always has a JSON form"));
+        let request = json(&change);
         // Repeating a transfer without a target could transfer leadership twice.
         let is_repeatable = change != MemberChange::Transfer { to: None };
         let (began, mut may_have_worked) = (Instant::now(), false);
@@ -415,6 +430,10 @@ fn detail(error: &CallError) -> u8 {
 
 fn encoded(question: &impl Serialize) -> Bytes {
     encode_record(question).into()
+}
+
+fn json(question: &impl Serialize) -> Bytes {
+    serde_json::to_vec(question).expect("a value in memory always has a JSON form").into()
 }
 
 /// An allocator has answered, but the answer can't be read, so the result is unknown.

@@ -18,7 +18,7 @@ use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::Database;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, MemberStatus};
+use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
 pub use uses::{Use, Works};
 
 use super::health::{self, Check, Health};
@@ -92,7 +92,7 @@ pub struct Overview {
     pub worker: Option<Result<(), String>>,
     /// `None` if the node uses no allocators.
     pub contact: Option<Contact>,
-    /// The allocators, if one of them has answered.
+    /// The allocators, if one of them has answered. Namespaces that certainly grant IDs can be missing.
     pub allocators: Option<ClusterStatus>,
     /// Their clocks and paused namespaces.
     pub condition: Condition,
@@ -187,7 +187,7 @@ impl Overview {
     pub async fn with_status_of(mut self, allocator: &dyn Allocator, now_ms: u64) -> Self {
         self.asked_at_ms = now_ms;
         if self.contact.is_some() {
-            let (status, pools) = tokio::join!(allocator.status_and_condition(), allocator.worker_pools());
+            let (status, pools) = tokio::join!(allocator.status_with(&Listed::Refusing), allocator.worker_pools());
             if let Ok((status, condition)) = status {
                 (self.allocators, self.condition) = (Some(status), condition);
             }

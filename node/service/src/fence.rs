@@ -10,7 +10,7 @@ mod tests;
 use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, repaired_links};
 use stint_idgen::{CodeKey, Lane};
 use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
-use stint_model::ports::coordination::{Allocator, CoordinationError};
+use stint_model::ports::coordination::{Allocator, CoordinationError, Listed};
 use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 
 /// Why the node must not start.
@@ -241,7 +241,7 @@ pub async fn claim_block_lane(fence: &dyn FenceStore, lane: Lane, repair_at_ms: 
 pub async fn check_workers(allocator: &dyn Allocator, fence: &dyn FenceStore, repair: bool) -> Result<(), FenceError> {
     let given = match allocator.cluster_id() {
         Some(known) => known.to_string(),
-        None => allocator.status().await?.cluster_id,
+        None => allocator.status_with(&Listed::Nothing).await?.0.cluster_id,
     };
     let stored = fence.claim_lane(Lane::Reserved, &given).await?.source;
     if stored == given {

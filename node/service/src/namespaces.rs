@@ -13,7 +13,7 @@ use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Sha
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
-use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport, NamespaceStatus};
+use stint_model::ports::coordination::{Allocator, CoordinationError, Listed, NamespaceReport, NamespaceStatus};
 use stint_model::ports::id_source::{IdError, NamespaceSource, submit};
 pub use supply::Supply;
 
@@ -164,13 +164,18 @@ impl ManageNamespaces {
 
     /// The first `limit` namespaces that `sender` may use, and whose names come after `after`.
     pub async fn list(&self, sender: &Identity, after: &str, limit: usize) -> Result<NamespacePage, NamespaceError> {
-        let (status, condition) = self.allocator.status_and_condition().await?;
-        let mut namespaces: Vec<_> = status
-            .namespaces
-            .into_iter()
-            .filter(|namespace| namespace.name.as_str() > after && sender.may_use(namespace.name.as_str()))
-            .map(|namespace| condition.report(namespace))
-            .collect();
+        // No name is longer, so the rest of the text decides nothing.
+        let mut after: String = after.chars().take(NamespaceName::MAX_LEN).collect();
+        let (mut namespaces, count) = (Vec::new(), limit + 1);
+        while let Some(from) = sender.namespaces.next_possible(&after).filter(|_| namespaces.len() < count) {
+            let (status, condition) = self.allocator.status_with(&Listed::Page { from, count }).await?;
+            let page: Vec<_> = status.namespaces.into_iter().filter(|it| it.name.as_str() > after.as_str()).collect();
+            let last = page.last().filter(|_| page.len() == count).map(|it| it.name.to_string());
+            let usable = page.into_iter().filter(|it| sender.may_use(it.name.as_str()));
+            namespaces.extend(usable.map(|it| condition.report(it)));
+            let Some(last) = last else { break };
+            after = last;
+        }
         let more = namespaces.len() > limit;
         namespaces.truncate(limit);
         Ok(NamespacePage { namespaces, more })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use stint_idgen::allocator::{Command, NamespaceName, PatternAction, PatternStatus, Refusal, Reply};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::Allocator;
+use stint_model::ports::coordination::{Allocator, Listed};
 use stint_model::ports::id_source::{IdError, submit};
 
 use crate::audit::AuditLog;
@@ -85,7 +85,7 @@ impl ManagePatterns {
 
     /// All patterns, sorted by prefix.
     pub async fn list(&self, _: &Permit<Administer>) -> Result<Vec<PatternStatus>, NamespaceError> {
-        Ok(self.allocator.status_and_condition().await?.1.patterns)
+        Ok(self.allocator.status_with(&Listed::Nothing).await?.1.patterns)
     }
 
     async fn apply(

@@ -131,23 +131,42 @@ async fn a_namespace_shows_its_next_id_and_what_is_left() {
     assert_eq!((number("used"), number("live")), (500, 0), "{shown}");
 }
 
+/// The names on all pages after `after`, which have two each.
+async fn listed(client: &Client, after: &str) -> String {
+    let (mut names, mut after) = (Vec::new(), after.to_owned());
+    loop {
+        let page = client.get(&format!("/api/v1/namespaces?limit=2&after={after}")).await.json();
+        let spaces = page["namespaces"].as_array().unwrap();
+        assert!(!spaces.is_empty() || names.is_empty(), "only the first page can be empty: {page}");
+        names.extend(spaces.iter().map(|space| space["name"].as_str().unwrap().to_owned()));
+        let Some(next) = page["next_after"].as_str() else { return names.join(" ") };
+        assert_eq!(spaces.len(), 2, "{page}");
+        next.clone_into(&mut after);
+    }
+}
+
 #[tokio::test]
 async fn namespaces_are_listed_by_name_page_by_page() {
     let node = TestNode::start().await;
-    for name in ["b", "a.1", "c", "a"] {
-        create(&node.client(), &json!({ "name": name })).await;
+    let admin = node.client();
+    for name in ["b", "a.1", "c", "a", "a.2", "a.3", "b.1", "ba", "c.1"] {
+        create(&admin, &json!({ "name": name })).await;
     }
     let reader = node.client_of("reader", &["ids"]).await;
-    let (mut names, mut after) = (Vec::new(), String::new());
-    loop {
-        let page = reader.get(&format!("/api/v1/namespaces?limit=2{after}")).await.json();
-        let spaces = page["namespaces"].as_array().unwrap();
-        assert!((1..=2).contains(&spaces.len()), "no page is empty: {page}");
-        names.extend(spaces.iter().map(|space| space["name"].as_str().unwrap().to_owned()));
-        let Some(next) = page["next_after"].as_str() else { break };
-        after = format!("&after={next}");
+    assert_eq!(listed(&reader, "").await, "a a.1 a.2 a.3 b b.1 ba c c.1 links");
+    assert_eq!(listed(&reader, "b%20%C3%BC").await, "b.1 ba c c.1 links");
+    assert_eq!(listed(&reader, &"b".repeat(5_000)).await, "c c.1 links");
+    let limits = [
+        (json!(["c", "a"]), "a c"),
+        (json!(["a.*", "missing", "ba"]), "a.1 a.2 a.3 ba"),
+        (json!(["*.1", "b*"]), "a.1 b b.1 ba c.1"),
+        (json!(["d*"]), ""),
+    ];
+    for (namespaces, expected) in limits {
+        let key = json!({ "name": format!("key {expected}."), "scopes": ["ids"], "namespaces": namespaces });
+        let service = admin.with_key(admin.post("/api/v1/keys", &key).await.json()["key"].as_str());
+        assert_eq!(listed(&service, "").await, expected);
     }
-    assert_eq!(names, ["a", "a.1", "b", "c", "links"]);
     for query in ["limit=0", "limit=1001", "limit=x", "cursor=a"] {
         reader.get(&format!("/api/v1/namespaces?{query}")).await.problem(400, "invalid-query");
     }

@@ -40,8 +40,8 @@ impl Group {
             after = self.state.read(|replica| {
                 let (state, mut last) = (&replica.state, None);
                 for namespace in state.namespaces_after(after.take()).take(NAMESPACES_AT_ONCE) {
-                    let label = state.pattern_of(namespace.name).map_or_else(|| namespace.name.clone(), |it| it.prefix);
-                    let used = highest.entry(label).or_insert(0.0);
+                    let label = state.prefix_of(namespace.name).unwrap_or(namespace.name);
+                    let used = highest.entry(label.clone()).or_insert(0.0);
                     *used = state.used_ratio(&namespace).max(*used);
                     last = Some(namespace.name);
                 }
@@ -72,16 +72,17 @@ impl Group {
         let (mut ticks, mut logged) = (interval(REPORT_INTERVAL), BTreeSet::new());
         loop {
             ticks.tick().await;
-            let condition = self.condition();
+            let condition = self.condition_of_members();
+            let now_paused = self.state.read(|replica| replica.state.paused().clone());
             let offset_ms = condition.clock_offsets_ms.get(&self.identity.node_id);
             metrics.clock_offset.set(offset_ms.map_or(f64::NAN, |ms| *ms as f64 / 1e3));
             metrics.time_ahead.set(condition.time_ahead_ms as f64 / 1e3);
-            metrics.paused.set(condition.paused.len() as f64);
-            if let Some(namespace) = condition.paused.difference(&logged).next() {
-                let paused = condition.paused.len();
+            metrics.paused.set(now_paused.len() as f64);
+            if let Some(namespace) = now_paused.difference(&logged).next() {
+                let paused = now_paused.len();
                 tracing::warn!(%namespace, paused, "a namespace is paused: see \"Resume a namespace\" in docs/backup.md");
             }
-            logged = condition.paused;
+            logged = now_paused;
         }
     }
 

@@ -1,7 +1,7 @@
 //! Reports the leader and the full status of the group. Reporting the leader is cheap, however large the group's state
 //! is. The full status is created at most every 50 ms, so that frequent requests can't overload the leader.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use super::leader::{CONTACT_TIMEOUT, silence};
 use crate::ports::coordination::{
-    Activity, Availability, ClusterStatus, MemberStatus, NamespaceReport, NamespaceStatus,
+    Activity, Availability, ClusterStatus, Condition, Listed, MemberStatus, NamespaceReport, NamespaceStatus,
 };
 use crate::trail::Position;
 
@@ -82,10 +82,7 @@ impl Group {
             sleep_until(*began + STATUS_INTERVAL).await;
         }
         let began = Instant::now();
-        let extras = StatusExtras { worker_pools: Some(self.pools()), condition: self.condition() };
-        let answer = Answer { cluster: self.full_status(), extras };
-        let status = serde_json::to_vec(&answer).expect("a value in memory always has a JSON form");
-        let status = Bytes::from(status);
+        let status = self.json_with(&Listed::All);
         *last = Some((began, status.clone()));
         status
     }
@@ -96,50 +93,49 @@ impl Group {
         self.last_status.lock().await.is_some()
     }
 
-    /// The full status, as this member knows it.
-    pub(super) fn full_status(&self) -> ClusterStatus {
+    /// The status with these namespaces as JSON.
+    pub(crate) fn json_with(&self, listed: &Listed) -> Bytes {
+        let (cluster, condition) = self.listing(listed);
+        let answer = Answer { cluster, extras: StatusExtras { worker_pools: Some(self.pools()), condition } };
+        serde_json::to_vec(&answer).expect("a value in memory always has a JSON form").into()
+    }
+
+    /// The status with these namespaces, as this member knows it.
+    pub(super) fn listing(&self, listed: &Listed) -> (ClusterStatus, Condition) {
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let (last_applied_index, worker_leases, namespaces) = self.state.read(|replica| {
-            let namespaces =
-                replica.state.namespaces().map(|namespace| NamespaceStatus::of(&replica.state, &namespace));
-            let last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
-            (last_applied_index, replica.state.worker_totals().live, namespaces.collect())
-        });
-        ClusterStatus {
+        let mut condition = self.condition_of_members();
+        let mut status = ClusterStatus {
             cluster_id: self.cluster.id.to_string(),
             node_id: self.identity.node_id,
             leader: self.leader(),
             term: metrics.current_term,
             last_log_index: metrics.last_log_index,
-            last_applied_index,
             voters: metrics.membership_config.voter_ids().collect(),
             members: members(&metrics, |member| self.counts(member)),
-            worker_leases,
             audit_violations: self.state.audit().violations(),
-            namespaces,
-            activity: self.activity(&metrics),
-        }
+            activity: Activity { silence_ms: silence_ms(&metrics), ..Activity::default() },
+            ..ClusterStatus::default()
+        };
+        self.state.read(|replica| {
+            let state = &replica.state;
+            status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
+            status.worker_leases = state.worker_totals().live;
+            status.activity.holders = state.latest_holders(LISTED_HOLDERS);
+            status.namespaces = listed.among(state);
+            condition.patterns = state.patterns().collect();
+            for NamespaceStatus { name, .. } in &status.namespaces {
+                status.activity.granted.extend(state.recent_grants(name).map(|recent| (name.clone(), recent)));
+                condition.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
+                condition.paused.extend(state.paused().get(name).cloned());
+            }
+        });
+        (status, condition)
     }
 
     /// The pools of worker IDs, as this member knows them.
     pub(super) fn pools(&self) -> WorkerPools {
         let now_ms = self.now_ms();
         self.state.read(|replica| replica.state.worker_pools(now_ms))
-    }
-
-    /// What happened lately, as this member knows it.
-    fn activity(&self, metrics: &RaftMetrics<TypeConfig>) -> Activity {
-        let silent = |(&node_id, _): (&NodeId, &Member)| {
-            let silence = silence(metrics, node_id).filter(|silence| *silence >= CONTACT_TIMEOUT)?;
-            (node_id != metrics.id).then(|| (node_id, u64::try_from(silence.as_millis()).unwrap_or(u64::MAX)))
-        };
-        let silence_ms = metrics.membership_config.nodes().filter_map(silent).collect();
-        self.state.read(|replica| {
-            let state = &replica.state;
-            let names = state.namespaces().map(|namespace| namespace.name);
-            let granted = names.filter_map(|name| Some((name.clone(), state.recent_grants(name)?))).collect();
-            Activity { silence_ms, granted, holders: state.latest_holders(LISTED_HOLDERS) }
-        })
     }
 }
 
@@ -151,6 +147,15 @@ impl Availability for Group {
             None => self.leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
         }
     }
+}
+
+/// For each member that doesn't answer the leader, the time since its last answer.
+fn silence_ms(metrics: &RaftMetrics<TypeConfig>) -> BTreeMap<NodeId, u64> {
+    let silent = |(&node_id, _): (&NodeId, &Member)| {
+        let silence = silence(metrics, node_id).filter(|silence| *silence >= CONTACT_TIMEOUT)?;
+        (node_id != metrics.id).then(|| (node_id, u64::try_from(silence.as_millis()).unwrap_or(u64::MAX)))
+    };
+    metrics.membership_config.nodes().filter_map(silent).collect()
 }
 
 /// The members, and how far the leader believes each to be.

@@ -62,20 +62,14 @@ impl Group {
         self.disk.free_bytes()
     }
 
-    /// What an operator may have to look at, as this member knows it.
-    pub(super) fn condition(&self) -> Condition {
+    /// The members' clocks, disks and logs, as this member knows them. It leaves out namespaces and patterns.
+    pub(super) fn condition_of_members(&self) -> Condition {
         let own = self.identity.node_id;
         let group_ms = self.state.read(|replica| replica.state.clock_ms());
         let now_ms = self.survey.time().map(|time| time.unix_ms);
         let agreed = self.survey.time().filter(|time| time.is_agreed);
         let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
-        let mut condition = self.state.read(|replica| Condition {
-            time_ahead_ms,
-            paused: replica.state.paused().clone(),
-            shapes: replica.state.shapes().map(|(name, shape)| (name.clone(), shape.clone())).collect(),
-            patterns: replica.state.patterns().collect(),
-            ..Condition::default()
-        });
+        let mut condition = Condition { time_ahead_ms, ..Condition::default() };
         for member in self.survey.running().into_iter().chain([own]) {
             let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));

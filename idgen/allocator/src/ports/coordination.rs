@@ -47,6 +47,14 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         Ok((self.status().await?, Condition::default()))
     }
 
+    /// The same for some namespaces, so that the others cost nothing. A member of an older version lists them all.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn status_with(&self, _listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        self.status_and_condition().await
+    }
+
     /// One namespace, as known to the member that responds. `None` if there is no such namespace.
     ///
     /// # Errors
@@ -112,6 +120,42 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// # Errors
     /// [`MemberError`]
     async fn change_members(&self, change: MemberChange) -> Result<(), MemberError>;
+}
+
+/// Which namespaces a status lists, with their shapes, pauses and recent grants.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Listed {
+    /// Every namespace.
+    All,
+    /// No namespace.
+    Nothing,
+    /// Some namespaces in the order of their names.
+    Page {
+        /// No name is sorted before this text.
+        from: String,
+        /// The most namespaces.
+        count: usize,
+    },
+    /// The namespaces that may refuse IDs: they are paused, used up or periodic.
+    Refusing,
+}
+
+impl Listed {
+    /// These namespaces of `state`, sorted by name.
+    pub(crate) fn among(&self, state: &State) -> Vec<NamespaceStatus> {
+        let status = |namespace| NamespaceStatus::of(state, &namespace);
+        let may_refuse = |it: &stint_idgen::allocator::NamespaceStatus<'_>| {
+            let is_periodic = state.shape(it.name).and_then(Shape::periodic).is_some();
+            is_periodic || state.is_paused(it.name) || left(&it.spec, it.floor, it.totals.granted) == 0
+        };
+        match self {
+            Self::All => state.namespaces().map(status).collect(),
+            Self::Nothing => Vec::new(),
+            Self::Page { from, count } => state.namespaces_from(from).take(*count).map(status).collect(),
+            Self::Refusing => state.namespaces().filter(may_refuse).map(status).collect(),
+        }
+    }
 }
 
 /// Finds a namespace in the whole status.
@@ -370,7 +414,11 @@ impl NamespaceStatus {
 
     /// How many IDs nodes can still receive, within the quota.
     pub fn left(&self) -> u64 {
-        let in_quota = self.spec.quota.map_or(u64::MAX, |quota| quota.saturating_sub(self.totals.granted));
-        self.spec.counter_limit().saturating_sub(self.floor).min(in_quota)
+        left(&self.spec, self.floor, self.totals.granted)
     }
+}
+
+fn left(spec: &NamespaceSpec, floor: u64, granted: u64) -> u64 {
+    let in_quota = spec.quota.map_or(u64::MAX, |quota| quota.saturating_sub(granted));
+    spec.counter_limit().saturating_sub(floor).min(in_quota)
 }

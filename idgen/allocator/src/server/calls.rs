@@ -26,8 +26,7 @@ use super::super::rpc::{
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
 use crate::admin_log::is_administrative;
-use crate::ports::coordination::MemberChange;
-use crate::ports::coordination::{Allocator, CoordinationError};
+use crate::ports::coordination::{Allocator, CoordinationError, Listed, MemberChange};
 use crate::ports::error_chain::Chain;
 use crate::ports::trace::TraceContext;
 use crate::trail::Position;
@@ -242,7 +241,11 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             }
             Ok(Bytes::new())
         }
-        path::STATUS => Ok(group.status_json().await),
+        path::STATUS => match serde_json::from_slice(body) {
+            // Older nodes send no question. Newer ones may ask one that this version doesn't know.
+            Ok(Listed::All) | Err(_) => Ok(group.status_json().await),
+            Ok(listed) => Ok(group.json_with(&listed)),
+        },
         path::POOLS => Ok(json(&group.worker_pools().await?)),
         path::LEASES => {
             let pool: NamespaceName = decode_record(body).map_err(Refusal::unreadable)?;

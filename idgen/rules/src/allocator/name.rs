@@ -5,7 +5,6 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-const MAX_LENGTH: usize = 64;
 const LINKS: &str = "links";
 const SNOWFLAKE: &str = "snowflake";
 
@@ -35,6 +34,14 @@ pub enum NamespaceNameError {
 }
 
 impl NamespaceName {
+    /// The length of the longest name, in bytes.
+    pub const MAX_LEN: usize = 64;
+
+    /// The place of any text in the order of names. It is only for comparisons.
+    pub(super) fn place_of(text: &str) -> Self {
+        Self(text.to_owned())
+    }
+
     /// The namespace of link keys. Clients can't draw IDs from it.
     pub fn links() -> Self {
         Self(LINKS.to_owned())
@@ -65,7 +72,7 @@ impl TryFrom<String> for NamespaceName {
     type Error = NamespaceNameError;
 
     fn try_from(text: String) -> Result<Self, NamespaceNameError> {
-        if text.is_empty() || text.len() > MAX_LENGTH {
+        if text.is_empty() || text.len() > Self::MAX_LEN {
             return Err(NamespaceNameError::Length { found: text.len() });
         }
         let allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '.' | '_' | '-');

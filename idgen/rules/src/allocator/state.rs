@@ -194,6 +194,11 @@ impl State {
         self.namespaces.range::<NamespaceName, _>(names).map(|(name, namespace)| namespace.status(name))
     }
 
+    /// The namespaces whose names aren't sorted before the text `from`, sorted by name.
+    pub fn namespaces_from<'a>(&'a self, from: &str) -> impl Iterator<Item = NamespaceStatus<'a>> + use<'a> {
+        self.namespaces.range(NamespaceName::place_of(from)..).map(|(name, namespace)| namespace.status(name))
+    }
+
     /// The namespace with this name.
     pub fn namespace(&self, name: &NamespaceName) -> Option<NamespaceStatus<'_>> {
         self.namespaces.get_key_value(name).map(|(name, namespace)| namespace.status(name))

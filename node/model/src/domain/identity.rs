@@ -202,6 +202,20 @@ impl Namespaces {
         self.0.as_ref().map(|patterns| patterns.iter().map(ToString::to_string).collect())
     }
 
+    /// A text after `after`, such that no name between the two matches. `None` if no later name can match.
+    ///
+    /// With it, a list for a key with the pattern `shop.*` jumps over the names from `a` to `shop.`.
+    pub fn next_possible(&self, after: &str) -> Option<String> {
+        let next = || format!("{after}\0");
+        let Some(patterns) = self.patterns() else { return Some(next()) };
+        let first_of = |pattern: &String| match pattern.split_once('*') {
+            Some((prefix, _)) if after.starts_with(prefix) => Some(next()),
+            Some((prefix, _)) => (prefix > after).then(|| prefix.to_owned()),
+            None => (pattern.as_str() > after).then(|| pattern.clone()),
+        };
+        patterns.iter().filter_map(first_of).min()
+    }
+
     /// The patterns as they are stored: separated by commas.
     pub fn to_stored(&self) -> Option<String> {
         self.patterns().map(|patterns| patterns.join(","))
@@ -210,5 +224,19 @@ impl Namespaces {
     /// The reverse of [`Namespaces::to_stored`].
     pub fn from_stored(stored: Option<&str>) -> Self {
         Self(stored.map(|stored| stored.split(',').map(WildMatch::new).collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_jumps_over_the_names_that_no_pattern_matches() {
+        let namespaces = Namespaces::from_stored(Some("shop.*,orders"));
+        let cases = [("", Some("orders")), ("orders", Some("shop.")), ("shop.a", Some("shop.a\0")), ("shop_", None)];
+        for (after, expected) in cases {
+            assert_eq!(namespaces.next_possible(after).as_deref(), expected, "{after}");
+        }
     }
 }

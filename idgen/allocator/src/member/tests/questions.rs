@@ -3,7 +3,7 @@
 use stint_idgen::allocator::NamespaceName;
 
 use super::cluster::TestCluster;
-use crate::ports::coordination::Allocator;
+use crate::ports::coordination::{Allocator, Listed};
 use crate::testing::{create_links, grant, granted, links};
 
 /// How many members have sent their full status.
@@ -28,6 +28,13 @@ async fn only_a_request_for_the_status_lists_all_namespaces() {
         assert_eq!(holder.pool_leases(&NamespaceName::snowflake()).await.unwrap(), Some(Vec::new()));
         assert_eq!(holder.pool_leases(&unknown).await.unwrap(), None);
         assert!(holder.find_origin(&unknown, 0).await.unwrap().is_none());
+        let page = |from: &str, count| Listed::Page { from: from.to_owned(), count };
+        let cases =
+            [(page("links", 9), 1), (page("", 0), 0), (page("m", 9), 0), (Listed::Refusing, 0), (Listed::Nothing, 0)];
+        for (listed, count) in cases {
+            let (status, _) = holder.status_with(&listed).await.unwrap();
+            assert_eq!((status.namespaces.len(), status.members.len()), (count, 3), "{listed:?}");
+        }
         granted(holder.submit(grant(u128::from(node.node_id), 1)).await.unwrap());
     }
     assert_eq!(full_statuses(&cluster).await, 0);

@@ -126,6 +126,11 @@ impl State {
         self.covering(name).map(|(prefix, pattern)| pattern.status(prefix))
     }
 
+    /// The prefix of the pattern that covers this name.
+    pub fn prefix_of(&self, name: &NamespaceName) -> Option<&NamespaceName> {
+        self.covering(name).map(|(prefix, _)| prefix)
+    }
+
     /// Patterns don't overlap, so no other prefix is sorted between a name and its own.
     pub(super) fn covering(&self, name: &NamespaceName) -> Option<(&NamespaceName, &Pattern)> {
         self.patterns.range(..=name).next_back().filter(|(prefix, _)| covers(prefix, name))
