@@ -106,7 +106,7 @@ smoke:
 loadtest:
 	.ci/loadtest
 
-## Generates openapi.json, commands.md and metrics.md in docs/ from the code.
+## Generates docs/openapi.json, and commands.md and metrics.md in docs/reference/, from the code.
 docs:
 	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_generated_documents_are_up_to_date
 

@@ -1,4 +1,4 @@
-"""Turns measurements into the tables of docs/performance.md."""
+"""Turns measurements into the tables of docs/running/performance.md."""
 
 import datetime
 import os
@@ -12,7 +12,7 @@ from pathlib import Path
 from servers import program
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/performance.md"
+PAGE = ROOT / "docs/running/performance.md"
 # A figure is noisy if the middle half of its rounds spreads over more than this part of the median.
 NOISE = 0.2
 

@@ -1,4 +1,4 @@
-"""What real visitors cost a fleet, and what each further node adds. docs/performance.md describes the method."""
+"""What real visitors cost a fleet, and what each further node adds. docs/running/performance.md has the method."""
 
 import itertools
 import json

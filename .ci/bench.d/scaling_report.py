@@ -1,4 +1,4 @@
-"""Writes the fleet's figures to docs/performance.md, and draws the chart of docs/scaling.md."""
+"""Writes the fleet's figures to docs/running/performance.md, and draws the chart of docs/running/scaling.md."""
 
 import re
 import textwrap
@@ -6,7 +6,7 @@ import textwrap
 from report import PAGE, number, table
 from scaling import BACKLOG, SHARE_OF_CORE, Cost, Results
 
-CHART = PAGE.parent / "images/scaling.svg"
+CHART = PAGE.parent.parent / "images/scaling.svg"
 COLORS = ["#2457c5", "#c2410c", "#17703a"]
 
 

@@ -35,7 +35,7 @@ SECONDS = 600
 
 def debian(release: str, work: str) -> Path:
     """Returns an archive of a minimal Debian that can install the packages which the guides name."""
-    text = "".join(Path(f"docs/{page}.md").read_text() for page in ("single-server", "several-machines"))
+    text = "".join(Path(f"docs/running/{page}.md").read_text() for page in ("single-server", "several-machines"))
     packages = sorted(set(" ".join(re.findall(r"apt install (.*)", text)).split()))
     command = ["mmdebstrap", "--variant=apt", f"--include={BASE} {LIBRARIES[release]}", "--format=tar"]
     command += [f"--customize-hook={HOOK.format(' '.join(packages))}", '--aptopt=Acquire::Retries "3"', release]

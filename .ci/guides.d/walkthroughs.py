@@ -14,7 +14,7 @@ def single(network: Network) -> None:
     network.boot("server")
     server = network["server"]
     visitor = Visitor(network["outside"])
-    guide = Guide("single-server.md", network, "server", user="alex")
+    guide = Guide("running/single-server.md", network, "server", user="alex")
     guide.follow("1. Install", "2. Configure", "3. Start the service", "nginx")
     visitor.key = guide.follow("5. Create a link")
     kept = visitor.shorten("kept")
@@ -46,7 +46,7 @@ def fleet(network: Network) -> None:
     network.boot("lb-1", "admin", "app-1", "app-2", "core-1", "core-2", "core-3", "db-1", "db-2", "db-3", "cache-1")
     visitor = Visitor(network["outside"])
     apps = [network["app-1"], network["app-2"]]
-    guide = Guide("several-machines.md", network, "admin")
+    guide = Guide("running/several-machines.md", network, "admin")
     guide.follow("Create the secrets")
     # These don't depend on each other, and mostly wait.
     parts = [["Postgres", "Make a replica"], ["Redis", "Allocators"], ["The load balancer"]]
@@ -67,7 +67,7 @@ def fleet(network: Network) -> None:
     # Backups must also work when db-1 is no longer the primary.
     fail_over(network, guide, visitor)
     guide.expect_all_used()
-    backup = Guide("backup.md", network, "admin")
+    backup = Guide("running/backup.md", network, "admin")
     restore_fleet(network, backup, visitor, kept)
     # The next upgrade can still add tables, and the shorteners can use them.
     guide.follow("migrate")

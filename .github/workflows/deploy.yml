@@ -8,7 +8,7 @@
 #              this workflow requests it too
 #   secrets    DEPLOY_KEY: a private SSH key that is only used for this
 #              DEPLOY_KNOWN_HOSTS: the output of `ssh-keyscan`, after you have compared it with the host's keys
-# docs/deploy-from-github.md explains how to prepare the host.
+# docs/running/deploy-from-github.md explains how to prepare the host.
 name: deploy
 on:
   workflow_run:
@@ -22,7 +22,7 @@ on:
         required: true
 permissions: {}
 env:
-  # In a private repository, attestations need GitHub Enterprise Cloud: see docs/releases.md.
+  # In a private repository, attestations need GitHub Enterprise Cloud: see docs/reference/releases.md.
   ATTESTED: ${{ !github.event.repository.private || vars.ATTESTATIONS == 'true' }}
 defaults:
   run:

@@ -14,7 +14,7 @@ concurrency:
   group: release-${{ github.ref }}
   cancel-in-progress: false
 env:
-  # In a private repository, attestations need GitHub Enterprise Cloud: see docs/releases.md.
+  # In a private repository, attestations need GitHub Enterprise Cloud: see docs/reference/releases.md.
   ATTESTED: ${{ !github.event.repository.private || vars.ATTESTATIONS == 'true' }}
 defaults:
   run:

@@ -79,7 +79,7 @@ pub enum DataDirError {
     /// `stint move` has taken the data to a fleet.
     #[error(
         "the data directory {path} was moved to the database {database}, and would issue the same IDs as that fleet; \
-         use `stint serve`, or run `stint move` again if it was interrupted (see docs/move-to-fleet.md)"
+         use `stint serve`, or run `stint move` again if it was interrupted (see docs/running/move-to-fleet.md)"
     )]
     Moved {
         /// The directory.

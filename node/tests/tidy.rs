@@ -164,7 +164,7 @@ fn the_book_has_every_page_of_the_documentation() {
 fn every_decision_is_listed_in_the_architecture() {
     let root = repository();
     let Ok(architecture) = std::fs::read_to_string(root.join("docs/architecture.md")) else { return };
-    let decisions = files::under(&root.join("docs/adr"), "md");
+    let decisions = files::under(&root.join("docs/contributing/adr"), "md");
     let decisions: Vec<_> = decisions.iter().map(|path| files::shown(&root, path)).collect();
     expect_none(&documents::unlisted(&architecture, &decisions));
 }

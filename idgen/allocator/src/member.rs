@@ -31,7 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Where an operator learns how to found a new group that repeats no ID.
-const AFTER_A_LOSS: &str = "follow \"When a majority is lost\" in docs/allocator.md, or IDs will be issued twice";
+const AFTER_A_LOSS: &str =
+    "follow \"When a majority is lost\" in docs/running/allocator.md, or IDs will be issued twice";
 
 /// The options of an allocator.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 //! Without Redis, or while the stream is behind, nodes append to that queue directly. One node at a time adds the
 //! queue to the statistics.
 //!
-//! `docs/clicks.md` describes the guarantees, possible losses and sizes.
+//! `docs/links/clicks.md` describes the guarantees, possible losses and sizes.
 
 mod agent;
 mod cleanup;

@@ -53,7 +53,7 @@ Examples:
   stint doctor                               find out what is wrong, and what to do
   stint config show                          show all settings, and where changed ones come from
 
-All settings: docs/configuration.md. Exit codes: 0 success, 1 failure, 64 wrong arguments or configuration.";
+All settings: docs/reference/configuration.md. Exit codes: 0 success, 1 failure, 64 wrong arguments or configuration.";
 
 const MIGRATE_EXAMPLES: &str = "\
 Example:

@@ -2,7 +2,7 @@
 //!
 //! **Invariant: no party can take what the others need.** Each owner has a share of its own. So does each address
 //! without an API key, and all of these together have a limit too. A party that waits has at most its share in the
-//! common queue, so parties take turns. docs/limits.md has the sizes.
+//! common queue, so parties take turns. docs/reference/limits.md has the sizes.
 
 #[cfg(test)]
 mod tests;

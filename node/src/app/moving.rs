@@ -180,7 +180,7 @@ impl Fleet {
         ensure!(
             found.as_ref() == Some(database_id) && claimed_by.as_ref().is_none_or(|claim| claim == id),
             "the directory was moved to the database {database}, and this is another one: two fleets would issue the \
-             same IDs; check DATABASE_URL, or see \"Go back\" in docs/move-to-fleet.md"
+             same IDs; check DATABASE_URL, or see \"Go back\" in docs/running/move-to-fleet.md"
         );
         let name =
             |id: Option<&str>| id.map_or_else(|| "no allocators".to_owned(), |id| format!("the allocators {id}"));

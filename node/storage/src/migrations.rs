@@ -44,7 +44,7 @@ mod tests {
         format!("{} {} {}", migration.version, hex::encode(&migration.checksum[..8]), hex::encode(&hash[..8]))
     }
 
-    /// Add the values of a new migration here, but never change existing ones. See `docs/add-a-field.md`.
+    /// Add the values of a new migration here, but never change existing ones. See `docs/contributing/add-a-field.md`.
     #[test]
     fn existing_migrations_keep_their_checksums_and_statements() {
         let in_postgres = [

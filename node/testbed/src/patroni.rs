@@ -57,7 +57,7 @@ struct Supervisor {
 }
 
 impl Patroni {
-    /// Starts the cluster, and creates the role and the database as `docs/patroni.md` does.
+    /// Starts the cluster, and creates the role and the database as `docs/running/patroni.md` does.
     pub async fn start() -> Self {
         let address = free_address();
         let etcd = start_etcd(&address);

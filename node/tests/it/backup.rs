@@ -1,4 +1,4 @@
-//! Backups: runs the commands of `docs/backup.md` exactly as written, and checks the result of a restore.
+//! Backups: runs the commands of `docs/running/backup.md` exactly as written, and checks the result of a restore.
 
 mod ids;
 
@@ -11,7 +11,7 @@ use crate::support::{Client, Program, TestNode, in_parallel, open, shell};
 
 /// The commands of the page's block with this name.
 fn commands(name: &str) -> String {
-    crate::support::commands("backup.md", name)
+    crate::support::commands("running/backup.md", name)
 }
 
 /// All codes and IDs that were issued so far.

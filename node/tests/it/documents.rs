@@ -9,8 +9,8 @@ use crate::support::TestNode;
 fn the_generated_documents_are_up_to_date() {
     let documents = [
         ("openapi.json", stint_api::http::document()),
-        ("metrics.md", stint_process::metrics::document().unwrap()),
-        ("commands.md", commands::page()),
+        ("reference/metrics.md", stint_process::metrics::document().unwrap()),
+        ("reference/commands.md", commands::page()),
     ];
     for (name, text) in documents {
         let path = format!("../docs/{name}");

@@ -1,4 +1,4 @@
-//! `stint move`: from one process to a fleet, with the commands of `docs/move-to-fleet.md` exactly as written.
+//! `stint move`: from one process to a fleet, with the commands of `docs/running/move-to-fleet.md` exactly as written.
 
 mod domains;
 mod interruptions;
@@ -103,7 +103,7 @@ impl Site {
 
     /// The commands of the page, with this test's directories and addresses.
     fn page(&self, name: &str) -> String {
-        let commands = self.cluster.adapt(&crate::support::commands("move-to-fleet.md", name));
+        let commands = self.cluster.adapt(&crate::support::commands("running/move-to-fleet.md", name));
         commands.replace("/etc/stint", self.home().join("etc").to_str().unwrap())
     }
 
@@ -299,7 +299,7 @@ async fn odd_text_moves_through_a_pooler_to_a_fleet_without_allocators_and_the_p
     assert_ne!(node.client().create(&json!({ "url": "https://example.com/new" })).await["code"], code);
     node.kill().await;
 
-    let back = crate::support::commands("move-to-fleet.md", "go back").replace("/var/lib/stint", "new");
+    let back = crate::support::commands("running/move-to-fleet.md", "go back").replace("/var/lib/stint", "new");
     shell(&back, site.home(), &[]).await;
     assert_eq!(Program::start(&site.data).await.client().location(code).await, "https://example.com/kept");
 }

@@ -102,7 +102,9 @@ async fn any_number_of_ids_can_be_piped() {
 
 /// The blocks of "Get started", with one of its two ways to create a key.
 fn guide(key: &str) -> String {
-    ["create a namespace", key, "get IDs", "get IDs over HTTP"].map(|name| commands("unique-ids.md", name)).join("\n")
+    ["create a namespace", key, "get IDs", "get IDs over HTTP"]
+        .map(|name| commands("ids/unique-ids.md", name))
+        .join("\n")
 }
 
 /// Checks that the output ends with the answers that the guide shows as comments.
@@ -126,7 +128,7 @@ async fn the_guide_works_as_typed_after_the_quick_start_of_the_allocators() {
     let guide = guide("create a key in a file");
     // The ports are fixed, so the processes get a loopback address of their own.
     let [_, high, middle, low] = std::process::id().to_be_bytes();
-    let typed = [commands("allocator.md", "quick start"), guide.clone()].join("\n");
+    let typed = [commands("running/allocator.md", "quick start"), guide.clone()].join("\n");
     let typed = typed.replace("127.0.0.1", &format!("127.{}.{middle}.{low}", 100 + high));
     std::fs::write(dir.path().join("typed"), format!("trap 'kill -KILL $(jobs -p)' EXIT\n{typed}")).unwrap();
     check_answers(&guide, shell("timeout 90 bash -e typed", dir.path(), &[]).await);

@@ -62,8 +62,8 @@ async fn only_admins_see_the_cluster_but_everybody_can_read_the_runbook() {
 async fn the_binary_contains_the_pages_for_operators() {
     let dir = tempfile::tempdir().unwrap();
     let program = crate::support::Program::start(&dir.path().join("data")).await;
-    for name in ["runbook", "allocator", "database"] {
-        let markdown = std::fs::read_to_string(format!("../docs/{name}.md")).unwrap();
+    for (folder, name) in [("docs", "runbook"), ("docs/running", "allocator"), ("docs/running", "database")] {
+        let markdown = std::fs::read_to_string(format!("../{folder}/{name}.md")).unwrap();
         let title = markdown.lines().next().unwrap().trim_start_matches("# ");
         let page = program.client().get(&format!("/docs/{name}")).await;
         assert!(page.text().contains(&format!("\">{title}</h1>")), "{name}: {}", page.text());

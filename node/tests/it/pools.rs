@@ -12,10 +12,10 @@ const WORKERS: &str = "/api/v1/workers";
 const SNOWFLAKES: [(&str, &str); 1] = [("STINT_IDS__SOURCE", "snowflake")];
 const TWITTER_MS: u64 = 1_288_834_974_657;
 
-/// Runs the commands that have this name in `docs/snowflake.md`.
+/// Runs the commands that have this name in `docs/ids/snowflake.md`.
 async fn as_documented(name: &str, cluster: &Cluster, node: &Program) -> String {
     let environment = [("STINT_SERVER", node.base.as_str()), ("STINT_KEY", node.key.as_str())];
-    let output = shell(&commands("snowflake.md", name), cluster.dir.path(), &environment).await;
+    let output = shell(&commands("ids/snowflake.md", name), cluster.dir.path(), &environment).await;
     String::from_utf8(output.stdout).unwrap()
 }
 

@@ -1,4 +1,4 @@
-//! The two promises of `docs/releases.md`, checked against what was recorded from earlier releases.
+//! The two promises of `docs/reference/releases.md`, checked against what was recorded from earlier releases.
 
 mod data;
 mod interface;

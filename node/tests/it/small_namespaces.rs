@@ -96,7 +96,7 @@ async fn a_restore_or_a_repair_pauses_a_small_namespace_until_an_operator_names_
         })
         .await;
         let environment = [("STINT_SERVER", dev.base.as_str()), ("STINT_KEY", &dev.key)];
-        shell(&commands("backup.md", "resume a namespace"), home.path(), &environment).await;
+        shell(&commands("running/backup.md", "resume a namespace"), home.path(), &environment).await;
         assert_eq!(draw(&client, 2).await, [250_001, 250_002]);
     }
 }

@@ -1,8 +1,8 @@
 //! Deterministic simulation of the allocators' cluster. A seed determines everything that goes wrong, so a failure can
 //! be repeated with its seed.
 //!
-//! The real members, RPC, holders and state machine run with a simulated network, disk and clock. `docs/testing.md`
-//! lists what the simulation leaves out.
+//! The real members, RPC, holders and state machine run with a simulated network, disk and clock.
+//! `docs/contributing/testing.md` lists what the simulation leaves out.
 
 mod allocators;
 mod clock;

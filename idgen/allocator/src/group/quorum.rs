@@ -22,7 +22,7 @@ const MAX_LAG: u64 = 100;
 #[derive(Debug, thiserror::Error)]
 #[error(
     "there is no leader: a majority of the voters ({voters}) must run and reach each other; if their data is lost, see \
-     \"When a majority is lost\" in docs/allocator.md"
+     \"When a majority is lost\" in docs/running/allocator.md"
 )]
 struct NoLeader {
     voters: String,

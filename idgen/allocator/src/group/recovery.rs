@@ -29,7 +29,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What an operator needs to know about a member that waits.
 pub(super) const WAITING: &str = "it doesn't count until it has caught up with the other members: start all of them; \
-    if that isn't possible, see \"Replacing a member\" and \"When a majority is lost\" in docs/allocator.md";
+    if that isn't possible, see \"Replacing a member\" and \"When a majority is lost\" in docs/running/allocator.md";
 
 impl Group {
     /// Whether this member's data counts.

@@ -80,7 +80,11 @@ impl Group {
             metrics.paused.set(now_paused.len() as f64);
             if let Some(namespace) = now_paused.difference(&logged).next() {
                 let paused = now_paused.len();
-                tracing::warn!(%namespace, paused, "a namespace is paused: see \"Resume a namespace\" in docs/backup.md");
+                tracing::warn!(
+                    %namespace,
+                    paused,
+                    "a namespace is paused: see \"Resume a namespace\" in docs/running/backup.md"
+                );
             }
             logged = now_paused;
         }

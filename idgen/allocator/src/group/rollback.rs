@@ -16,7 +16,7 @@ use crate::types::NodeId;
 #[derive(Debug, thiserror::Error)]
 #[error(
     "this member and node {other} have different histories, because the group went on with data that was rolled back; \
-     {advice} (see \"Replacing a member\" in docs/allocator.md)"
+     {advice} (see \"Replacing a member\" in docs/running/allocator.md)"
 )]
 pub(crate) struct OtherHistory {
     other: NodeId,

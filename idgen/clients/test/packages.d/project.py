@@ -104,7 +104,7 @@ def python_project(install: str) -> Project:
     project = Project("python")
     # Giving each environment its own pip would take seconds.
     project.prelude = f"""pip() {{ '{TOOLS}/bin/pip' --python venv/bin/python "$@"; }}"""
-    project.run(f"'{sys.executable}' -m venv --without-pip venv\n" + block("clients.md", install))
+    project.run(f"'{sys.executable}' -m venv --without-pip venv\n" + block("ids/clients.md", install))
     return project
 
 

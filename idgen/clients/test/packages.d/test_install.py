@@ -1,4 +1,4 @@
-"""Each package installs as docs/clients.md says, has its licence, version and types, and gets IDs, also through TLS."""
+"""Each package installs as docs/ids/clients.md says, has its licence, version and types, and gets IDs, also by TLS."""
 from __future__ import annotations
 
 import json
@@ -108,7 +108,7 @@ class JavaScript(Package):
         project = Project("javascript")
         project.write("package.json", "{}")
         project.copy("use.mts")
-        project.run(block("clients.md", "npm install") + f"{self.TSC} use.mts")
+        project.run(block("ids/clients.md", "npm install") + f"{self.TSC} use.mts")
         self.check_program(project, "node use.mjs", unknown="unable to verify", misnamed="altnames")
         installed = project.path / "node_modules/stint-ids"
         self.assertEqual((installed / "LICENSE").read_bytes(), LICENCE)
@@ -134,12 +134,12 @@ class Go(Package):
         return project
 
     def test_the_archive_gets_ids(self) -> None:
-        project = self.project(block("clients.md", "tar -xzf"))
+        project = self.project(block("ids/clients.md", "tar -xzf"))
         self.check_program(project, "go run .", unknown="unknown authority", misnamed="IP SANs")
 
     def test_it_installs_from_git_by_branch_and_by_version(self) -> None:
         create_repository()
-        install = block("clients.md", "idgen/clients/go@main")
+        install = block("ids/clients.md", "idgen/clients/go@main")
         self.check_id(self.project(install).run('go run . "$@"', NODE, "-"))
         pinned = self.project(install.replace("@main", f"@v{VERSION}"))
         self.assertIn(f"/idgen/clients/go v{VERSION}\n", (pinned.path / "go.mod").read_text())
@@ -158,13 +158,13 @@ class Java(Package):
             f"""<project>
               <modelVersion>4.0.0</modelVersion><groupId>use</groupId><artifactId>use</artifactId><version>1</version>
               <properties><maven.compiler.release>17</maven.compiler.release></properties>
-              <dependencies>{block("clients.md", "<dependency>")}</dependencies>
+              <dependencies>{block("ids/clients.md", "<dependency>")}</dependencies>
               <build><plugins>{plugins}</plugins></build>
             </project>""",
         )
         project.prelude = f""". '{CLIENTS}/maven-offline'; use_debians_plugins '{WORK}/maven'
             mvn() {{ command mvn --batch-mode --offline "${{maven_options[@]}}" "$@"; }}"""
-        project.run(block("clients.md", "mvn install") + "mvn compile")
+        project.run(block("ids/clients.md", "mvn install") + "mvn compile")
         jar = WORK / f"maven/stint/stint-ids/{VERSION}/stint-ids-{VERSION}.jar"
         program = f"java -XX:TieredStopAtLevel=1 -cp 'target/classes:{jar}' Use"
         self.check_program(project, program, unknown="certification path", misnamed="subject alternative names")

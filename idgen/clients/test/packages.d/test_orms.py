@@ -1,4 +1,4 @@
-"""The recipes in docs/orms.md work as typed, with the installed wheel."""
+"""The recipes in docs/ids/orms.md work as typed, with the installed wheel."""
 from __future__ import annotations
 
 import contextlib
@@ -50,7 +50,7 @@ orders = Ids(os.environ["STINT_SERVERS"], os.environ["STINT_KEY"], "orders")
 class Order(models.Model):
     item = models.CharField(max_length=100)
 """
-MIGRATE = block("orms.md", "makemigrations")
+MIGRATE = block("ids/orms.md", "makemigrations")
 NO_CHANGES = "python manage.py makemigrations --check\n"
 
 
@@ -83,13 +83,13 @@ class Django(Recipe):
 
     def use_recipe(self) -> None:
         for file in ("shop/ids.py", "shop/models.py"):
-            self.project.write(file, block("orms.md", f"# {file}"))
+            self.project.write(file, block("ids/orms.md", f"# {file}"))
         self.project.run("unset STINT_KEY STINT_SERVERS\n" + MIGRATE + NO_CHANGES)
         self.assertIn("default=shop.ids.next_order_id", self.last_migration())
 
     def test_the_migration_is_stable_and_needs_no_stint_and_all_processes_get_their_own_ids(self) -> None:
         self.use_recipe()
-        self.python("import manage\n" + block("orms.md", "bulk_create") + FORK)
+        self.python("import manage\n" + block("ids/orms.md", "bulk_create") + FORK)
         self.assertEqual(self.rows_with_ids_of_stint("shop_order"), 1 + 500 + 1 + 3 * 50)
 
     def test_the_field_can_replace_the_automatic_id_of_a_table_with_rows(self) -> None:
@@ -113,8 +113,8 @@ class Django(Recipe):
 
 class SQLAlchemy(Recipe):
     def test_sessions_get_ids_for_one_row_and_many_and_with_asyncio(self) -> None:
-        self.project.write("models.py", block("orms.md", "# models.py"))
-        self.python(block("orms.md", "import Session"))
+        self.project.write("models.py", block("ids/orms.md", "# models.py"))
+        self.python(block("ids/orms.md", "import Session"))
         self.assertEqual(self.rows_with_ids_of_stint("orders"), 501)
-        self.python(block("orms.md", "import AsyncSession"))
+        self.python(block("ids/orms.md", "import AsyncSession"))
         self.assertEqual(self.rows_with_ids_of_stint("orders"), 502)

@@ -42,8 +42,8 @@ def setUpModule() -> None:
 
 
 def statement(containing: str) -> str:
-    """Returns the one piece of code in the text of docs/unique-ids.md that contains this text."""
-    [found] = re.findall(rf"`([^`\n]*{re.escape(containing)}[^`\n]*)`", (ROOT / "docs/unique-ids.md").read_text())
+    """Returns the one piece of code in the text of docs/ids/unique-ids.md that contains this text."""
+    [found] = re.findall(rf"`([^`\n]*{re.escape(containing)}[^`\n]*)`", (ROOT / "docs/ids/unique-ids.md").read_text())
     return str(found)
 
 
@@ -124,11 +124,11 @@ class Django(Takeover):
         manage = re.sub(r'"django.db.backends.sqlite3".*', postgres + '"HOST": "127.0.0.1"}},', test_orms.MANAGE)
         self.project.write("manage.py", manage)
         self.project.write("shop/__init__.py", "")
-        self.project.write("shop/ids.py", block("orms.md", "# shop/ids.py"))
+        self.project.write("shop/ids.py", block("ids/orms.md", "# shop/ids.py"))
         self.migrate(OLD_MODEL.format(field=field))
         self.move_and_go_back(
-            lambda: self.migrate(block("orms.md", "# shop/models.py")),
-            "import manage\n" + block("orms.md", "bulk_create"),
+            lambda: self.migrate(block("ids/orms.md", "# shop/models.py")),
+            "import manage\n" + block("ids/orms.md", "bulk_create"),
             lambda: self.migrate(OLD_MODEL.format(field="BigAutoField")),
         )
 
@@ -146,9 +146,9 @@ class SQLAlchemy(Takeover):
                 self.sql(statement(step))
 
         self.sql(f"CREATE TABLE orders (id {column} PRIMARY KEY, item varchar(100) NOT NULL)")
-        self.project.write("models.py", block("orms.md", "# models.py"))
+        self.project.write("models.py", block("ids/orms.md", "# models.py"))
         url = self.url.replace("postgresql", "postgresql+psycopg")
-        new_code = block("orms.md", "import Session").replace("sqlite:///shop.db", url)
+        new_code = block("ids/orms.md", "import Session").replace("sqlite:///shop.db", url)
         self.move_and_go_back(prepare, new_code, lambda: None)
 
     def test_a_serial_column_with_32_bits(self) -> None:

@@ -71,7 +71,7 @@ impl Refusal {
         match self {
             Self::Permission => {
                 "the Redis user lacks a permission, so the node works without what needs it: apply the ACL in \
-                 docs/caching.md"
+                 docs/running/caching.md"
             }
             Self::Full => {
                 "Redis is full, so the node writes nothing to it: raise maxmemory, or set maxmemory-policy to \
@@ -79,7 +79,7 @@ impl Refusal {
             }
             Self::Cluster => {
                 "Redis sends the node to a server of its cluster that the node can't find, so it works without what \
-                 needs that server: allow CLUSTER SLOTS, as the ACL in docs/caching.md does"
+                 needs that server: allow CLUSTER SLOTS, as the ACL in docs/running/caching.md does"
             }
             Self::Database => {
                 "Redis refuses the database number in cache.redis_url, so the node works without Redis: remove the \

@@ -156,7 +156,7 @@ impl Advice {
                     "stintnamespacepaused",
                     format!("{which} paused after a restore"),
                     "Resume above the highest ID in use. If the IDs are scrambled, get the floor from \
-                     `stint namespaces counters` instead. See “Resume a namespace” in docs/backup.md.",
+                     `stint namespaces counters` instead. See “Resume a namespace” in docs/running/backup.md.",
                 )
             }
             Finding::TimeAhead(by) => Self::new(

@@ -1,4 +1,5 @@
-//! What requests may use on this node, and how much of it one sender gets. docs/limits.md has all limits in one table.
+//! What requests may use on this node, and how much of it one sender gets. docs/reference/limits.md has all limits in
+//! one table.
 
 use std::time::Duration;
 

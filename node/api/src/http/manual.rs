@@ -5,8 +5,8 @@
 pub struct Manual {
     /// `docs/runbook.md`
     pub runbook: &'static str,
-    /// `docs/allocator.md`
+    /// `docs/running/allocator.md`
     pub allocator: &'static str,
-    /// `docs/database.md`
+    /// `docs/running/database.md`
     pub database: &'static str,
 }

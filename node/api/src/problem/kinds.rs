@@ -27,9 +27,10 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
                 UnixMs::from_clock(*now_ms)
             ),
         ),
-        Refusal::PeriodIsPast { .. } => {
-            with(ProblemKind::PeriodIsPast, "a clock was wrong: see \"Numbers that start again\" in docs/id-kinds.md")
-        }
+        Refusal::PeriodIsPast { .. } => with(
+            ProblemKind::PeriodIsPast,
+            "a clock was wrong: see \"Numbers that start again\" in docs/ids/id-kinds.md",
+        ),
         Refusal::ShapeInPattern(_) => {
             Problem::field(ProblemKind::InvalidField, "name", format!("{refusal}; use another name"))
         }

@@ -9,7 +9,7 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
     Some(match refusal {
         Refusal::Paused(_) => Problem::new(
             ProblemKind::NamespacePaused,
-            format!("{refusal}; an admin can end the pause: see \"Resume a namespace\" in docs/backup.md"),
+            format!("{refusal}; an admin can end the pause: see \"Resume a namespace\" in docs/running/backup.md"),
         ),
         Refusal::FloorTooLow { .. } => Problem::field(ProblemKind::InvalidField, "floor", refusal.to_string()),
         Refusal::MemberIsOlder(_) | Refusal::ImportUnfinished => {

@@ -1,4 +1,4 @@
-//! Turns a Redis key into the name of a namespace, by the rule in `docs/redis-protocol.md`.
+//! Turns a Redis key into the name of a namespace, by the rule in `docs/ids/redis-protocol.md`.
 //!
 //! The rule must never change for a key that it accepts: the IDs of another namespace would repeat the key's own.
 

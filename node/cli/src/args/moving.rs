@@ -10,7 +10,7 @@ Example:
     --allocators allocator-1:7101,allocator-2:7101,allocator-3:7101
 
 Stop `stint dev` first, and every `stint serve` of the new fleet. Afterwards, `stint dev` refuses the directory. After
-an interruption, run the same command again. All steps: docs/move-to-fleet.md.
+an interruption, run the same command again. All steps: docs/running/move-to-fleet.md.
 
 Environment variables:
   DATABASE_URL          an empty Postgres database, with the role that owns its tables

@@ -91,7 +91,7 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
             console.note(format_args!(
                 "note: it is paused, because it may have issued IDs before a restore. If it never did, run `stint \
                  namespaces set {name} --resume --floor N` with the floor from `stint namespaces show {name}`. \
-                 Otherwise, see \"Resume a namespace\" in docs/backup.md"
+                 Otherwise, see \"Resume a namespace\" in docs/running/backup.md"
             ));
         }
     }
@@ -151,7 +151,7 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
         }
     }
     if namespace.get("paused") == Some(&Value::Bool(true)) {
-        console.note("the namespace stays paused: see \"Resume a namespace\" in docs/backup.md");
+        console.note("the namespace stays paused: see \"Resume a namespace\" in docs/running/backup.md");
     }
     print(&namespace, &args.namespace, console)
 }

@@ -38,7 +38,7 @@ pub(super) async fn run(
     };
     for pattern in patterns.iter().filter(|pattern| pattern.get("paused") == Some(&Value::Bool(true))) {
         let pattern = text(pattern, "pattern");
-        console.note(format_args!("`{pattern}` is paused: see \"Resume a namespace\" in docs/backup.md"));
+        console.note(format_args!("`{pattern}` is paused: see \"Resume a namespace\" in docs/running/backup.md"));
     }
     if command.output().json { console.print_lines(&patterns) } else { console.print_lines(table(&patterns).lines()) }
 }

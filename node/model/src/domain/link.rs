@@ -76,7 +76,7 @@ pub struct Naming {
 /// The content of a link. Deleting the link erases all of it.
 ///
 /// A function that must consider every field takes this apart without `..`, so that the compiler reports a new one. See
-/// `docs/add-a-field.md`.
+/// `docs/contributing/add-a-field.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkContent {
     /// The target.

@@ -99,9 +99,10 @@ fn address(link: &str, base: &str) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());
     }
-    let (name, anchor) =
-        link.split_once(".md").filter(|(name, _)| DOCUMENTS.iter().any(|known| known.name == *name))?;
-    Some(format!("{base}/docs/{name}{anchor}"))
+    let (path, anchor) = link.split_once(".md")?;
+    // The addresses have no folders, so they stay the same when a file moves.
+    let name = path.rsplit_once('/').map_or(path, |(_, name)| name);
+    DOCUMENTS.iter().any(|known| known.name == name).then(|| format!("{base}/docs/{name}{anchor}"))
 }
 
 #[cfg(test)]
@@ -116,6 +117,13 @@ mod tests {
                         <p><a href=\"#e\">x</a> <a href=\"/s/docs/allocator#f\">y</a> z \
                         <a href=\"https://g.example/\">w</a></p>\n";
         assert_eq!(to_html(markdown, "/s"), expected);
+    }
+
+    #[test]
+    fn the_address_of_a_document_does_not_depend_on_its_folder() {
+        assert_eq!(address("running/database.md#a", "/s").as_deref(), Some("/s/docs/database#a"));
+        assert_eq!(address("../runbook.md", "").as_deref(), Some("/docs/runbook"));
+        assert_eq!(address("../contributing/allocator-protocol.md", ""), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Generates `docs/metrics.md` from the declared metrics: type, unit, labels and meaning.
+//! Generates `docs/reference/metrics.md` from the declared metrics: type, unit, labels and meaning.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -18,7 +18,8 @@ For operators. Each process has its metrics at `/metrics` on the admin port, in 
 it has depends on its role. Counters start at 0 with each process. Labels never contain codes, URLs or the addresses
 of clients.
 
-The [dashboards](../dashboards/README.md) show the important metrics, and the [runbook](runbook.md) explains the alerts.
+The [dashboards](../../dashboards/README.md) show the important metrics, and the [runbook](../runbook.md) explains the
+alerts.
 
 This page is generated from the code with `make docs`.
 

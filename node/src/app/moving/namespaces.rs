@@ -74,7 +74,7 @@ pub(super) async fn transfer(source: &[NamespaceReport], allocators: &dyn Alloca
             ));
         }
         if *paused {
-            notes.push(format!("`{name}` is paused: see \"Resume a namespace\" in docs/backup.md."));
+            notes.push(format!("`{name}` is paused: see \"Resume a namespace\" in docs/running/backup.md."));
         } else if moved.floor >= spec.counter_limit() {
             notes.push(format!("`{name}` has no IDs left: all were issued, or became gaps when `stint dev` stopped."));
         }

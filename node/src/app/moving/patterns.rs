@@ -18,7 +18,7 @@ pub(super) async fn transfer(source: &[PatternStatus], allocators: &dyn Allocato
         act(allocators, pattern, PatternAction::RaiseFloor(floor)).await?;
         if paused {
             act(allocators, pattern, PatternAction::Pause).await?;
-            notes.push(format!("`{prefix}*` is paused: see \"Resume a namespace\" in docs/backup.md."));
+            notes.push(format!("`{prefix}*` is paused: see \"Resume a namespace\" in docs/running/backup.md."));
         }
         let moved = act(allocators, pattern, PatternAction::SetMaxNamespaces(max_namespaces)).await?;
         ensure!(

@@ -1,4 +1,4 @@
-//! Replacing members whose data is permanently lost, with the commands of `docs/allocator.md`.
+//! Replacing members whose data is permanently lost, with the commands of `docs/running/allocator.md`.
 
 use std::collections::HashSet;
 use std::fs;
@@ -10,7 +10,7 @@ use crate::support::fleet::{Fleet, FleetOptions, create, followed, ready};
 use crate::support::{Client, Cluster, commands, draw, eventually, in_parallel, last_line, run_client};
 
 fn documented(name: &str) -> String {
-    commands("allocator.md", name)
+    commands("running/allocator.md", name)
 }
 
 async fn links(client: &Client, round: u32) -> Vec<String> {

@@ -32,7 +32,8 @@ fn as_stint(redis: &Redis) -> String {
 }
 
 async fn apply_documented_acl(redis: &Redis) {
-    let line = commands("caching.md", "acl").replacen("redis-cli", &format!("redis-cli -p {}", redis.port()), 1);
+    let line =
+        commands("running/caching.md", "acl").replacen("redis-cli", &format!("redis-cli -p {}", redis.port()), 1);
     assert_eq!(line.lines().count(), 1);
     let output = shell(&line, &redis.file(""), &[]).await;
     assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), "OK");

@@ -100,7 +100,7 @@ async fn the_documented_steps_move_the_database_by_logical_replication_and_back(
 
     for (number, server, step) in [(1, &new, "set the sequences"), (2, old, "return to an older server")] {
         let url = server.url("stint");
-        shell(&commands("database.md", step), &server.data(), &[("DATABASE_URL", &url)]).await;
+        shell(&commands("running/database.md", step), &server.data(), &[("DATABASE_URL", &url)]).await;
         let repairing = node(&fleet, 2, "postgres", &url, &["--adopt-database"]).await;
         new_link(&repairing).await;
         assert!(repairing.admin_client().sample::<u32>("stint_db_primary_timeline").await > Some(number * 100_000));

@@ -1,4 +1,4 @@
-//! Generates `docs/commands.md` from the definition of the command line.
+//! Generates `docs/reference/commands.md` from the definition of the command line.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -6,10 +6,10 @@ use crate::support::{Program, commands};
 #[tokio::test]
 async fn the_documented_commands_print_what_the_page_shows() {
     let dev = Dev::start_at("2026-12-29 12:00:00").await;
-    let booked = dev.shell(&commands("id-kinds.md", "scrambled")).await;
+    let booked = dev.shell(&commands("ids/id-kinds.md", "scrambled")).await;
     assert_eq!(booked.lines().map(str::len).collect::<Vec<_>>(), [8, 8]);
     for name in ["periodic", "counters", "pattern"] {
-        let typed = commands("id-kinds.md", name);
+        let typed = commands("ids/id-kinds.md", name);
         let shown: Vec<_> = typed.lines().filter_map(|line| line.strip_prefix("# ")).collect();
         assert_eq!(dev.shell(&typed).await.lines().collect::<Vec<_>>(), shown);
     }

@@ -51,7 +51,7 @@ async fn a_scrambled_namespace_skips_or_is_resumed_with_the_documented_commands(
     let dev = dev.restart(RESTORE, &[]).await;
     let client = dev.program.client();
     assert_paused(&client, &["bookings"]).await;
-    dev.shell(&commands("backup.md", "resume a scrambled namespace")).await;
+    dev.shell(&commands("running/backup.md", "resume a scrambled namespace")).await;
     for name in ["bookings", "long"] {
         assert!(draw(&client, name, 10_000).await.into_iter().all(|id| ids.insert(id)), "`{name}` repeated an ID");
     }

@@ -181,7 +181,7 @@ impl Interface {
     async fn add_settings(&mut self) {
         let shown = String::from_utf8(run(&["config", "show"], &[]).await.stdout).unwrap();
         let mut waiting: Vec<_> = shown.parse::<toml::Table>().unwrap().into_iter().collect();
-        let page = std::fs::read_to_string(format!("{REPOSITORY}/docs/configuration.md")).unwrap();
+        let page = std::fs::read_to_string(format!("{REPOSITORY}/docs/reference/configuration.md")).unwrap();
         let is_variable = |word: &&str| word.contains('_') && word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
         let mut variables: Vec<String> = page.split('`').filter(is_variable).map(str::to_owned).collect();
         while let Some((key, value)) = waiting.pop() {

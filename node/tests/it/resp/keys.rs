@@ -9,7 +9,7 @@ use crate::support::RespClient;
 async fn the_keys_in_the_docs_have_their_namespaces_and_the_error_names_a_missing_one() {
     let (node, address) = start(&[]).await;
     let mut client = RespClient::signed_in(&address, &node.key).await.unwrap();
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/redis-protocol.md")).unwrap();
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/ids/redis-protocol.md")).unwrap();
     let rows = page.lines().skip_while(|line| *line != "| key | namespace |").skip(2).take_while(|row| !row.is_empty());
     let mut names = vec!["orders"];
     for row in rows {

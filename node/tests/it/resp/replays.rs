@@ -1,5 +1,5 @@
 //! Clients that can't be installed from Debian or PyPI: the commands that their source sends, and what it needs in the
-//! answers. `docs/redis-protocol.md` names the versions.
+//! answers. `docs/ids/redis-protocol.md` names the versions.
 
 use serde_json::json;
 

@@ -130,9 +130,9 @@ fn every_503_and_429_has_a_retry_after_header() {
 fn every_error_has_a_unique_name_and_is_documented() {
     let slugs: HashSet<_> = ProblemKind::ALL.iter().map(|kind| kind.slug()).collect();
     assert_eq!(slugs.len(), ProblemKind::ALL.len());
-    let page = std::fs::read_to_string("../../docs/api.md").unwrap();
+    let page = std::fs::read_to_string("../../docs/reference/api.md").unwrap();
     for kind in ProblemKind::ALL {
         let row = format!("| `{}` | {} |", kind.slug(), kind.status().as_u16());
-        assert!(page.contains(&row), "docs/api.md lacks {row}");
+        assert!(page.contains(&row), "docs/reference/api.md lacks {row}");
     }
 }

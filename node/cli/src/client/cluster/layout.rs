@@ -150,7 +150,7 @@ pub(super) fn span(ms: u64) -> String {
 pub(super) fn paused(names: &[String]) -> Option<String> {
     let first = names.chunks(NAMED).next()?.join(", ");
     let more = if names.len() > NAMED { format!(" and {} more", names.len() - NAMED) } else { String::new() };
-    Some(format!("PAUSED: {first}{more}; see \"Resume a namespace\" in docs/backup.md"))
+    Some(format!("PAUSED: {first}{more}; see \"Resume a namespace\" in docs/running/backup.md"))
 }
 
 /// If voters lag behind or are unreachable, says how many more can fail.

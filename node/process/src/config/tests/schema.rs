@@ -1,4 +1,4 @@
-//! Checks that `config.default.toml`, `docs/configuration.md` and the Rust types agree.
+//! Checks that `config.default.toml`, `docs/reference/configuration.md` and the Rust types agree.
 
 use std::sync::LazyLock;
 
@@ -6,7 +6,8 @@ use super::super::environment::{ALIASES, variable_of};
 use super::super::layers::{DEFAULTS, Schema};
 use super::Case;
 
-static DOCS: LazyLock<String> = LazyLock::new(|| std::fs::read_to_string("../../docs/configuration.md").unwrap());
+static DOCS: LazyLock<String> =
+    LazyLock::new(|| std::fs::read_to_string("../../docs/reference/configuration.md").unwrap());
 
 #[test]
 fn the_defaults_are_a_valid_configuration_that_changes_nothing() {
@@ -37,14 +38,14 @@ fn the_documentation_lists_every_key_with_its_default_and_every_variable() {
     let table: toml::Table = DEFAULTS.parse().unwrap();
     for (key, default) in super::super::layers::leaves(&table) {
         let row = format!("| `{key}` | `{default}` |");
-        assert!(DOCS.contains(&row), "docs/configuration.md has no row {row}");
+        assert!(DOCS.contains(&row), "docs/reference/configuration.md has no row {row}");
     }
     let rows = DOCS.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
     for (key, _) in rows.filter(|(key, _)| key.contains('.') && !key.contains(' ')) {
-        assert!(schema.has_key(key), "docs/configuration.md lists `{key}`, which is no key");
+        assert!(schema.has_key(key), "docs/reference/configuration.md lists `{key}`, which is no key");
     }
     for name in ALIASES.iter().map(|(name, _)| *name).chain(["STINT_SERVER", "STINT_KEY"]) {
-        assert!(DOCS.contains(&format!("`{name}`")), "docs/configuration.md does not mention {name}");
+        assert!(DOCS.contains(&format!("`{name}`")), "docs/reference/configuration.md does not mention {name}");
     }
 }
 

@@ -94,7 +94,7 @@ pub(super) enum Outdated {
     Old { timeline: u32, newest: u32 },
     #[error(
         "another server was adopted in its place: set DATABASE_URL to that server, or see \"Return to an older server\" \
-         in docs/database.md"
+         in docs/running/database.md"
     )]
     Replaced,
     #[error(
