@@ -149,6 +149,15 @@ impl Advice {
                 format!("{} behind", allocators(names)),
                 "Check the disk and the connection. An allocator that is behind can’t stand in for another one.",
             ),
+            Finding::PatternPaused(prefix) => Self::new(
+                "pattern-paused",
+                "stintnamespacepaused",
+                format!("the pattern {prefix}* is paused after a restore, so its new namespaces get no IDs"),
+                format!(
+                    "Find the highest ID in use in all its namespaces. Then name a higher one with \
+                     `stint patterns set '{prefix}*' --resume --floor ID`."
+                ),
+            ),
             Finding::Paused { first, more } => {
                 let which = namespaces(first, *more);
                 Self::new(

@@ -69,6 +69,8 @@ pub enum Finding {
     },
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
+    /// The new namespaces of the pattern with this prefix grant no IDs until an operator names its floor.
+    PatternPaused(NamespaceName),
     /// Namespaces grant no IDs until an operator names their floor.
     Paused {
         /// The first of them, by name.
@@ -119,6 +121,7 @@ impl Finding {
                 | Self::NoNewIds { .. }
                 | Self::OwnAllocatorStopped(_)
                 | Self::NoWorkerId(_)
+                | Self::PatternPaused(_)
                 | Self::Paused { .. }
                 | Self::TimeAhead(_)
         )
@@ -151,6 +154,7 @@ impl Overview {
         }
         findings.extend(self.refusals.iter().cloned().map(Finding::CannotStart));
         findings.extend(self.blocked_uses());
+        findings.extend(self.paused_patterns().cloned().map(Finding::PatternPaused));
         let paused = &self.condition.paused;
         findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
         findings.extend(self.time_ahead().map(Finding::TimeAhead));
@@ -167,6 +171,11 @@ impl Overview {
         findings.extend(full.map(|pattern| Finding::PatternFull(pattern.prefix.clone())));
         findings.extend(self.warnings.iter().cloned().map(Finding::Warning));
         findings
+    }
+
+    /// The prefixes of the paused patterns. A closed pattern begins no namespace, so nobody notices its pause.
+    pub(super) fn paused_patterns(&self) -> impl Iterator<Item = &NamespaceName> {
+        self.condition.patterns.iter().filter(|it| it.paused && it.max_namespaces > 0).map(|it| &it.prefix)
     }
 
     fn all_namespaces(&self) -> impl Iterator<Item = &NamespaceStatus> {

@@ -1,6 +1,8 @@
 //! The summary of a cluster, for each state of its parts.
 
-use stint_idgen::allocator::{NamespaceSpec, NamespaceTotals, PeriodUnit, Periodic, Shape};
+use stint_idgen::allocator::{
+    Command, NamespaceSpec, NamespaceTotals, PatternAction, PeriodUnit, Periodic, Shape, Stamped,
+};
 use stint_model::domain::database::{Cause, Obstacle, Replica, Standbys};
 use stint_model::ports::coordination::{Activity, NamespaceStatus};
 
@@ -184,6 +186,32 @@ fn wrong_clocks_and_paused_namespaces_are_findings() {
         Finding::WrongClock("allocator-2:7101".to_owned()),
     ];
     assert_eq!(overview.findings(), expected);
+}
+
+#[test]
+fn a_pattern_that_is_paused_or_full_is_found_unless_it_is_closed() {
+    let prefix: NamespaceName = "tickets.".parse().unwrap();
+    let mut state = stint_idgen::allocator::State::default();
+    let spec = NamespaceSpec::contiguous(1, 1_000, 10);
+    let action = PatternAction::Create { spec, ordered: false, max_namespaces: 2 };
+    state.apply(&Stamped { at_ms: 1, command: Command::Pattern { prefix: prefix.clone(), action } });
+    let mut overview = healthy();
+    overview.condition.patterns.extend(state.patterns());
+    assert!(overview.findings().is_empty(), "{overview:?}");
+
+    overview.condition.patterns[0].paused = true;
+    assert_eq!(overview.findings(), [Finding::PatternPaused(prefix.clone())]);
+    assert!(overview.findings()[0].is_urgent());
+    assert_eq!(overview.uses()[2], (Use::Ids, Works::Partly("new namespaces of paused patterns fail")));
+
+    overview.condition.patterns[0].paused = false;
+    overview.condition.patterns[0].namespaces = 2;
+    assert_eq!(overview.findings(), [Finding::PatternFull(prefix)]);
+
+    overview.condition.patterns[0].paused = true;
+    overview.condition.patterns[0].max_namespaces = 0;
+    assert!(overview.findings().is_empty(), "{overview:?}");
+    assert_eq!(overview.uses()[2], (Use::Ids, Works::Yes));
 }
 
 /// The findings on 2 January 1970, with a namespace `orders` that has granted 9 IDs.

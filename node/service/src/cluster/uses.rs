@@ -74,6 +74,8 @@ impl Overview {
             Works::Partly("API keys that are stored in the database fail")
         } else if !self.condition.paused.is_empty() {
             Works::Partly("paused namespaces fail")
+        } else if self.paused_patterns().next().is_some() {
+            Works::Partly("new namespaces of paused patterns fail")
         } else if matches!(self.worker, Some(Err(_))) || self.time_ahead().is_some() {
             Works::Partly("Snowflake IDs fail")
         } else {
