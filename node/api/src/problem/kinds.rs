@@ -1,9 +1,33 @@
 //! The problems of periodic and scrambled namespaces, and of patterns.
 
-use stint_idgen::allocator::Refusal;
+use stint_idgen::allocator::{PeriodUnit, Periodic, Refusal, Shape};
 use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::coordination::NamespaceReport;
 
 use super::{Problem, ProblemKind};
+
+impl Problem {
+    /// Makes a `namespace-differs` list the settings of the existing namespace, if that is periodic or scrambled.
+    pub(crate) fn showing_shape_of(self, existing: &NamespaceReport) -> Self {
+        let (name, spec) = (&existing.status.name, &existing.status.spec);
+        let settings = match &existing.shape {
+            None => return self,
+            Some(Shape::Periodic(Periodic { unit, time_zone, digits })) => {
+                let period = match unit {
+                    PeriodUnit::Day => "day",
+                    PeriodUnit::Month => "month",
+                    PeriodUnit::Year => "year",
+                };
+                format!("kind periodic, digits {digits}, period {period}, time_zone {time_zone}")
+            }
+            Some(Shape::Scrambled { digits }) => {
+                format!("kind scrambled, digits {digits}, max_block {}", spec.max_block)
+            }
+        };
+        let quota = spec.quota.map_or_else(|| "no quota".to_owned(), |quota| format!("quota {quota}"));
+        self.saying(format!("`{name}` already exists with {settings}, {quota}; use another name or these settings"))
+    }
+}
 
 /// The problem for a refusal of the allocators, if it is about a shape or a pattern.
 pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {

@@ -57,7 +57,7 @@ impl NewNamespace {
             let most = most.map(|most| u32::try_from(most).unwrap_or(u32::MAX));
             api.patterns.create(admin, name, &settings, most).await?;
         } else {
-            api.namespaces.create(admin, namespace_name("name", name.to_owned())?, settings).await?;
+            api.create_namespace(admin, &namespace_name("name", name.to_owned())?, settings).await?;
         }
         Ok(())
     }

@@ -64,7 +64,10 @@ async fn settings_that_make_no_sense_are_refused_with_their_field() {
     assert_eq!(client.post(NAMESPACES, &limited).await.status, 200);
     let counters = client.post(COUNTERS, &json!({ "ids": ids })).await.json();
     assert_eq!(counters["counters"], json!([1, 2, 3, 4, 5]), "creating it again keeps its key");
-    client.post(NAMESPACES, &with(limited, "digits", json!(7))).await.problem(409, "namespace-differs");
+    for other in [with(limited, "digits", json!(7)), bookings(6)] {
+        let detail = client.post(NAMESPACES, &other).await.problem(409, "namespace-differs");
+        assert!(detail.contains("with kind scrambled, digits 6, ") && detail.contains(", quota 5;"), "{detail}");
+    }
     assert_invalid(&client.patch("/api/v1/namespaces/bookings", &json!({ "max": 9_999_999 })).await, "max");
 }
 
