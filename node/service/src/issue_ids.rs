@@ -24,7 +24,7 @@ pub enum IssueError {
     Foreign(#[from] ForeignNamespace),
     /// Consecutive IDs were requested from a namespace that has none.
     #[error("the namespace has no consecutive IDs")]
-    NotConsecutive,
+    NotConsecutive(GapCause),
     /// Ranges of a periodic namespace were requested. Clients would issue them after the end of their period.
     #[error("the numbers of a periodic namespace can't be reserved")]
     NotReservable,
@@ -42,6 +42,17 @@ pub enum IssueError {
     /// The source returned no IDs.
     #[error("the ID source returned no IDs")]
     Source(#[from] IdError),
+}
+
+/// Why a namespace has no consecutive IDs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GapCause {
+    /// Its stride is above 1.
+    Stride,
+    /// Its IDs are scrambled.
+    Scrambled,
+    /// They are Snowflake IDs.
+    Snowflake,
 }
 
 /// Issues IDs to clients.
@@ -101,9 +112,13 @@ impl IssueIds {
         check(sender, namespace, count, MAX_COUNT_IN_RANGES)?;
         match (namespace.as_str(), count) {
             (SNOWFLAKE, 1) => Ok(self.issue(sender, namespace, 1, false).await?[0].first()),
-            (SNOWFLAKE, _) => Err(IssueError::NotConsecutive),
+            (SNOWFLAKE, _) => Err(IssueError::NotConsecutive(GapCause::Snowflake)),
             _ => {
-                let run = self.issuer.issue_consecutive(namespace, count).await?.ok_or(IssueError::NotConsecutive)?;
+                let Some(run) = self.issuer.issue_consecutive(namespace, count).await? else {
+                    let is_scrambled = matches!(self.issuer.shape(namespace).await?, Some(Shape::Scrambled { .. }));
+                    let cause = if is_scrambled { GapCause::Scrambled } else { GapCause::Stride };
+                    return Err(IssueError::NotConsecutive(cause));
+                };
                 self.count(sender, namespace, count);
                 Ok(run.first() + (count - 1))
             }

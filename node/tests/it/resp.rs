@@ -105,7 +105,10 @@ async fn each_refusal_has_its_code_and_reason() {
         ("INCR links", "-NOPERM forbidden"),
         ("INCR shop:none", "-ERR namespace-not-found"),
         ("INCR 1\r\n:1", "-ERR invalid-field"),
-        ("INCRBY shop:odd 2", "-ERR invalid-field: the IDs of this namespace aren't consecutive"),
+        (
+            "INCRBY shop:odd 2",
+            "-ERR invalid-field: the IDs of this namespace aren't consecutive, because they have a stride;",
+        ),
         ("INCR shop:odd", ":1"),
         ("INCRBY shop:few 6", "-ERR quota-reached"),
         ("INCRBY shop:few 5", ":5"),

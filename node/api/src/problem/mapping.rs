@@ -13,7 +13,7 @@ use stint_process::batch::BatchError;
 use stint_process::shares::Busy;
 use stint_service::create::CreateError;
 use stint_service::decode_ids::DecodeError;
-use stint_service::issue_ids::{IssueError, MAX_COUNT_IN_RANGES};
+use stint_service::issue_ids::{GapCause, IssueError, MAX_COUNT_IN_RANGES};
 use stint_service::keys::tokens::TokenError;
 use stint_service::limits::Excess;
 use stint_service::long_reads::ReadError;
@@ -198,12 +198,16 @@ impl From<IssueError> for Problem {
                 "namespace",
                 "this node doesn't issue Snowflake IDs; use one that was started with `--ids snowflake`",
             ),
-            IssueError::NotConsecutive => Self::field(
-                ProblemKind::InvalidField,
-                "count",
-                "the IDs of this namespace aren't consecutive, because they have a stride, are scrambled or are \
-                 Snowflake IDs; request one at a time",
-            ),
+            IssueError::NotConsecutive(cause) => {
+                let why = match cause {
+                    GapCause::Stride => "they have a stride",
+                    GapCause::Scrambled => "they are scrambled",
+                    GapCause::Snowflake => "they are Snowflake IDs",
+                };
+                let detail =
+                    format!("the IDs of this namespace aren't consecutive, because {why}; request one at a time");
+                Self::field(ProblemKind::InvalidField, "count", detail)
+            }
             IssueError::NotReservable => Self::field(
                 ProblemKind::IdsNotReservable,
                 "as",

@@ -152,7 +152,7 @@ impl Draws {
         if let Draw::Wanted(sum) = *draw {
             *draw = match ids.increment(sender, namespace, sum).await {
                 Ok(last) => Draw::Drawn(last - (sum - 1)),
-                Err(IssueError::NotConsecutive) => Draw::Separate,
+                Err(IssueError::NotConsecutive(_)) => Draw::Separate,
                 Err(IssueError::BadCount { .. }) => {
                     let reason = format!("a transaction can take at most {MAX_COUNT_IN_RANGES} IDs of a namespace");
                     Draw::Failed(Box::new(Problem::new(ProblemKind::InvalidField, reason)))

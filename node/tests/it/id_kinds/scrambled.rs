@@ -32,7 +32,9 @@ async fn two_nodes_issue_different_ids_of_the_same_length_on_every_route() {
     assert_eq!((ids.len(), ids.iter().collect::<HashSet<_>>().len()), (10_100, 10_100));
 
     let refusal = redis.ask("INCRBY bookings 2").await;
-    assert!(refusal.starts_with("-ERR") && refusal.contains("scrambled"), "{refusal}");
+    assert!(refusal.starts_with("-ERR") && refusal.contains("because they are scrambled;"), "{refusal}");
+    let refusal = redis.ask("INCRBY snowflake 2").await;
+    assert!(refusal.starts_with("-ERR") && refusal.contains("because they are Snowflake IDs;"), "{refusal}");
     let too_many = json!({ "namespace": "bookings", "count": 100_001, "as": "ranges" });
     assert_invalid(&clients[0].post("/api/v1/ids", &too_many).await, "count");
 }
