@@ -8,6 +8,8 @@ use tempfile::TempDir;
 use crate::support::{Client, Program, RespClient, SECRET, commands, draw, eventually, free_address, run, shell};
 
 const KEY: &str = "the-admin-key-of-this-test";
+const SETTINGS: [(&str, &str); 3] =
+    [("STINT_CLUSTER_SECRET", SECRET), ("STINT_ADMIN_KEY", KEY), ("STINT_HTTP__DRAIN_DELAY", "0s")];
 
 /// The addresses and the data of three members.
 struct Trio {
@@ -38,8 +40,7 @@ impl Trio {
         let mut arguments: Vec<&str> = line.split(' ').collect();
         arguments.extend(["--data-dir", data.to_str().unwrap()]);
         arguments.extend(flags);
-        let settings = [("STINT_CLUSTER_SECRET", SECRET), ("STINT_ADMIN_KEY", KEY), ("STINT_HTTP__DRAIN_DELAY", "0s")];
-        Program::start_role(&arguments, &settings, &data.with_extension("log")).await
+        Program::start_role(&arguments, &SETTINGS, &data.with_extension("log")).await
     }
 
     /// Starts all three, and creates the namespace `orders`.
@@ -113,6 +114,39 @@ async fn a_member_that_waits_for_its_peers_answers_is_not_ready_and_stops_at_a_s
     assert!(!check.status.success() && said.contains("doesn't belong to a cluster yet"), "{said}");
     assert_eq!(trio.client(0).get("/openapi.json").await.status, 200);
     assert_eq!(member.terminate().await, Some(0));
+}
+
+/// Runs the only member of a group until it ends by itself, with exit code 1. Returns its error line.
+async fn error_of_member([cluster, http, resp]: &[String; 3], settings: &[(&str, &str)]) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let line = format!(
+        "allocator --serve-ids --listen {cluster} --http-listen {http} --resp-listen {resp} --admin-listen 127.0.0.1:0 \
+         --peers 1={cluster} --bootstrap"
+    );
+    let mut arguments: Vec<&str> = line.split(' ').collect();
+    arguments.extend(["--data-dir", dir.path().to_str().unwrap()]);
+    let output = run(&arguments, &[&SETTINGS[..], settings].concat()).await;
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    said.lines().find(|line| line.starts_with("stint: ")).unwrap_or_else(|| panic!("{said}")).to_owned()
+}
+
+#[tokio::test]
+async fn a_port_in_use_of_either_part_ends_the_process_with_its_setting() {
+    for (index, setting) in ["cluster.listen", "http.listen", "resp.listen"].into_iter().enumerate() {
+        let addresses = [(); 3].map(|()| free_address());
+        let _taken = std::net::TcpListener::bind(&addresses[index]).unwrap();
+        let line = error_of_member(&addresses, &[]).await;
+        assert!(line.contains(setting) && line.contains(&addresses[index]) && line.contains("in use"), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn an_allocator_that_fails_after_the_start_ends_the_process_with_its_reason() {
+    // The member's own task finds this mistake, so the ports for IDs are opened all the same.
+    let zeros = "0".repeat(32);
+    let line = error_of_member(&[(); 3].map(|()| free_address()), &[("STINT_CLUSTER__ID", zeros.as_str())]).await;
+    assert!(line.contains(&format!("cluster {zeros} (cluster.id) was founded before")), "{line}");
 }
 
 #[tokio::test]
