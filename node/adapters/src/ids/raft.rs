@@ -98,7 +98,7 @@ impl RaftIds {
             breaker: Breaker::default(),
         });
         let links = context.fence.is_some().then(|| {
-            let holder = Holder::new(NamespaceName::links(), None, Arc::clone(&context));
+            let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(&context));
             start_supply(NamespaceName::links(), holder, &context)
         });
         Self { context, links, others: RwLock::default() }

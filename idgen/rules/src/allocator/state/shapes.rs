@@ -25,10 +25,13 @@ pub(super) struct Shaped {
 }
 
 impl Shaped {
+    pub(super) const fn is_periodic(&self) -> bool {
+        self.shape.periodic().is_some()
+    }
+
     /// Whether a namespace with these settings can have this shape and key.
     pub(super) fn fits(&self, spec: NamespaceSpec) -> bool {
-        let is_periodic = self.shape.periodic().is_some();
-        self.shape.spec(spec.quota, spec.max_block) == Some(spec) && self.key.is_none() == is_periodic
+        self.shape.spec(spec.quota, spec.max_block) == Some(spec) && self.key.is_none() == self.is_periodic()
     }
 }
 
@@ -71,8 +74,7 @@ impl State {
     ) -> Result<Reply, Refusal> {
         let mut shaped = Shaped { shape: shape.clone(), key, lost_before_ms: None };
         let spec = shape.spec(quota, max_block).filter(|spec| shaped.fits(*spec) && !name.is_links());
-        let reply =
-            self.create_namespace(name, spec.ok_or(Refusal::BadShape)?, shape.periodic().is_some(), Some(shape))?;
+        let reply = self.create_namespace(name, spec.ok_or(Refusal::BadShape)?, shaped.is_periodic(), Some(shape))?;
         if !matches!(reply, Reply::Namespace { created: true, .. }) {
             return Ok(reply);
         }
@@ -127,7 +129,7 @@ impl State {
     /// Pauses all periodic namespaces after a loss, because they have no room to skip. If `knows_time`, the clock can be
     /// trusted, so the lost numbers belong to no later period than the current one.
     pub(super) fn pause_periodic(&mut self, knows_time: bool) {
-        for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.shape.periodic().is_some()) {
+        for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.is_periodic()) {
             let needs_floor = !self.recovery.paused.insert(name.clone()) && shaped.lost_before_ms.is_none();
             let lost_before_ms = shaped.lost_before_ms.unwrap_or(0).max(self.clock_ms);
             shaped.lost_before_ms = (knows_time && !needs_floor).then_some(lost_before_ms);
@@ -137,7 +139,7 @@ impl State {
     /// Checks the rules that the commands keep. The error names the broken rule.
     pub(super) fn check_shapes(&self) -> Result<(), &'static str> {
         for (name, shaped) in &self.shaped {
-            let is_periodic = shaped.shape.periodic().is_some();
+            let is_periodic = shaped.is_periodic();
             if !self.namespaces.get(name).is_some_and(|namespace| shaped.fits(namespace.spec)) {
                 return Err("a namespace with a shape is missing, or has other settings");
             }

@@ -98,7 +98,7 @@ impl State {
         for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !waiting.contains(*name)) {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
             // A skip would take a large part of a period, or lead into a later one.
-            if self.shaped.get(name).is_none_or(|shaped| shaped.shape.periodic().is_none()) {
+            if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
                 namespace.skip(forgotten(since_ms, restored), restored);
             }
         }
@@ -126,7 +126,7 @@ impl State {
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
         self.restores.add(self.clock_ms, 0, ids);
         for (name, namespace) in &mut self.namespaces {
-            if self.shaped.get(name).is_none_or(|shaped| shaped.shape.periodic().is_none()) {
+            if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
                 namespace.skip_if_there_is_room(if name.is_links() { repaired_links(self.clock_ms) } else { ids });
             }
         }

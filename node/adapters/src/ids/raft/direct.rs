@@ -26,7 +26,7 @@ pub(super) const MAX_SHARED: u64 = 100_000;
 /// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
 /// How long after its end, by this node's clock, a period may still last for the allocators.
-const CLOCK_TOLERANCE_MS: u64 = 60_000;
+const PERIOD_END_GRACE_MS: u64 = 60_000;
 
 /// Which command takes the counters of a namespace.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl Counters {
 /// The allocators' time doesn't follow a clock that jumps ahead, as after a machine has slept. Their numbers would then
 /// have a past date.
 fn has_ended(period: Period, clock: &dyn Clock) -> bool {
-    clock.unix_ms() > period.ends_ms.saturating_add(CLOCK_TOLERANCE_MS)
+    clock.unix_ms() > period.ends_ms.saturating_add(PERIOD_END_GRACE_MS)
 }
 
 /// Takes IDs of one namespace with a command for each request.

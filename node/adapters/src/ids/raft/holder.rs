@@ -26,9 +26,9 @@ pub(super) struct Holder {
     /// `None` for link keys, which are practically unlimited.
     stock: Option<Arc<Stock>>,
     /// That of the key, if the namespace is scrambled.
-    pub(super) fingerprint: Option<u64>,
+    fingerprint: Option<u64>,
     /// Whether a pattern covers the namespace.
-    pub(super) has_pattern: bool,
+    has_pattern: bool,
     /// The number of the next request, or of the current one until it is answered.
     request: u64,
     /// Grants that were not reported yet, oldest first.
@@ -37,18 +37,15 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    pub(super) fn new(namespace: NamespaceName, stock: Option<Arc<Stock>>, context: Arc<Context>) -> Self {
+    pub(super) fn new(
+        namespace: NamespaceName,
+        stock: Option<Arc<Stock>>,
+        fingerprint: Option<u64>,
+        has_pattern: bool,
+        context: Arc<Context>,
+    ) -> Self {
         let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
-        Self {
-            id,
-            namespace,
-            stock,
-            fingerprint: None,
-            has_pattern: false,
-            request: 1,
-            grants: VecDeque::new(),
-            context,
-        }
+        Self { id, namespace, stock, fingerprint, has_pattern, request: 1, grants: VecDeque::new(), context }
     }
 
     /// Requests a block with the current request number.

@@ -52,14 +52,15 @@ impl NamespacePool {
         let NamespaceReport { status, shape, key, pattern, .. } = report;
         let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
         let unusable = || IdError::Refused(Refusal::BadShape);
+        let fingerprint = key.map(|key| key.fingerprint());
         let (counters, scrambler) = match &shape {
             None => (Counters::Plain, None),
             Some(Shape::Periodic(periodic)) => {
                 (Counters::in_periods(Periods::of(periodic).ok_or_else(unusable)?), None)
             }
             Some(Shape::Scrambled { digits }) => {
-                let key = key.ok_or_else(unusable)?;
-                (Counters::Scrambled(key.fingerprint()), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
+                let (key, fingerprint) = key.zip(fingerprint).ok_or_else(unusable)?;
+                (Counters::Scrambled(fingerprint), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
             }
         };
         let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
@@ -67,8 +68,13 @@ impl NamespacePool {
             Source::Ordered(OrderedIds::start(&direct))
         } else {
             let stock = Arc::new(Stock::new(status));
-            let mut holder = Holder::new(name.clone(), Some(Arc::clone(&stock)), Arc::clone(context));
-            (holder.fingerprint, holder.has_pattern) = (key.map(|key| key.fingerprint()), pattern.is_some());
+            let holder = Holder::new(
+                name.clone(),
+                Some(Arc::clone(&stock)),
+                fingerprint,
+                pattern.is_some(),
+                Arc::clone(context),
+            );
             Source::Blocks(start_supply(name.clone(), holder, context), stock)
         };
         Ok(Self { spec, scrambler, shape, label: pattern.unwrap_or(name), source, direct, issued: OnceLock::new() })
