@@ -53,7 +53,8 @@ Examples:
   stint doctor                               find out what is wrong, and what to do
   stint config show                          show all settings, and where changed ones come from
 
-All settings: docs/reference/configuration.md. Exit codes: 0 success, 1 failure, 64 wrong arguments or configuration.";
+All settings: docs/reference/configuration.md.
+Exit codes: 0 success, 1 failure, 2 warnings of `doctor`, 64 wrong arguments or configuration, 130 interrupted import.";
 
 const MIGRATE_EXAMPLES: &str = "\
 Example:

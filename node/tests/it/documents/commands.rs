@@ -11,7 +11,8 @@ const HEAD: &str = "# Commands
 All commands of `stint`, with their arguments and flags. Without a command, `stint` runs `stint dev`. Add `--help` to a
 command for its details. Each command accepts `--config FILE`, a TOML file with [settings](configuration.md).
 
-The exit code is 0 for success, 1 for a failure, and 64 for wrong arguments or a wrong configuration.
+The exit code is 0 for success, 1 for a failure, and 64 for wrong arguments or a wrong configuration. `stint doctor`
+exits with 2 if it has only warnings, and `stint links import` with 130 if it is interrupted.
 
 This page is generated from the code with `make docs`.
 ";
