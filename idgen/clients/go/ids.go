@@ -45,6 +45,11 @@ const (
 	invalidKey     = "the API key contains a line break or another character that isn't printable ASCII"
 )
 
+// A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+var tooFewLeft = map[string]bool{
+	"ids-exhausted": true, "namespace-paused": true, "period-full": true, "quota-reached": true,
+}
+
 // ErrClosed means that Close was called.
 var ErrClosed = errors.New("stint: the client is closed")
 
@@ -339,7 +344,7 @@ func (ids *IDs) request(count, needed int) {
 			ids.isOnDemand = true
 			continue
 		}
-		if isConflict && asked > 1 {
+		if isConflict && tooFewLeft[refused.Type] && asked > 1 {
 			count = asked / 2 // Fewer IDs may be left.
 			continue
 		}

@@ -15,6 +15,8 @@ import { request } from 'node:https';
 const DIGITS = '0123456789abcdefghjkmnpqrstvwxyz'; // Crockford's Base32: no i, l, o and u
 // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const REFUSALS = 16;
+// A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+const TOO_FEW_LEFT = ['ids-exhausted', 'namespace-paused', 'period-full', 'quota-reached'];
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
 const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
@@ -223,7 +225,7 @@ export class Ids {
           this.#isOnDemand = true;
           continue;
         }
-        if (status === 409 && asked > 1) {
+        if (status === 409 && TOO_FEW_LEFT.includes(problem[1]) && asked > 1) {
           count = Math.floor(asked / 2); // Fewer IDs may be left.
           continue;
         }

@@ -29,6 +29,8 @@ from typing import Any, NoReturn
 _DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"  # Crockford's Base32: no i, l, o and u
 # One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 _REFUSALS = 16
+# A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+_TOO_FEW_LEFT = ("ids-exhausted", "namespace-paused", "period-full", "quota-reached")
 # The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 _MAX_COUNT = 100_000
 _MAX_ANSWER_BYTES = 8 << 20  # enough for that many IDs, even if each has its own range
@@ -305,7 +307,7 @@ class _Reserved:
                 if problem[:2] == (409, "ids-not-reservable") and not self.is_on_demand:
                     self.is_on_demand = True
                     continue
-                if status == 409 and asked > 1:
+                if status == 409 and problem[1] in _TOO_FEW_LEFT and asked > 1:
                     count = asked // 2  # Fewer IDs may be left.
                     continue
                 is_refusal = 300 <= status < 500 and status not in (408, 425, 429)

@@ -108,13 +108,15 @@ class Rules(Kinds):
     def test_a_refusal_is_reported_without_waiting_for_patience(self):
         proxy = lambda _: (404, "<html>no such page")
         refusals = [(problem(status, "reason"), f"refused {status} reason") for status in (401, 403, 404, 409, 422)]
+        too_few = ["ids-exhausted", "namespace-paused", "period-full", "quota-reached"]
+        refusals += [(problem(409, kind), f"refused 409 {kind}") for kind in [*too_few, "pattern-full"]]
         for answer, expected in [*refusals, (proxy, "refused 404")]:
             server = Server()
             server.answer = answer
             self.open(server)
             self.assertEqual(self.ask("next 4"), expected)
-            # After a 409, it asks for fewer IDs.
-            counts = [100, 50, 25, 12, 6, 3] + [1] * 16 if "409" in expected else [100] * 16
+            # It asks for fewer IDs only if that can help.
+            counts = [100, 50, 25, 12, 6, 3] + [1] * 16 if expected.split()[-1] in too_few else [100] * 16
             self.assertEqual(server.counts[: len(counts)], counts)
             self.assertLess(len(server.counts), 2 * len(counts))
             self.ask("close")

@@ -205,6 +205,9 @@ public final class Ids implements AutoCloseable {
   private static final String DIGITS = "0123456789abcdefghjkmnpqrstvwxyz"; // Crockford's Base32: no i, l, o and u
   // One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
   private static final int REFUSALS = 16;
+  // A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+  private static final Set<String> TOO_FEW_LEFT =
+      Set.of("ids-exhausted", "namespace-paused", "period-full", "quota-reached");
   // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
   private static final int MAX_COUNT = 100_000;
   private static final int MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
@@ -442,7 +445,7 @@ public final class Ids implements AutoCloseable {
           isOnDemand = true;
           continue;
         }
-        if (status == 409 && asked > 1) {
+        if (status == 409 && TOO_FEW_LEFT.contains(problem.type) && asked > 1) {
           count = asked / 2; // Fewer IDs may be left.
           continue;
         }

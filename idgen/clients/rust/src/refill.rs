@@ -12,6 +12,8 @@ use crate::stock::Range;
 
 /// One address may lead to several nodes, of which only some refuse. So a refusal is final after this many answers.
 const FINAL_REFUSALS: usize = 16;
+/// A smaller request may succeed after these refusals. A paused namespace still issues what a node has reserved.
+const TOO_FEW_LEFT: [&str; 4] = ["ids-exhausted", "namespace-paused", "period-full", "quota-reached"];
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
@@ -85,7 +87,9 @@ impl Refill {
                     self.form = Form::String;
                     continue;
                 }
-                Err(Failure::Refused(Problem { status: 409, .. })) if asked > 1 => {
+                Err(Failure::Refused(Problem { status: 409, kind, .. }))
+                    if TOO_FEW_LEFT.contains(&kind.as_str()) && asked > 1 =>
+                {
                     *count = asked / 2;
                     continue;
                 }
