@@ -37,7 +37,8 @@ const HISTORY: &str = "
         FROM click_quarters WHERE key = ANY((SELECT $1)::bigint[]) AND quarter >= first AND quarter < after OFFSET 0
     ) AS found WHERE has_visitors OR has_values
     UNION ALL
-    SELECT key, NULL, day, clicks, bots, visitors, details FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3";
+    SELECT key, NULL, day, clicks, bots, CASE WHEN $8 THEN visitors END, details
+    FROM click_days WHERE key = ANY($1) AND day BETWEEN $2 AND $3";
 
 #[async_trait]
 impl ClickStatements for PgConnection {
@@ -45,7 +46,9 @@ impl ClickStatements for PgConnection {
         let parts = query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
         let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
         let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
-        let mut rows = find.bind(starts).bind(ends).bind(visitors).bind(values).fetch(self);
+        // Nothing is known about the visitors of a campaign, and they are the larger part of a row.
+        let needs_visitors = query.campaign.is_none();
+        let mut rows = find.bind(starts).bind(ends).bind(visitors).bind(values).bind(needs_visitors).fetch(self);
         while let Some(row) = next_row(&mut rows).await? {
             take(FromRow::from_row(&row)?).map_err(decode_error)?;
         }
