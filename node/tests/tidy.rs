@@ -7,6 +7,8 @@
 mod documents;
 #[path = "tidy/files.rs"]
 mod files;
+#[path = "tidy/readme.rs"]
+mod readme;
 #[path = "tidy/workflows.rs"]
 mod workflows;
 
@@ -149,6 +151,16 @@ fn relative_links_in_documents_lead_to_files_and_headings() {
         })
         .collect();
     expect_none(&violations);
+}
+
+#[test]
+fn the_commands_of_the_readme_exist_and_are_tested() {
+    let read = |path: &str| std::fs::read_to_string(repository().join(path)).expect("the file is there");
+    let text = read("README.md");
+    let smoke = ["compose/smoke", "compose/smoke.d/steps", "compose/smoke.d/operations"].map(read).concat();
+    expect_none(&readme::commands(&text, &read("Makefile"), &smoke));
+    assert!(text.contains("`make test`"), "the README doesn't say how to run the tests");
+    assert!(read(".ci/run").lines().any(|line| line == "make test"), "CI doesn't run the tests as the README does");
 }
 
 #[test]

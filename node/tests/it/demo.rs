@@ -20,7 +20,8 @@ struct Demo {
 impl Demo {
     async fn start() -> Self {
         let temporary = tempfile::tempdir().unwrap();
-        let mut program = command(&["demo"]);
+        let mut program = command(&[]);
+        program.args(crate::readme::demo_arguments());
         // The members would refuse to start if they inherited this setting.
         program.env("STINT_CLUSTER__ID", "wrong").env("TMPDIR", temporary.path());
         let mut child = program.stdout(Stdio::piped()).spawn().unwrap();

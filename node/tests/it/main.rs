@@ -64,6 +64,7 @@ mod permissions;
 mod pools;
 mod previews;
 mod qr;
+mod readme;
 mod real_urls;
 mod releases;
 mod reports;

@@ -55,7 +55,7 @@ pub(crate) fn unlisted(architecture: &str, decisions: &[String]) -> Vec<Violatio
 }
 
 /// The lines outside code blocks, with their numbers.
-fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
+pub(crate) fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut in_code = false;
     (1..).zip(text.lines()).filter(move |(_, line)| {
         let is_fence = line.trim_start().starts_with("```");

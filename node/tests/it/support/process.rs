@@ -72,7 +72,18 @@ impl Program {
     async fn start_dev(mut command: Command, data: &Path, flags: &[&str]) -> Self {
         let data_dir = data.to_str().expect("the path is text");
         command.args(["dev", "--data-dir", data_dir, "--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0"]);
-        let (child, banner) = banner_of(command.args(flags).stderr(Stdio::inherit()), "curl").await;
+        Self::spawn_dev(command.args(flags), data).await
+    }
+
+    /// Starts the program in `dir` with only these arguments, on free ports. It must run `stint dev`.
+    pub(crate) async fn start_in(dir: &Path, arguments: &[String]) -> Self {
+        let mut command = command(&[]);
+        command.envs([("STINT_HTTP__LISTEN", "127.0.0.1:0"), ("STINT_ADMIN__LISTEN", "127.0.0.1:0")]);
+        Self::spawn_dev(command.args(arguments).current_dir(dir), &dir.join("stint-data")).await
+    }
+
+    async fn spawn_dev(command: &mut Command, data: &Path) -> Self {
+        let (child, banner) = banner_of(command.stderr(Stdio::inherit()), "curl").await;
         let key = std::fs::read_to_string(data.join("admin.key")).expect("the key is kept").trim().to_owned();
         Self { base: value(&banner, "Shorten"), admin: admin_of(&banner), key, child, banner }
     }
