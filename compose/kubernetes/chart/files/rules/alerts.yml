@@ -106,15 +106,16 @@ groups:
   # --- Nodes ------------------------------------------------------------------------------------------------------------
   - name: stint-nodes
     rules:
+      # The job has all nodes that answer clients: shorteners, ID nodes, and allocators with `--serve-ids`.
       # Prometheus forgets the targets of removed containers, so having no targets counts as 0.
       - alert: StintNoShortener
         expr: (sum(up{job="stint-shortener"} and last_over_time(up[45s])) or vector(0)) == 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: No shortener responds
+          summary: No node responds
           description: >-
-            Prometheus can't reach the admin port of any shortener. Users get errors from the proxy for every request,
+            Prometheus can't reach the admin port of any node that answers clients. Users get errors for every request,
             unless only Prometheus is cut off.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintnoshortener'
 
@@ -172,7 +173,7 @@ groups:
         annotations:
           summary: "The cluster certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: >-
-            After that, allocators and shorteners refuse this node. If all certificates expire together, nodes get no
+            After that, allocators and other nodes refuse this node. If all certificates expire together, nodes get no
             new IDs.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclustercertificateends'
 
@@ -183,7 +184,7 @@ groups:
         annotations:
           summary: "The cluster certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }} (negative: it has expired)"
           description: >-
-            After that, allocators and shorteners refuse this node. If all certificates expire together, nodes get no
+            After that, allocators and other nodes refuse this node. If all certificates expire together, nodes get no
             new IDs.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintclustercertificateends'
 
@@ -195,12 +196,12 @@ groups:
         annotations:
           summary: nginx does not respond
           description: >-
-            Prometheus can't reach nginx. Nobody can use the shorteners without it, even if they work, unless only
+            Prometheus can't reach nginx. Nobody can use the nodes without it, even if they work, unless only
             Prometheus is cut off.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintproxydown'
 
       # StintNodeDown doesn't notice a crashed container, because the DNS no longer has its address. If you scale down
-      # on purpose, this alert ends after an hour. During a rolling restart, there is briefly one more shortener than
+      # on purpose, this alert ends after an hour. During a rolling restart, there is briefly one more node than
       # usual, so only a number that lasted for five minutes counts.
       - alert: StintShortenersFewer
         expr: >-
@@ -209,9 +210,9 @@ groups:
         for: 5m
         labels: {severity: info}
         annotations:
-          summary: "Only {{ $value }} shorteners are running, fewer than during the last hour"
+          summary: "Only {{ $value }} nodes are running, fewer than during the last hour"
           description: >-
-            If you did not scale down, a shortener has stopped and was not restarted.
+            If you did not scale down, a node has stopped and was not restarted.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintshortenersfewer'
 
       # Some tasks try again only after an hour. A single outage of the primary is over before this fires.
