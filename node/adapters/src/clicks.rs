@@ -3,7 +3,7 @@
 //! Without Redis, or while the stream is behind, nodes append to that queue directly. One node at a time adds the
 //! queue to the statistics.
 //!
-//! `docs/links/clicks.md` describes the guarantees, possible losses and sizes.
+//! `docs/running/failures.md` says which clicks can be lost, and `docs/reference/limits.md` has the sizes.
 
 mod agent;
 mod cleanup;

@@ -170,7 +170,8 @@ pub async fn check_raft_lane(
 /// The [`FenceError`] with which a node would refuse to start.
 pub async fn rehearse(allocator: &dyn Allocator, fence: &dyn FenceStore, lane: Lane) -> Result<(), FenceError> {
     let recorded = fence.find_lane(lane).await?;
-    let status = allocator.status().await?;
+    let only_links = Listed::Page { from: NamespaceName::links().to_string(), count: 1 };
+    let (status, _) = allocator.status_with(&only_links).await?;
     let links = status.namespaces.iter().find(|namespace| lane == Lane::Raft && namespace.name.is_links());
     let floor = links.filter(|links| links.floor > links.spec.start).map_or(0, |links| links.floor);
     let given = status.cluster_id;
