@@ -17,7 +17,8 @@ UUIDS = {
     "JavaScript": "`crypto.randomUUID`",
     "Rust": "16 bytes of `getrandom`",
 }
-BATCH = 100_000
+# In seconds. A command must take this long, so that passing it to the program hardly counts.
+SHORTEST_BATCH = 0.02
 
 
 class Program:
@@ -35,11 +36,16 @@ class Program:
             raise Failed(f"{self.process.args!r} answered `{answer}` to `{command.split()[0]}`")
 
     def contender(self, what: str) -> Contender:
+        batch = 1_000
+
         def work(seconds: float) -> tuple[int, float]:
+            nonlocal batch
             count, began = 0, time.monotonic()
-            while time.monotonic() < began + seconds:
-                self.do(f"repeat {what} {BATCH}")
-                count += BATCH
+            while (asked := time.monotonic()) < began + seconds:
+                self.do(f"repeat {what} {batch}")
+                count += batch
+                if time.monotonic() < asked + SHORTEST_BATCH:
+                    batch *= 2
             return count, time.monotonic() - began
 
         return Contender(work, [self])
@@ -59,7 +65,7 @@ def build(directory: Path) -> None:
 
 
 def measure(
-    programs: Path, port: int, namespace: str, rounds: int, seconds: int
+    programs: Path, port: int, namespace: str, rounds: int, seconds: float
 ) -> Iterator[tuple[str, list[Round], str, list[Round]]]:
     """Yields the arguments of `Report.compare` for each language. One thread calls a client with default options."""
     for language, uuid in UUIDS.items():

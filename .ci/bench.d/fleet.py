@@ -7,11 +7,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from load import wrk
 from servers import Allocator, Failed, Node, Postgres, Redis, ask, free_port, run
 
 URLS = Path(__file__).resolve().parents[2] / "loadtest/data/urls.txt"
-HISTORY = Path(__file__).resolve().parent / "history.sql"
 # Links in a bulk request.
 BATCH = 1_000
 # A node accepts four bulk requests of one client at a time.
@@ -39,22 +37,33 @@ class Fleet:
         run([stint, "migrate"], env={"PATH": os.environ["PATH"], "DATABASE_URL": self.postgres.url("stint")})
         self.urls = real_urls()
         (work / "urls").write_text("\n".join(self.urls))
-        self.links, self.codes, self.has_clicks = 0, [], False
-        began = time.monotonic()
-        self.fill(size)
-        print(f"  created after {time.monotonic() - began:.0f} s", flush=True)
-        with self.node():
-            self.wait_for_index()
-        print(f"  indexed for the search after {time.monotonic() - began:.0f} s", flush=True)
-        # As many rows for pgbench.
+        self.links, self.codes = 0, []
         self.postgres.sql(
             "plain",
             "CREATE TABLE links (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,"
             " created_at timestamptz NOT NULL DEFAULT now(), url text NOT NULL)",
-            f"INSERT INTO links (url) SELECT '{PLAIN_URL}' FROM generate_series(1, {size})",
-            "VACUUM ANALYZE",
         )
+        self.grow(size)
+
+    def grow(self, size):
+        """Adds links until there are `size`, indexes them for the search, and gives pgbench as many rows."""
+        began, self.links = time.monotonic(), self.count("links")
+        self.fill(size)
+        print(f"  {size:,} links after {time.monotonic() - began:.0f} s", flush=True)
+        waiting = self.links - self.count("link_search")
+        # A node indexes over one connection, which keeps only one core busy.
+        with self.node(), self.node():
+            indexing = time.monotonic()
+            self.wait_for_index()
+            self.indexed_per_second = waiting / (time.monotonic() - indexing)
+        print(f"  indexed for the search after {time.monotonic() - began:.0f} s", flush=True)
+        missing = f"generate_series((SELECT count(*) + 1 FROM links), {size})"
+        self.postgres.sql("plain", f"INSERT INTO links (url) SELECT '{PLAIN_URL}' FROM {missing}", "VACUUM ANALYZE")
         self.postgres.sql("stint", "VACUUM ANALYZE", "CHECKPOINT")
+        self.size = size
+
+    def count(self, table):
+        return int(self.postgres.sql("stint", f"SELECT count(*) FROM {table}"))
 
     def node(self, **settings):
         """Starts a node. `settings` replace the common ones."""
@@ -66,36 +75,19 @@ class Fleet:
         while self.postgres.sql("stint", "SELECT 1 FROM search_queue LIMIT 1"):
             time.sleep(0.25)
 
-    def fill(self, total, seconds=float("inf")):
-        """Creates links with bulk requests until there are `total`, or until the time is over. Keeps up to a million of
-        the codes, from all parts of the database."""
-        deadline = time.monotonic() + seconds
+    def fill(self, total):
+        """Creates links with bulk requests until there are `total`. Keeps up to a million of the codes, from all parts
+        of the database."""
         step = max(-(-total // MAX_CODES), 1)
         with self.node() as node, ThreadPoolExecutor(BULK_REQUESTS) as requests:
 
             def create(start):
-                if time.monotonic() > deadline:
-                    return []
                 return create_links(node.port, self.urls, range(start, min(start + BATCH, total)))
 
             for codes in requests.map(create, range(self.links, total, BATCH)):
                 self.links += len(codes)
                 self.codes += codes[::step]
         (self.work / "codes").write_text("\n".join(self.codes))
-
-    def click(self, node):
-        """Lets browsers follow links, and then turns their clicks into the history of a year. It does so only once."""
-        if self.has_clicks:
-            return
-        self.has_clicks = True
-        wrk(node.port, "popular", 3, self.work)
-        time.sleep(1)
-        deadline = time.monotonic() + 120
-        while node.metric("stint_clicks_total", outcome="counted") < node.metric("stint_clicks_total", outcome="collected"):
-            if time.monotonic() > deadline:
-                raise Failed("the clicks were not counted within two minutes")
-            time.sleep(0.5)
-        self.postgres.sql("stint", HISTORY.read_text(), "VACUUM ANALYZE click_totals, click_days, click_quarters", "CHECKPOINT")
 
 
 def real_urls() -> list[str]:

@@ -11,10 +11,3 @@ INSERT INTO click_days (key, day, clicks, bots, visitors, details)
 INSERT INTO click_quarters (key, quarter, clicks, bots, visitors, details)
     SELECT key, day * 96 - age, clicks, bots, visitors, details FROM busy, generate_series(1, 99 * 96) AS age
     ON CONFLICT DO NOTHING;
-
--- Up to a million other links had 11 clicks each, on one of the last 90 days.
-CREATE TEMPORARY TABLE quiet AS
-    SELECT key, owner_id, current_date - '1970-01-02' - (key % 90)::integer AS day FROM links LIMIT 1000000;
-INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 11, owner_id FROM quiet ON CONFLICT DO NOTHING;
-INSERT INTO click_days (key, day, clicks) SELECT key, day, 11 FROM quiet ON CONFLICT DO NOTHING;
-INSERT INTO click_quarters (key, quarter, clicks, bots) SELECT key, day * 96, 11, 0 FROM quiet ON CONFLICT DO NOTHING;

@@ -111,6 +111,6 @@ def response_times(port, path, seconds, headers):
         response.read()
         times.append((time.perf_counter() - started) * 1000)
         if response.status != 200:
-            raise Failed(f"GET {path}: status {response.status} after {times[-1]:.0f} ms")
+            raise Failed(f"status {response.status} after {times[-1]:,.0f} ms")
     connection.close()
     return sorted(times)

@@ -1,34 +1,34 @@
-"""The pages that a signed-in person opens, on a database with the clicks of a year."""
+"""The lists, searches and statistics that are timed, and the clicks of a year that they read."""
 
 import http.client
-import json
+import time
 from collections import defaultdict
+from pathlib import Path
 
 from fleet import Fleet
-from servers import ADMIN_KEY, Failed, Node, ask
+from load import wrk
+from servers import ADMIN_KEY, Failed, Node
 
+HISTORY = Path(__file__).resolve().parent / "history.sql"
 # The most links whose clicks are added up for a tag.
 TAGGED = 1_000
 # As many links as a day keeps as its leaders.
 LEADERS = 100
-# All links of the tag `shop`, every tenth of the tag `news`, and the 300 most followed links were clicked on every day of
-# the last year, as the link with the 50th most clicks was today. The other links of `news` were clicked on one day.
-# One click of each busy day is of the campaign `sale`. Of the quarter hours, those around midnight in Berlin matter.
+# All links of the tag `shop` and the 300 most followed links were clicked on every day of the last year, as the link
+# with the 50th most clicks was today. One click of each day is of the campaign `sale`. Of the quarter hours, those
+# around midnight in Berlin matter.
 BUSY = """
 CREATE TEMPORARY TABLE busy AS
     (SELECT key FROM click_totals WHERE key < 2 ^ 61 ORDER BY clicks DESC LIMIT 300)
-    UNION SELECT key FROM links WHERE url LIKE 'https://shop.example/%' OR url LIKE 'https://news.example/%0?%';
+    UNION SELECT key FROM links WHERE url LIKE 'https://shop.example/%';
 CREATE TEMPORARY TABLE model AS
     SELECT * FROM click_days WHERE key < 2 ^ 61 AND day = (SELECT max(day) FROM click_days) ORDER BY clicks DESC OFFSET 50 LIMIT 1;
 INSERT INTO click_days (key, day, clicks, bots, visitors, details)
     SELECT busy.key, day - age, clicks + (busy.key + age) % 50, bots, visitors, details || '\\x090573616c6501'
     FROM busy, model, generate_series(1, 366) AS age ON CONFLICT DO NOTHING;
-INSERT INTO click_days (key, day, clicks, bots, visitors, details)
-    SELECT links.key, day - 1 - (links.key % 60)::integer, clicks, bots, visitors, details
-    FROM links, model WHERE url LIKE 'https://news.example/%' ON CONFLICT DO NOTHING;
 INSERT INTO click_totals (key, clicks, owner_id)
     SELECT key, sum(clicks), owner_id FROM links JOIN click_days USING (key)
-    WHERE url LIKE 'https://shop.example/%' OR url LIKE 'https://news.example/%' GROUP BY key ON CONFLICT DO NOTHING;
+    WHERE url LIKE 'https://shop.example/%' GROUP BY key ON CONFLICT DO NOTHING;
 INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
     FROM busy, model, generate_series(1, 99) AS age ON CONFLICT DO NOTHING;
@@ -39,34 +39,70 @@ SELECT day, key, clicks FROM (
     FROM click_days WHERE key < 2 ^ 61
 ) AS ranked WHERE place <= {LEADERS} ORDER BY day, place
 """
+# Up to a million links without clicks get 11 each, on one of the last 90 days.
+QUIET = """
+CREATE TEMPORARY TABLE quiet AS
+    SELECT key, owner_id, current_date - '1970-01-02' - (key % 90)::integer AS day FROM links
+    WHERE NOT EXISTS (SELECT FROM click_totals WHERE click_totals.key = links.key) LIMIT 1000000;
+INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 11, owner_id FROM quiet ON CONFLICT DO NOTHING;
+INSERT INTO click_days (key, day, clicks) SELECT key, day, 11 FROM quiet ON CONFLICT DO NOTHING;
+INSERT INTO click_quarters (key, quarter, clicks, bots) SELECT key, day * 96, 11, 0 FROM quiet ON CONFLICT DO NOTHING;
+"""
+
+
+def requests(code: str) -> dict[str, str]:
+    """The addresses of the API to measure. `code` is that of a busy link."""
+    return {
+        "list the newest links": "/api/v1/links",
+        "list the most followed links": "/api/v1/links?sort=clicks",
+        "search with many matches": "/api/v1/links?q=github",
+        "search with one match": "/api/v1/links?q=xylophon",
+        "search for common words, without a match": "/api/v1/links?q=github.org/release",
+        "statistics of a busy link, 30 days": f"/api/v1/links/{code}/stats?interval=day&tz=Europe/Berlin",
+        "statistics of all links, a year": "/api/v1/stats?owner=all&days=366&tz=Asia/Kolkata",
+    }
 
 
 def views(code: str) -> dict[str, str]:
-    """The addresses to measure. `code` is that of a busy link."""
+    """The same for the pages that a signed-in person opens."""
     return {
-        "the list": "/ui/links",
-        "the list with a tag": "/ui/links?tag=shop",
-        "a link, 30 days": f"/ui/links/{code}",
-        "a link's settings": f"/ui/links/{code}/settings",
-        "statistics, 7 days": "/ui/statistics?period=7d",
-        "statistics, 30 days": "/ui/statistics",
-        "statistics, a year": "/ui/statistics?period=year",
-        "statistics of a campaign, 30 days": "/ui/statistics?campaign=sale",
-        f"statistics of a tag with {TAGGED:,} links, a tenth of them busy, 30 days": "/ui/statistics?tag=news",
-        f"statistics of a tag with {TAGGED:,} links, a tenth of them busy, a year": "/ui/statistics?tag=news&period=year",
-        f"statistics of a tag with {TAGGED:,} busy links, 7 days": "/ui/statistics?tag=shop&period=7d",
-        f"statistics of a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
-        f"statistics of a tag with {TAGGED:,} busy links, a year": "/ui/statistics?tag=shop&period=year",
-        f"statistics of a tag with {TAGGED:,} busy links, all days": "/ui/statistics?tag=shop&period=all",
-        f"statistics of a tag with {TAGGED:,} busy links, a campaign, a year": "/ui/statistics?tag=shop&period=year&campaign=sale",
+        "page: the list": "/ui/links",
+        "page: a busy link, 30 days": f"/ui/links/{code}",
+        "page: statistics, 30 days": "/ui/statistics",
+        "page: statistics, a year": "/ui/statistics?period=year",
+        f"page: a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
+        f"page: a tag with {TAGGED:,} busy links, a year": "/ui/statistics?tag=shop&period=year",
     }
 
 
 def prepare(fleet: Fleet, node: Node) -> None:
-    """Adds two tags with busy links, and the leaders of past days."""
-    for tag in ("shop", "news"):
-        rows = [{"url": f"https://{tag}.example/{number}?utm_campaign=sale", "tags": [tag]} for number in range(TAGGED)]
-        ask(node.port, "POST", "/api/v1/links/bulk", json.dumps(rows))
+    """Adds the clicks that are still missing. The busy links stay the same when the database grows."""
+    if not fleet.postgres.sql("stint", "SELECT 1 FROM click_days WHERE day < current_date - '1970-01-01' - 1 LIMIT 1"):
+        node.post("/api/v1/links", {"url": "https://example.com/xylophonkonzert"})
+        click(fleet, node)
+        add_busy_links(fleet, node)
+    if fleet.count("click_totals") < min(fleet.size, 1_000_000):
+        fleet.postgres.sql("stint", QUIET)
+    fleet.wait_for_index()
+    fleet.postgres.sql("stint", "VACUUM ANALYZE", "CHECKPOINT")
+
+
+def click(fleet: Fleet, node: Node) -> None:
+    """Lets browsers follow links, and then turns their clicks into the history of a year."""
+    wrk(node.port, "popular", 3, fleet.work, LIMIT=10_000)
+    time.sleep(1)
+    deadline, clicks = time.monotonic() + 120, "stint_clicks_total"
+    while node.metric(clicks, outcome="counted") < node.metric(clicks, outcome="collected"):
+        if time.monotonic() > deadline:
+            raise Failed("the clicks were not counted within two minutes")
+        time.sleep(0.5)
+    fleet.postgres.sql("stint", HISTORY.read_text())
+
+
+def add_busy_links(fleet: Fleet, node: Node) -> None:
+    """Adds a tag with busy links, and the leaders of past days."""
+    rows = [{"url": f"https://shop.example/{number}?utm_campaign=sale", "tags": ["shop"]} for number in range(TAGGED)]
+    node.post("/api/v1/links/bulk", rows)
     fleet.postgres.sql("stint", BUSY)
     days: dict[int, list[int]] = defaultdict(list)
     for line in fleet.postgres.sql("stint", LEADING).splitlines():
@@ -78,7 +114,7 @@ def prepare(fleet: Fleet, node: Node) -> None:
         "INSERT INTO click_leaders SELECT key, day, decode(links, 'hex') FROM (SELECT DISTINCT key FROM click_leaders)"
         f" AS keys, (VALUES {values}) AS days (day, links) ON CONFLICT DO NOTHING"
     )
-    fleet.postgres.sql("stint", f"\\i {insert}", "VACUUM ANALYZE", "CHECKPOINT")
+    fleet.postgres.sql("stint", f"\\i {insert}")
 
 
 def varints(numbers: list[int]) -> bytes:

@@ -88,7 +88,7 @@ elseif kind == "in-order" then
     return follow((first + count - 1) % #lines + 1)
   end
 elseif kind == "id" then
-  wrk.method, wrk.body = "POST", '{"namespace":"bench"}'
+  wrk.method, wrk.body = "POST", os.getenv("BODY") or '{"namespace":"bench"}'
   wrk.headers["Content-Type"], wrk.headers["X-Api-Key"] = "application/json", key
 elseif kind == "next" then
   wrk.method, wrk.headers["X-Api-Key"] = "POST", key

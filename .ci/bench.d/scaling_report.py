@@ -1,16 +1,14 @@
-"""Writes the fleet's figures to docs/running/performance.md, and draws the chart of docs/running/scaling.md."""
+"""Turns the fleet's figures into tables, and draws the chart of docs/running/scaling.md."""
 
-import re
 import textwrap
 
-from report import PAGE, number, table
+from report import number, table
 from scaling import BACKLOG, SHARE_OF_CORE, Cost, Results
 
-CHART = PAGE.parent.parent / "images/scaling.svg"
 COLORS = ["#2457c5", "#c2410c", "#17703a"]
 
 
-def write(results: Results, setting: str) -> None:
+def tables(results: Results) -> str:
     heading = ["redirects a second", "nodes", "primary's CPU, µs", "write-ahead log, bytes", "Redis' CPU, µs"]
     heading += ["nodes' CPU, µs", "from memory", "clicks late by", "waiting for locks"]
     costs = sorted(results.costs, key=lambda cost: (cost.is_highest, cost.rate > 1_000, cost.nodes))
@@ -22,18 +20,15 @@ def write(results: Results, setting: str) -> None:
         [f"{name} a second", *(f"{rate[nodes]:,.0f} ({rate[nodes] / rate[1]:.1f} ×)" for nodes in counts)]
         for name, rate in results.limited.items()
     ]
-    setting = re.sub(r", (in 1 rounds of \d+ s|load average .* the start|etcd [\d.]+\d)", "", setting)
-    parts = [textwrap.fill(setting, 120), table(heading, rows)]
+    parts = [table(heading, rows)]
     if backlog := results.backlog:
         sentence = (
-            f"A backlog of {BACKLOG:,} clicks was counted at {round(backlog.rate, -3):,.0f} a second. From its "
-            f"redirect on, each cost the primary {number(backlog.primary_us)} µs and {backlog.log_bytes:.0f} bytes."
+            f"A backlog of {BACKLOG:,} clicks was counted at {round(backlog.rate, -3):,.0f} a second. Each cost the "
+            f"primary {number(backlog.primary_us)} µs and {backlog.log_bytes:.0f} bytes of log in all."
         )
         parts.append(textwrap.fill(sentence, 120))
     parts.append(table([f"nodes with {SHARE_OF_CORE} of a core each", *map(str, counts)], rates))
-    before, _, after = re.split(r"<!-- /?fleet -->", PAGE.read_text())
-    PAGE.write_text(before + "\n\n".join(["<!-- fleet -->", *parts, "<!-- /fleet -->"]) + after)
-    CHART.write_text(chart(results))
+    return "\n\n".join(parts)
 
 
 def row(cost: Cost) -> list[str]:
