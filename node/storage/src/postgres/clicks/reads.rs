@@ -46,7 +46,7 @@ impl ClickStatements for PgConnection {
         let parts = query.parts.iter().map(|it| (it.quarters.start, it.quarters.end, it.has_visitors, it.has_values));
         let (starts, ends, visitors, values): (Vec<i32>, Vec<i32>, Vec<bool>, Vec<bool>) = parts.collect();
         let find = sqlx::query(HISTORY).bind(numbers(&query.subjects)).bind(query.first.0).bind(query.last.0);
-        // Nothing is known about the visitors of a campaign, and they are the larger part of a row.
+        // Nothing is known about the visitors of a campaign, so their bytes are left in the database.
         let needs_visitors = query.campaign.is_none();
         let mut rows = find.bind(starts).bind(ends).bind(visitors).bind(values).bind(needs_visitors).fetch(self);
         while let Some(row) = next_row(&mut rows).await? {
