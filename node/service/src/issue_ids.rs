@@ -109,6 +109,11 @@ impl IssueIds {
 
     /// Issues `count` consecutive IDs, and returns the last one.
     pub async fn increment(&self, sender: &Identity, namespace: &NamespaceName, count: u64) -> Result<u64, IssueError> {
+        if count == 1
+            && let Some(id) = self.next_from_memory(sender, namespace)
+        {
+            return Ok(id);
+        }
         check(sender, namespace, count, MAX_COUNT_IN_RANGES)?;
         match (namespace.as_str(), count) {
             (SNOWFLAKE, 1) => Ok(self.issue(sender, namespace, 1, false).await?[0].first()),
