@@ -19,6 +19,9 @@ pub use supply::Supply;
 
 use super::audit::AuditLog;
 
+/// How many namespaces a list reads at once while it searches for those that a key may use.
+const SCANNED_AT_ONCE: usize = 1_000;
+
 /// Why a namespace can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
 pub enum NamespaceError {
@@ -166,8 +169,11 @@ impl ManageNamespaces {
     pub async fn list(&self, sender: &Identity, after: &str, limit: usize) -> Result<NamespacePage, NamespaceError> {
         // No name is longer, so the rest of the text decides nothing.
         let mut after: String = after.chars().take(NamespaceName::MAX_LEN).collect();
-        let (mut namespaces, count) = (Vec::new(), limit + 1);
-        while let Some(from) = sender.namespaces.next_possible(&after).filter(|_| namespaces.len() < count) {
+        let (mut namespaces, mut is_first) = (Vec::new(), true);
+        while let Some(from) = sender.namespaces.next_possible(&after).filter(|_| namespaces.len() <= limit) {
+            // A pattern such as `*-prod` allows no jumps, and may match few of the names.
+            let is_scanning = !std::mem::take(&mut is_first) && from.starts_with(&after);
+            let count = if is_scanning { SCANNED_AT_ONCE } else { limit + 1 };
             let (status, condition) = self.allocator.status_with(&Listed::Page { from, count }).await?;
             let page: Vec<_> = status.namespaces.into_iter().filter(|it| it.name.as_str() > after.as_str()).collect();
             let last = page.last().filter(|_| page.len() == count).map(|it| it.name.to_string());

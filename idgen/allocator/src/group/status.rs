@@ -120,7 +120,10 @@ impl Group {
             let state = &replica.state;
             status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
             status.worker_leases = state.worker_totals().live;
-            status.activity.holders = state.latest_holders(LISTED_HOLDERS);
+            // There are as many holders as namespaces on all nodes, which a page of a list shouldn't pay for.
+            if matches!(listed, Listed::All | Listed::Refusing) {
+                status.activity.holders = state.latest_holders(LISTED_HOLDERS);
+            }
             status.namespaces = listed.among(state);
             condition.patterns = state.patterns().collect();
             for NamespaceStatus { name, .. } in &status.namespaces {

@@ -128,9 +128,9 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
 pub enum Listed {
     /// Every namespace.
     All,
-    /// No namespace.
+    /// No namespace, and no holder.
     Nothing,
-    /// Some namespaces in the order of their names.
+    /// Some namespaces in the order of their names, and no holder.
     Page {
         /// No name is sorted before this text.
         from: String,

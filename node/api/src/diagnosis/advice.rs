@@ -91,7 +91,7 @@ impl Advice {
                     Bound::Quota => format!("If {first} needs more IDs, raise its quota with `stint namespaces set`."),
                     Bound::Max => format!("If {first} needs more IDs, widen your columns, then raise its `max`."),
                     Bound::Digits => format!("If {first} needs more IDs, create another namespace with more digits."),
-                },
+                } + if *more > 0 { " `stint namespaces list` shows the others." } else { "" },
             ),
             Finding::PeriodFull { first, more } => Self::new(
                 "period-full",

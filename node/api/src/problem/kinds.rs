@@ -7,10 +7,13 @@ use stint_model::ports::coordination::NamespaceReport;
 use super::{Problem, ProblemKind};
 
 impl Problem {
-    /// Makes a `namespace-differs` list the settings of the existing namespace, if that is periodic or scrambled.
+    /// Makes a `namespace-differs` list the settings of the existing namespace, if a shape is involved.
     pub(crate) fn showing_shape_of(self, existing: &NamespaceReport) -> Self {
         let (name, spec) = (&existing.status.name, &existing.status.spec);
         let settings = match &existing.shape {
+            None if self.field.as_deref() == Some("kind") => {
+                return self.saying(format!("`{name}` already exists with kind counter; use another name"));
+            }
             None => return self,
             Some(Shape::Periodic(Periodic { unit, time_zone, digits })) => {
                 let period = match unit {
@@ -25,7 +28,9 @@ impl Problem {
             }
         };
         let quota = spec.quota.map_or_else(|| "no quota".to_owned(), |quota| format!("quota {quota}"));
-        self.saying(format!("`{name}` already exists with {settings}, {quota}; use another name or these settings"))
+        // Any of these settings can be the one that differs, so the problem names no field.
+        let detail = format!("`{name}` already exists with {settings}, {quota}; use another name or these settings");
+        Self::new(ProblemKind::NamespaceDiffers, detail)
     }
 }
 

@@ -101,7 +101,7 @@ impl From<IdError> for Problem {
             IdError::Refused(Refusal::QuotaReached { namespace, quota }) => Self::new(
                 ProblemKind::QuotaReached,
                 format!(
-                    "too few of the {quota} IDs in the quota of `{namespace}` are left for this node; raise it with \
+                    "the quota of `{namespace}` is {quota}, and too little of it is left for this node; raise it with \
                      PATCH /api/v1/namespaces/{namespace}"
                 ),
             ),
@@ -196,7 +196,8 @@ impl From<IssueError> for Problem {
             IssueError::NoSnowflakes => Self::field(
                 ProblemKind::NamespaceNotFound,
                 "namespace",
-                "this node doesn't issue Snowflake IDs; use one that was started with `--ids snowflake`",
+                "this node doesn't issue Snowflake IDs; start it with `--ids snowflake`, or an allocator with \
+                 `STINT_IDS__SOURCE=snowflake`",
             ),
             IssueError::NotConsecutive(cause) => {
                 let why = match cause {

@@ -148,7 +148,7 @@ fn redis(overview: &Overview) -> Vec<Row> {
     state.into_iter().map(|(level, state)| Row::new("Redis", level, state, "")).collect()
 }
 
-/// The allocators list a process once for each kind of ID that it gives out. Here it is listed once.
+/// Older allocators list a process once for each of its namespaces. Here it is listed once.
 fn nodes(overview: &Overview, now_ms: u64) -> Vec<Row> {
     let mut nodes: IndexMap<&str, HolderStatus> = IndexMap::new();
     for holder in overview.allocators.iter().flat_map(|status| &status.activity.holders) {

@@ -59,9 +59,14 @@ async fn settings_that_make_no_sense_are_refused_with_their_field() {
     assert_eq!(client.post(NAMESPACES, &parcels("day", 4)).await.status, 200);
     let elsewhere = with(parcels("day", 4), "time_zone", json!("Asia/Tokyo"));
     for other in [parcels("day", 5), parcels("month", 4), elsewhere, json!({ "name": "parcels", "ordered": true })] {
-        let detail = client.post(NAMESPACES, &other).await.problem(409, "namespace-differs");
+        let answer = client.post(NAMESPACES, &other).await;
+        assert_eq!(answer.json()["field"], json!(null));
+        let detail = answer.problem(409, "namespace-differs");
         assert!(detail.contains("with kind periodic, digits 4, period day, time_zone UTC, no quota;"), "{detail}");
     }
+    create(&client, NAMESPACES, &json!({ "name": "plain" })).await;
+    let answer = client.post(NAMESPACES, &with(parcels("day", 4), "name", json!("plain"))).await;
+    assert!(answer.problem(409, "namespace-differs").contains("with kind counter;"));
     for (field, value) in [("max", 999_912_319_999_u64), ("floor", 43), ("floor", 299_901_010_001)] {
         assert_invalid(&client.patch(PARCELS, &json!({ field: value })).await, field);
     }

@@ -1,5 +1,7 @@
 //! What happened lately, for people who watch the cluster. No decision depends on it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::State;
@@ -48,15 +50,22 @@ impl State {
         (recent.ids > 0).then_some(recent)
     }
 
-    /// The processes that hold IDs, at most `most`. The one that was seen last comes first.
+    /// The processes that hold IDs, at most `most`. The one that was seen last comes first. A process is a holder in
+    /// each of its namespaces, so holders with the same label count as one.
     pub fn latest_holders(&self, most: usize) -> Vec<HolderStatus> {
-        let holding = self.holders.latest().filter(|holder| !holder.held.is_empty());
-        let status = holding.take(most).map(|holder| {
-            let live = holder.held.iter().filter_map(|&grant| self.records.find_live(grant));
-            let ids = live.map(|grant| grant.range.len()).sum();
-            HolderStatus { label: holder.label.clone(), seen_ms: holder.seen_ms, ids }
-        });
-        status.collect()
+        let (mut processes, mut places) = (Vec::new(), BTreeMap::new());
+        for holder in self.holders.latest().filter(|holder| !holder.held.is_empty()) {
+            if processes.len() < most && !places.contains_key(&holder.label) {
+                places.insert(&holder.label, processes.len());
+                processes.push(HolderStatus { label: holder.label.clone(), seen_ms: holder.seen_ms, ids: 0 });
+            }
+            if let Some(&place) = places.get(&holder.label) {
+                let live = holder.held.iter().filter_map(|&grant| self.records.find_live(grant));
+                let process = &mut processes[place];
+                process.ids = live.fold(process.ids, |ids, grant| ids.saturating_add(grant.range.len()));
+            }
+        }
+        processes
     }
 }
 
@@ -114,5 +123,17 @@ mod tests {
         let command = Command::Return { holder: HolderId(2), grant: returned.id, used_to: returned.range.end() };
         state.apply(&Stamped { at_ms: 4, command });
         assert_eq!(state.latest_holders(9), [holder("node-1", 3, 40)]);
+    }
+
+    #[test]
+    fn a_process_with_many_holders_is_listed_once_and_hides_no_other() {
+        let mut state = state();
+        grant(&mut state, 1, (1, 1), 10);
+        for holder in (2..5).map(HolderId) {
+            let command = Command::Grant { namespace: orders(), want: 7, holder, label: "busy".to_owned(), request: 1 };
+            state.apply(&Stamped { at_ms: 2, command });
+        }
+        let listed: Vec<_> = state.latest_holders(2).into_iter().map(|it| (it.label, it.ids)).collect();
+        assert_eq!(listed, [("busy".to_owned(), 21), ("node-1".to_owned(), 10)]);
     }
 }
