@@ -372,15 +372,15 @@ impl Allocator for Group {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        Ok(self.listing(&Listed::All).0)
+        Ok(self.listing(&Listed::All, Condition::default()).0)
     }
 
     async fn status_and_condition(&self) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        Ok(self.listing(&Listed::All))
+        self.status_with(&Listed::All).await
     }
 
     async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        Ok(self.listing(listed))
+        Ok(self.listing(listed, self.condition_of_members()))
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {

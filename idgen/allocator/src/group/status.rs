@@ -95,15 +95,14 @@ impl Group {
 
     /// The status with these namespaces as JSON.
     pub(crate) fn json_with(&self, listed: &Listed) -> Bytes {
-        let (cluster, condition) = self.listing(listed);
+        let (cluster, condition) = self.listing(listed, self.condition_of_members());
         let answer = Answer { cluster, extras: StatusExtras { worker_pools: Some(self.pools()), condition } };
         serde_json::to_vec(&answer).expect("a value in memory always has a JSON form").into()
     }
 
-    /// The status with these namespaces, as this member knows it.
-    pub(super) fn listing(&self, listed: &Listed) -> (ClusterStatus, Condition) {
+    /// The status with these namespaces, as this member knows it. What is special about them is added to `condition`.
+    pub(super) fn listing(&self, listed: &Listed, mut condition: Condition) -> (ClusterStatus, Condition) {
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let mut condition = self.condition_of_members();
         let mut status = ClusterStatus {
             cluster_id: self.cluster.id.to_string(),
             node_id: self.identity.node_id,
