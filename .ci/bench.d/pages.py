@@ -14,24 +14,25 @@ HISTORY = Path(__file__).resolve().parent / "history.sql"
 TAGGED = 1_000
 # As many links as a day keeps as its leaders.
 LEADERS = 100
-# All links of the tag `shop` and the 300 most followed links were clicked on every day of the last year, as the link
-# with the 50th most clicks was today. One click of each day is of the campaign `sale`. Of the quarter hours, those
-# around midnight in Berlin matter.
+# All links of the tag `shop` and the 300 most followed links were clicked on every day of the last year, each time
+# as one of the links with the 35th to 66th most clicks was today. So their visitors and referrers differ. One click of
+# each day is of the campaign `sale`. Of the quarter hours, those around midnight in Berlin matter.
 BUSY = """
 CREATE TEMPORARY TABLE busy AS
     (SELECT key FROM click_totals WHERE key < 2 ^ 61 ORDER BY clicks DESC LIMIT 300)
     UNION SELECT key FROM links WHERE url LIKE 'https://shop.example/%';
 CREATE TEMPORARY TABLE model AS
-    SELECT * FROM click_days WHERE key < 2 ^ 61 AND day = (SELECT max(day) FROM click_days) ORDER BY clicks DESC OFFSET 50 LIMIT 1;
+    SELECT *, row_number() OVER (ORDER BY clicks DESC, key) % 32 AS number FROM click_days
+    WHERE key < 2 ^ 61 AND day = (SELECT max(day) FROM click_days) ORDER BY clicks DESC, key OFFSET 34 LIMIT 32;
 INSERT INTO click_days (key, day, clicks, bots, visitors, details)
     SELECT busy.key, day - age, clicks + (busy.key + age) % 50, bots, visitors, details || '\\x090573616c6501'
-    FROM busy, model, generate_series(1, 366) AS age ON CONFLICT DO NOTHING;
+    FROM busy, model, generate_series(1, 366) AS age WHERE number = (busy.key + age) % 32 ON CONFLICT DO NOTHING;
 INSERT INTO click_totals (key, clicks, owner_id)
     SELECT key, sum(clicks), owner_id FROM links JOIN click_days USING (key)
     WHERE url LIKE 'https://shop.example/%' GROUP BY key ON CONFLICT DO NOTHING;
 INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
-    FROM busy, model, generate_series(1, 99) AS age ON CONFLICT DO NOTHING;
+    FROM busy, model, generate_series(1, 99) AS age WHERE number = 0 ON CONFLICT DO NOTHING;
 """
 LEADING = f"""
 SELECT day, key, clicks FROM (

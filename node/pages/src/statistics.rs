@@ -51,8 +51,8 @@ pub(super) struct Statistics {
     pub(super) undated: Option<String>,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
-    /// If a tag has only the clicks that its links got while they had it: the number of links that it exceeds.
-    pub(super) tag_exceeds: Option<String>,
+    /// If a tag has only the clicks that its links got while they had it: a sentence that says so.
+    pub(super) tag_note: Option<String>,
     pub(super) panels: Vec<Panel>,
 }
 
@@ -89,7 +89,7 @@ impl Statistics {
             }
             let request = ReportRequest { depth: Depth::Full, before: None, top_links: MAX_EXACT, ..request };
             let report = api.stats.report(&of, &request).await?;
-            return Ok(Err(table::table(api, &period, &report, audience).into_response()));
+            return Ok(Err(table::table(api, &period, &report, tag_note(&of), audience).into_response()));
         }
         Ok(Ok(Self::load(api, &of, &request, query, period, audience).await?))
     }
@@ -127,12 +127,22 @@ impl Statistics {
             tops: tops::lists(api, &query, audience, &top, &figures, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &figures.intervals, now)),
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
-            tag_exceeds: of.is_tagged_at_click().then(|| number(MAX_EXACT as u64)),
+            tag_note: tag_note(of),
             panels: panels::all(&figures, &missing, &query),
             query,
             period,
         })
     }
+}
+
+fn tag_note(of: &Selection) -> Option<String> {
+    of.is_tagged_at_click().then(|| {
+        format!(
+            "Over {} links have this tag, so it has only the clicks that they got while they had it. The top links \
+             have all their clicks.",
+            number(MAX_EXACT as u64)
+        )
+    })
 }
 
 /// What isn't exact in a report.

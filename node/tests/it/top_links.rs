@@ -63,7 +63,9 @@ async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counte
         assert_eq!([group(&decade, "code"), group(&decade, "tag")], ["late=4 later=3", "old=150 new=7"]);
         let tagged = shop.get("/api/v1/stats?tag=old&tagged=now").await.json();
         assert_eq!((&tagged["people"], &tagged["partial"]), (&json!(150), &json!(true)));
-        assert!(browser.open("/ui/statistics?tag=old").await.text().contains("Over 1,000 links have this tag"));
+        for path in ["/ui/statistics?tag=old", "/ui/statistics?tag=old&format=csv"] {
+            assert!(browser.open(path).await.text().contains("Over 1,000 links have this tag"), "{path}");
+        }
         assert_eq!(shop.patch("/api/v1/links/late", &json!({ "tags": ["added"] })).await.status, 200);
         let tags = group(&shop.get("/api/v1/stats?group=tag").await.json(), "tag");
         assert_eq!(tags, "old=150 new=7", "all tags follow the same rule");

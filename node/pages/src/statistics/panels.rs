@@ -39,8 +39,8 @@ pub(crate) struct Panel {
     /// What the values are.
     pub(crate) column: &'static str,
     pub(crate) rows: Vec<Row>,
-    /// How many there are, and the address that shows them, unless all are shown.
-    pub(crate) more: Option<(usize, String)>,
+    /// The text and address of a link to more rows, unless all are shown.
+    pub(crate) more: Option<(String, String)>,
 }
 
 #[derive(Debug)]
@@ -114,7 +114,8 @@ impl Panel {
         };
         let rest = std::iter::once(("Others", others)).chain(rest);
         rows.extend(rest.filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
-        let more = (!is_whole).then(|| (count, query.with(&[("all", kind.name())])));
+        let which = if count < ranking.top.len() { "the top" } else { "all" };
+        let more = (!is_whole).then(|| (format!("Show {which} {count}"), query.with(&[("all", kind.name())])));
         (count > 0).then_some(Self { name: kind.name(), title, column, rows, more })
     }
 }
@@ -136,4 +137,19 @@ fn shown_name(kind: Kind, value: &str) -> String {
         _ => value,
     }
     .to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_link_to_more_rows_promises_all_only_if_it_shows_them() {
+        for (sites, text) in [(ALL_ROWS, "Show all 100"), (ALL_ROWS + 1, "Show the top 100")] {
+            let mut figures = Figures::default();
+            (0..sites).for_each(|site| figures.values.count(Kind::Referrer, format!("{site}.example")));
+            let panels = all(&figures, &Values::default(), &StatisticsQuery::default());
+            assert_eq!(panels[0].more.as_ref().unwrap().0, text);
+        }
+    }
 }

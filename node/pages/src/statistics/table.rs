@@ -11,7 +11,13 @@ use super::sources::source;
 use super::{Audience, notes};
 
 /// The table of a report. Countries, languages and devices keep their codes, as in the API.
-pub(super) fn table(api: &Api, period: &Period, report: &Report, audience: Audience) -> Table {
+pub(super) fn table(
+    api: &Api,
+    period: &Period,
+    report: &Report,
+    tag_note: Option<String>,
+    audience: Audience,
+) -> Table {
     let mut table = Table::new(&period.calendar, period.interval, &report.period);
     for Ranked { item: link, clicks, .. } in &report.top.links {
         table.add_value(Kind::Code.name(), Some(&api.short_url(link.domain(), &api.code(link))), *clicks);
@@ -28,7 +34,7 @@ pub(super) fn table(api: &Api, period: &Period, report: &Report, audience: Audie
             table.add_value(kind.name(), None, others);
         }
     }
-    for note in notes(report) {
+    for note in tag_note.into_iter().chain(notes(report)) {
         table.add_note(&note);
     }
     table

@@ -174,9 +174,9 @@ pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(stor
         sum
     };
     let expected = History {
-        by_subject: [].into(),
         days: vec![(TODAY, counted(&[early, late]))],
         quarters: vec![(early, counted(&[early])), (late, counted(&[late]))],
+        ..History::default()
     };
     assert_eq!(store.history(&query).await.unwrap(), expected);
     assert_eq!((expected.days[0].1.people, expected.days[0].1.bots), (4, 3));

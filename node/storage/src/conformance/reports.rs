@@ -59,7 +59,10 @@ async fn read(
 ) -> HashMap<Subject, u64> {
     let query = HistoryQuery::new((1..=links).map(link).collect(), calendar, campaign, Depth::Overview);
     let each = store.clicks_of_each(&query.subjects, calendar.window(), campaign).await.unwrap();
-    assert_eq!(Figures::new(calendar, &store.history(&query).await.unwrap()).total.people, each.values().sum::<u64>());
+    let figures = Figures::new(calendar, &store.history(&query).await.unwrap());
+    assert_eq!(figures.total.people, each.values().sum::<u64>());
+    let by_subject = HistoryQuery { by_subject: Some(calendar.window()), ..query };
+    assert_eq!(Figures::new(calendar, &store.history(&by_subject).await.unwrap()), figures);
     each
 }
 

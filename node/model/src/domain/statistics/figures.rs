@@ -33,7 +33,8 @@ impl Figures {
     ///
     /// Clicks whose time of day isn't known count for their UTC date, at noon in the calendar's time zone.
     pub fn new(calendar: &Calendar, history: &History) -> Self {
-        let mut figures = Self { intervals: vec![Counts::default(); calendar.len()], ..Self::default() };
+        let intervals = vec![Counts::default(); calendar.len()];
+        let mut figures = Self { total: Counts::default(), intervals, values: history.values.clone() };
         for (day, tally) in &history.days {
             let start = history.quarters.partition_point(|(quarter, _)| *quarter < day.start());
             let end = history.quarters.partition_point(|(quarter, _)| *quarter < day.end());

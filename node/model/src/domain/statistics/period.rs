@@ -56,6 +56,16 @@ impl Window {
             .map(|(local, utc)| local.0.min(utc.0)..local.0.max(utc.0))
     }
 
+    /// Whether a report about these days has the referrers and other values of a period, whatever other rows exist. It
+    /// takes them from the days of UTC that are wholly within, and from the quarter hours of the days that are cut.
+    pub(crate) fn always_has_values_of(self, period: Period) -> bool {
+        let is_whole = self.start <= period.day().start() && period.day().end() <= self.end;
+        match period {
+            Period::Day(day) => is_whole && (self.first..=self.last).contains(&day),
+            Period::Quarter(quarter) => !is_whole && (self.start..self.end).contains(&quarter),
+        }
+    }
+
     /// Whether the clicks of a period are added (1), subtracted (-1) or left out (0).
     pub fn sign(self, period: Period) -> i64 {
         let of_date = i64::from((self.first..=self.last).contains(&period.day()));

@@ -30,6 +30,8 @@ pub struct History {
     pub quarters: Vec<(Quarter, Tally)>,
     /// How often people clicked each subject, if that was asked for. Subjects without clicks are left out.
     pub by_subject: HashMap<Subject, u64>,
+    /// If subjects were counted: the sum of the values that belong to the report. The tallies above then lack them.
+    pub values: Values,
 }
 
 impl History {
@@ -40,7 +42,7 @@ impl History {
         Self {
             days: without(self.days, &further.days, &first.days),
             quarters: without(self.quarters, &further.quarters, &first.quarters),
-            by_subject: HashMap::new(),
+            ..Self::default()
         }
     }
 }

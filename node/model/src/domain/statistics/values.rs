@@ -3,12 +3,14 @@
 //!
 //! The format is stored, and newer versions of Stint may add kinds. This version keeps their values as they are.
 
+mod sum;
 #[cfg(test)]
 mod tests;
 
 use std::borrow::Cow;
 use std::cmp::{Ordering, Reverse};
 
+pub(crate) use self::sum::Sum;
 use crate::domain::label::caseless;
 
 /// The longest value, in bytes.
@@ -121,6 +123,12 @@ impl Kind {
 }
 
 impl Entry {
+    /// A damaged text counts among the others.
+    fn own(((kind, text), clicks): Borrowed<'_>) -> Self {
+        let text = text.and_then(|text| String::from_utf8(text.to_owned()).ok());
+        Self { kind, text: text.map(Cow::Owned), clicks }
+    }
+
     fn borrowed(&self) -> Borrowed<'_> {
         ((self.kind, self.text.as_deref().map(str::as_bytes)), self.clicks)
     }
@@ -163,12 +171,8 @@ impl Values {
     /// The same for values in their stored form. Only those that are new are checked and copied. If the bytes are cut,
     /// all are left out, and a damaged text counts among the others.
     pub fn merge_stored(&mut self, bytes: &[u8], max_size: usize) {
-        let own = |((kind, text), clicks): Borrowed<'_>| {
-            let text = text.and_then(|text| String::from_utf8(text.to_owned()).ok());
-            Entry { kind, text: text.map(Cow::Owned), clicks }
-        };
         if let Some(entries) = read_entries(bytes) {
-            self.add_sorted(entries.into_iter().map(|entry| (entry, entry)), own, max_size);
+            self.add_sorted(entries.into_iter().map(|entry| (entry, entry)), Entry::own, max_size);
         }
     }
 
@@ -374,10 +378,20 @@ fn skip_while(mut bytes: &[u8], fits: impl Fn(u8) -> bool) -> &[u8] {
 
 /// The first entry, and what follows it.
 fn read_entry(bytes: &[u8]) -> Option<(Borrowed<'_>, &[u8])> {
-    let [kind, length, rest @ ..] = bytes else { return None };
-    let (text, rest) = rest.split_at_checked(usize::from(*length).saturating_sub(1))?;
+    let (value, clicks, rest) = split_entry(bytes)?;
+    Some(((kind_and_text(value), clicks), rest))
+}
+
+/// The bytes with the first entry's kind, length and text, then its clicks, and what follows it.
+fn split_entry(bytes: &[u8]) -> Option<(&[u8], u64, &[u8])> {
+    let length = usize::from(*bytes.get(1)?).saturating_sub(1);
+    let (value, rest) = bytes.split_at_checked(2 + length)?;
     let (clicks, rest) = read_number(rest)?;
-    Some((((*kind, (*length > 0).then_some(text)), clicks), rest))
+    Some((value, clicks, rest))
+}
+
+fn kind_and_text(value: &[u8]) -> (u8, Option<&[u8]>) {
+    (value[0], (value[1] > 0).then(|| &value[2..]))
 }
 
 /// Writes 7 bits in each byte, the lowest first. The highest bit says that more follow.

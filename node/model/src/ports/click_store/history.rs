@@ -1,5 +1,6 @@
 //! Which clicks a report needs, and how a store adds up their rows. That takes one tally for each period.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
@@ -8,7 +9,7 @@ use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::period::{Day, Period, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
 use crate::domain::statistics::tally::{History, Tally};
-use crate::domain::statistics::values::{Kind, MAX_STORED, Values};
+use crate::domain::statistics::values::{Kind, MAX_REPORTED, MAX_STORED, Sum, Values};
 use crate::ports::link_store::StoreError;
 
 /// Which clicks to read.
@@ -26,7 +27,8 @@ pub struct HistoryQuery {
     pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number and their sources is known.
     pub campaign: Option<String>,
-    /// Also counts each subject by itself in these days. The parts with details must include their edges.
+    /// Also counts each subject by itself in these days. The parts with details must include their edges. As there
+    /// can be many subjects, their values are then added up in [`History::values`].
     pub by_subject: Option<Window>,
 }
 
@@ -63,6 +65,7 @@ pub struct HistoryBuilder<'a> {
     query: &'a HistoryQuery,
     periods: BTreeMap<Period, Tally>,
     by_subject: HashMap<i64, i64>,
+    values: Sum,
 }
 
 impl HistoryQuery {
@@ -83,7 +86,7 @@ impl HistoryQuery {
 
     /// Begins to add up its rows.
     pub fn builder(&self) -> HistoryBuilder<'_> {
-        HistoryBuilder { query: self, periods: BTreeMap::new(), by_subject: HashMap::new() }
+        HistoryBuilder { query: self, periods: BTreeMap::new(), by_subject: HashMap::new(), values: Sum::default() }
     }
 }
 
@@ -121,17 +124,22 @@ impl HistoryBuilder<'_> {
             None => Period::Day(valid_day(day)?),
         };
         let (sum, values) = (self.periods.entry(period).or_default(), values.unwrap_or_default());
-        let tally = if let Some(campaign) = &self.query.campaign {
+        let (tally, wanted) = if let Some(campaign) = &self.query.campaign {
             let people = Values::stored_clicks_with(values, Kind::UtmCampaign, campaign);
             // A row with too many campaigns can have lost one, but not its sources.
             let is_needed = people > 0 && self.query.kind.is_none();
-            let values = if is_needed { Values::stored_sources_of(values, campaign) } else { Values::default() };
-            Tally { values, ..Tally::of_people(people) }
+            let sources = if is_needed { Values::stored_sources_of(values, campaign) } else { Values::default() };
+            (Tally::of_people(people), Cow::Owned(sources.to_bytes()))
         } else {
             let wanted = self.query.kind.map_or(values, |kind| Values::stored_of_kind(values, kind));
-            sum.values.merge_stored(wanted, MAX_STORED);
-            Tally { people: number(people)?, bots: number(bots)?, ..Tally::from_stored(visitors, None) }
+            let tally = Tally { people: number(people)?, bots: number(bots)?, ..Tally::from_stored(visitors, None) };
+            (tally, Cow::Borrowed(wanted))
         };
+        match (period, self.query.by_subject) {
+            (_, Some(window)) if window.always_has_values_of(period) => self.values.add(&wanted),
+            (Period::Day(_), _) => sum.values.merge_stored(&wanted, MAX_REPORTED),
+            (Period::Quarter(_), _) => sum.values.merge_stored(&wanted, MAX_STORED),
+        }
         sum.merge(&tally);
         if let Some(window) = self.query.by_subject {
             *self.by_subject.entry(subject).or_default() += window.sign(period) * tally.people.cast_signed();
@@ -141,7 +149,8 @@ impl HistoryBuilder<'_> {
 
     /// The clicks of all rows.
     pub fn finish(self) -> History {
-        let mut history = History { by_subject: Subject::with_clicks(self.by_subject), ..History::default() };
+        let (by_subject, values) = (Subject::with_clicks(self.by_subject), self.values.finish());
+        let mut history = History { by_subject, values, ..History::default() };
         for (period, tally) in self.periods {
             match period {
                 Period::Day(day) => history.days.push((day, tally)),
@@ -165,8 +174,7 @@ mod tests {
     }
 
     /// What a store would read if somebody clicked in two of three quarter hours. Some clicks have no time.
-    fn figures(calendar: &Calendar, query: &HistoryQuery) -> Figures {
-        let query = HistoryQuery { by_subject: Some(calendar.window()), ..query.clone() };
+    fn history(query: &HistoryQuery) -> History {
         let mut history = query.builder();
         for day in query.first.0..=query.last.0 {
             let mut all = Tally::of_people(u64::from(day.unsigned_abs() % 2));
@@ -186,10 +194,38 @@ mod tests {
             let (visitors, values) = (all.visitors.to_bytes(), all.values.to_bytes());
             history.add((1, None, day, all.people.cast_signed(), 0, Some(&visitors), Some(&values))).unwrap();
         }
-        let history = history.finish();
-        let figures = Figures::new(calendar, &history);
-        assert_eq!(history.by_subject.values().sum::<u64>(), figures.total.people, "the only subject has all clicks");
+        history.finish()
+    }
+
+    fn figures(calendar: &Calendar, query: &HistoryQuery) -> Figures {
+        let by_subject = history(&HistoryQuery { by_subject: Some(calendar.window()), ..query.clone() });
+        let figures = Figures::new(calendar, &history(query));
+        assert_eq!(Figures::new(calendar, &by_subject), figures);
+        assert_eq!(by_subject.by_subject.values().sum::<u64>(), figures.total.people, "one subject has all clicks");
         figures
+    }
+
+    #[test]
+    fn links_with_more_referrers_than_one_row_holds_keep_them_all() {
+        let calendar = calendar("Europe/Berlin", 9, Interval::Day);
+        let query = HistoryQuery::new(Vec::new(), &calendar, None, Depth::Overview);
+        let query = HistoryQuery { by_subject: Some(calendar.window()), ..query };
+        // A whole day, the last day with a quarter hour, and the last day without one.
+        for (day, quarter) in
+            [(query.first.0 + 3, None), (query.last.0, Some(query.last.noon().0)), (query.last.0, None)]
+        {
+            let mut history = query.builder();
+            for link in 1..=1000 {
+                let mut values = Values::default();
+                values.count(Kind::Referrer, format!("site-{}.example", link % 500));
+                for quarter in quarter.into_iter().map(Some).chain([None]) {
+                    history.add((link, quarter, day, 1, 0, None, Some(&values.to_bytes()))).unwrap();
+                }
+            }
+            let referrers = Figures::new(&calendar, &history.finish()).values.ranking(Kind::Referrer, 1000);
+            assert_eq!((referrers.top.len(), referrers.others), (500, 0), "{day} {quarter:?}");
+            assert!(referrers.top.iter().all(|(_, clicks)| *clicks == 2), "{day} {quarter:?}");
+        }
     }
 
     #[test]

@@ -13,15 +13,16 @@ use crate::postgres::streams::next_row;
 /// The rows of a [`HistoryQuery`].
 ///
 /// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on most
-/// days. So the many parts without details are only looked up for the links in `clicked`. They come first, because they
-/// keep only Postgres busy, and a page reads another period meanwhile. `(SELECT $1)` saves the planner an estimate for
-/// each subject. Only the days gain from one.
+/// days. So the many parts without details are only looked up for the links in `clicked`, and not before the oldest
+/// quarter hour that is kept. They come first, because they keep only Postgres busy, and a page reads another period
+/// meanwhile. `(SELECT $1)` saves the planner an estimate for each subject. Only the days gain from one.
 const HISTORY: &str = "
     WITH part AS (
         SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])
             AS part (first, after, has_visitors, has_values)
     ), plain AS (
-        SELECT first, after, first / 96 AS day FROM part WHERE NOT (has_visitors OR has_values)
+        SELECT first, after, first / 96 AS day FROM part
+        WHERE NOT (has_visitors OR has_values) AND after > (SELECT -max(-quarter) FROM click_quarters)
     ), clicked AS MATERIALIZED (
         SELECT day, array_agg(key) AS keys FROM click_days
         WHERE key = ANY((SELECT $1)::bigint[]) AND day BETWEEN (SELECT min(day) FROM plain) AND $3 GROUP BY day

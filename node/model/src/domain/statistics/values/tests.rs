@@ -75,11 +75,14 @@ proptest::proptest! {
         parts in vec(vec((0..3_usize, "[ab]{0,2}", 1..300_u64), 0..12), 0..5)
     ) {
         let [mut merged, mut from_stored, mut counted] = [(); 3].map(|()| Values::default());
+        let mut sum = Sum::default();
         for part in &parts {
             let part: Vec<_> = part.iter().map(|(kind, text, clicks)| (Kind::ALL[*kind], &**text, *clicks)).collect();
             merged.merge(&values(&part), MAX_STORED);
             from_stored.merge_stored(&values(&part).to_bytes(), MAX_STORED);
             from_stored.merge_stored(&[1, 1, 5, 0xff], MAX_STORED);
+            sum.add(&values(&part).to_bytes());
+            sum.add(&[1, 1, 5, 0xff]);
             for kind in Kind::ALL {
                 let of_kind: Vec<_> = part.iter().copied().filter(|entry| entry.0 == kind).collect();
                 assert_eq!(Values::stored_of_kind(&values(&part).to_bytes(), kind), values(&of_kind).to_bytes());
@@ -88,8 +91,21 @@ proptest::proptest! {
                 counted.add(kind as u8, Some(text.to_owned().into()), clicks);
             }
         }
-        assert_eq!([&merged, &from_stored], [&counted; 2]);
+        assert_eq!([&merged, &from_stored, &sum.finish()], [&counted; 3]);
     }
+}
+
+#[test]
+fn a_sum_of_very_many_values_stays_small_and_loses_no_click() {
+    let mut sum = Sum::default();
+    for number in 0..60_000 {
+        sum.add(&values(&[(Kind::Referrer, &format!("{number}.example"), 1), (Kind::Referrer, "", 2)]).to_bytes());
+    }
+    sum.add(&[Kind::Country as u8, 2, 0xff, 7]);
+    let sum = sum.finish();
+    assert!(sum.size() <= MAX_REPORTED);
+    assert_eq!(sum.ranking(Kind::Referrer, 1), Ranking { top: vec![(String::new(), 120_000)], others: 60_000 });
+    assert_eq!(sum.ranking(Kind::Country, 1), Ranking { top: Vec::new(), others: 7 }, "a damaged text");
 }
 
 #[test]

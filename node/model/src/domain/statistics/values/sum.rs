@@ -1,0 +1,59 @@
+//! Adds up the values of many stored rows, such as a year of a thousand links.
+//!
+//! [`Values`] is a sorted list, so merging a row costs as much as the list is long. Here it costs one lookup for each
+//! value of the row.
+
+use std::collections::HashMap;
+
+use foldhash::fast::RandomState;
+
+use super::{Entry, MAX_REPORTED, Values, kind_and_text, split_entry};
+
+/// Up to this many different values, all are counted exactly. They take about 4 MB.
+const MAX_RECENT: usize = 50_000;
+
+/// The values of the rows that were added so far.
+#[derive(Debug, Default)]
+pub(crate) struct Sum {
+    /// The clicks by the stored kind, length and text of each value.
+    recent: HashMap<Box<[u8]>, u64, RandomState>,
+    /// The most frequent values from the times when `recent` was full.
+    earlier: Values,
+}
+
+impl Sum {
+    /// Adds values in their stored form. If the bytes are cut, all are left out. A damaged text counts among the others.
+    pub(crate) fn add(&mut self, mut bytes: &[u8]) {
+        let mut entries = Vec::with_capacity(bytes.len() / 4);
+        while let Some((value, clicks, rest)) = split_entry(bytes) {
+            entries.push((value, clicks));
+            bytes = rest;
+        }
+        if !bytes.is_empty() {
+            return;
+        }
+        for (value, clicks) in entries {
+            match self.recent.get_mut(value) {
+                Some(sum) => *sum += clicks,
+                None => drop(self.recent.insert(value.into(), clicks)),
+            }
+        }
+        if self.recent.len() > MAX_RECENT {
+            self.keep_frequent();
+        }
+    }
+
+    /// The sum, in the size of a report.
+    pub(crate) fn finish(mut self) -> Values {
+        self.keep_frequent();
+        self.earlier
+    }
+
+    fn keep_frequent(&mut self) {
+        self.earlier
+            .entries
+            .extend(self.recent.drain().map(|(value, clicks)| Entry::own((kind_and_text(&value), clicks))));
+        self.earlier.combine();
+        self.earlier.limit(MAX_REPORTED);
+    }
+}
