@@ -104,6 +104,10 @@ class Report:
         """A figure without a comparison."""
         self.add("others", work, figure(values, f" {unit}"))
 
+    def command(self, work: str, seconds: float, peak_bytes: float) -> None:
+        """One run of a command."""
+        self.add("commands", work, f"{number(seconds)} s", f"{number(peak_bytes / 1e6)} MB")
+
     def fleet(self, tables: str, chart: str) -> None:
         self.add("fleet", tables)
         self.rows.append(["chart", chart])
@@ -155,6 +159,8 @@ class Page:
             "comparisons": table(heading, self.rows("comparisons")),
             "sizes": table(["work", *sizes], by_size),
             "others": table(["what", "result"], self.rows("others")),
+            "idle": table(["a node without traffic sends", "in an hour"], self.rows("idle")),
+            "commands": table(["work", "time", "the command's peak memory"], self.rows("commands")),
             "fleet": "".join(tables for (tables,) in self.rows("fleet")) or "Not measured.",
         }
 
