@@ -34,6 +34,8 @@ INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
     FROM busy, model, generate_series(1, 99) AS age WHERE number = 0 ON CONFLICT DO NOTHING;
 """
+VALID_SUMS = "SELECT count(*) FROM tag_sums JOIN click_day_stamps USING (day, stamp)"
+YEAR_OF_TAG = "/ui/statistics?tag=shop&period=year"
 LEADING = f"""
 SELECT day, key, clicks FROM (
     SELECT day, key, clicks, row_number() OVER (PARTITION BY day ORDER BY clicks DESC, key) AS place
@@ -72,7 +74,7 @@ def views(code: str) -> dict[str, str]:
         "page: statistics, 30 days": "/ui/statistics",
         "page: statistics, a year": "/ui/statistics?period=year",
         f"page: a tag with {TAGGED:,} busy links, 30 days": "/ui/statistics?tag=shop",
-        f"page: a tag with {TAGGED:,} busy links, a year": "/ui/statistics?tag=shop&period=year",
+        f"page: a tag with {TAGGED:,} busy links, a year": YEAR_OF_TAG,
     }
 
 
@@ -85,7 +87,34 @@ def prepare(fleet: Fleet, node: Node) -> None:
     if fleet.count("click_totals") < min(fleet.size, 1_000_000):
         fleet.postgres.sql("stint", QUIET)
     fleet.wait_for_index()
+    wait_for_sums(fleet, node)
     fleet.postgres.sql("stint", "VACUUM ANALYZE", "CHECKPOINT")
+
+
+def wait_for_sums(fleet: Fleet, node: Node) -> None:
+    """Gives the tag its turn, and waits until the node has added up its past days."""
+    node.get("/api/v1/stats?tag=shop&tagged=now&days=1")
+    deadline = time.monotonic() + 300
+    while int(fleet.postgres.sql("stint", VALID_SUMS)) < 366:
+        if time.monotonic() > deadline:
+            raise Failed("the past days of the tag were not added up within five minutes")
+        time.sleep(0.5)
+
+
+def without_sums(fleet: Fleet, node: Node) -> tuple[float, float]:
+    """Deletes the sums. Returns how many ms the tag's year then takes, and after how many seconds they are back."""
+    headers = sign_in(node.port)
+    fleet.postgres.sql("stint", "TRUNCATE tag_sums")
+    began = time.monotonic()
+    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=30)
+    connection.request("GET", YEAR_OF_TAG, headers=headers)
+    status = connection.getresponse().status
+    took = time.monotonic() - began
+    connection.close()
+    wait_for_sums(fleet, node)
+    if status != 200:
+        raise Failed(f"without sums, the tag's year got the status {status}")
+    return 1000 * took, time.monotonic() - began
 
 
 def click(fleet: Fleet, node: Node) -> None:

@@ -4,6 +4,7 @@
 //! which days, and [`LinkStats::report`] answers with a [`Report`].
 
 mod selection;
+mod sums;
 mod top;
 
 use std::collections::HashMap;
@@ -31,6 +32,7 @@ use stint_model::ports::link_store::StoreError;
 
 pub use self::selection::Selection;
 use self::selection::Source;
+use self::sums::Waiting;
 pub use self::top::{MAX_EXACT, Ranked, Top};
 use super::lists::ListLinks;
 use super::long_reads::{LongReads, ReadError};
@@ -80,6 +82,7 @@ pub struct LinkStats {
     clock: Arc<dyn Clock>,
     /// The totals that somebody watches.
     live: Arc<Cache<LiveKey, Option<u64>>>,
+    waiting: Arc<Waiting>,
 }
 
 impl LinkStats {
@@ -90,7 +93,7 @@ impl LinkStats {
         reads: Arc<LongReads>,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        Self { store, lists, reads, clock, live: Arc::new(Cache::new(MAX_LIVE)) }
+        Self { store, lists, reads, clock, live: Arc::new(Cache::new(MAX_LIVE)), waiting: Arc::default() }
     }
 
     /// What is known about the selected clicks.
@@ -103,7 +106,7 @@ impl LinkStats {
         let reading = try_join(self.history(of, period, *depth), read_before);
         let ((clicks, earlier), top) = match &of.source {
             // The rows of these links are read anyway.
-            Source::Links(links) if request.top_links > 0 && request.top_period.window() == period.window() => {
+            Source::Links { links, .. } if request.top_links > 0 && request.top_period.window() == period.window() => {
                 let (clicks, earlier) = reading.await?;
                 let top = Top::of_histories(links, &clicks, &earlier, of.ignores_case);
                 ((clicks, earlier), top)
@@ -116,7 +119,9 @@ impl LinkStats {
 
     async fn history(&self, of: &Selection, calendar: &Calendar, depth: Depth) -> Result<History, ReadError> {
         let mut query = HistoryQuery::new(of.subjects(), calendar, of.campaign.as_deref(), depth);
-        query.by_subject = matches!(of.source, Source::Links(_)).then(|| calendar.window());
+        if let Source::Links { sums, .. } = of.source {
+            (query.by_subject, query.sums) = (Some(calendar.window()), sums);
+        }
         let (store, first_domain) = (Arc::clone(&self.store), of.first_domain());
         let read = async move {
             let all = store.history(&query).await?;
@@ -180,7 +185,7 @@ impl LinkStats {
             let ClickTotals { total, days } = self.store.clicks(subject, Day(0)).await?;
             Ok::<_, StoreError>((total > 0).then(|| days.last().map_or(today, |(day, _)| *day)))
         };
-        if let Source::Links(links) = &of.source {
+        if let Source::Links { links, .. } = &of.source {
             let clicked = self.store.totals(&links.iter().map(|link| link.key).collect::<Vec<_>>()).await?;
             let created = links.iter().filter(|link| clicked.contains_key(&link.key)).map(|link| link.created_at).min();
             let of_all = first_of(Subject::ALL).await?.unwrap_or(today);

@@ -173,6 +173,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
 
     let (failures, stop) = (|task| registry.task_failures(task), || background.stopping());
     background.start_endless("key uses", tasks::save_key_uses(keys.clone(), failures("key-uses")));
+    background.start_endless("tag sums", stats.clone().keep_sums(failures("tag-sums")));
     background.start("bin cleanup", tasks::empty_bin(manage.clone(), failures("bin-cleanup"), stop()));
     background.start("search index", tasks::index_links(lists.clone(), failures("search-index"), stop()));
     Api {

@@ -6,3 +6,4 @@ pub(crate) mod leaders;
 pub(crate) mod queue;
 pub(crate) mod reads;
 pub(crate) mod rows;
+pub(crate) mod sums;

@@ -18,6 +18,7 @@ pub(super) mod recording;
 pub(super) mod repeating;
 pub(super) mod reports;
 pub(super) mod searching;
+pub(super) mod sums;
 
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
@@ -207,6 +208,13 @@ macro_rules! clicks_conform {
         $crate::conformance::conforms! { $fresh, reports:
             a_period_has_the_clicks_that_were_counted_one_by_one
             a_small_campaign_keeps_its_clicks_however_many_others_there_are
+        }
+        $crate::conformance::conforms! { $fresh, sums:
+            sums_change_no_report_while_links_and_clicks_change
+            only_the_days_that_a_change_touches_are_added_up_again
+            a_reset_and_as_many_late_clicks_leave_no_sum_valid
+            a_day_with_too_many_values_is_read_from_its_links_and_tried_only_once
+            sums_are_deleted_with_the_counts_of_their_days
         }
         $crate::conformance::conforms! { $fresh, queueing:
             queued_clicks_count_once_for_their_links_and_groups

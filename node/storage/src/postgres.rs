@@ -16,7 +16,7 @@ mod migration;
 mod older_nodes;
 mod portable;
 mod refusal;
-mod row;
+pub(crate) mod row;
 mod schema;
 mod search;
 pub mod servers;

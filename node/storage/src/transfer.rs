@@ -58,9 +58,9 @@ pub(crate) const COPIED: [(&str, Rows); 29] = [
 /// The tables that describe one database, and that the move writes anew for the other.
 const WRITTEN_ANEW: [&str; 3] = ["_sqlx_migrations", "lanes", "settings"];
 
-/// The beginnings of the names of SQLite's own tables, and of the search index. In Postgres, a trigger queues the
-/// copied links, and nodes index them.
-const DERIVED: [&str; 3] = ["sqlite_", "link_search", "search_queue"];
+/// The beginnings of the names of SQLite's own tables, of the search index, and of the sums of tags. In Postgres, a
+/// trigger queues the copied links, and nodes index them and add up their clicks.
+const DERIVED: [&str; 5] = ["sqlite_", "link_search", "search_queue", "tag_sums", "click_day_stamps"];
 
 /// The settings of the source. The first is written anew, and the others mean nothing elsewhere.
 const SETTINGS: [&str; 3] = ["code_key", "domains_version", "write_probe"];

@@ -63,6 +63,53 @@ async fn a_busy_tag_has_the_past_clicks_of_its_current_links() {
     assert_eq!(clicks, [&json!(3); 23], "the team's links");
 }
 
+/// A fleet whose tag `shop` has 24 links. Each had 200 clicks yesterday, the day before, and 40 days ago.
+async fn with_busy_tag() -> (Fleet, Browser, Client) {
+    let fleet = Fleet::small(1).await;
+    let (browser, shop) = Browser::of_shop(&fleet.client(0)).await;
+    create(&shop, (0..24).zip(std::iter::repeat("shop"))).await;
+    let clicks = "INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 600, owner_id FROM links;
+                  INSERT INTO click_days (key, day, clicks)
+                  SELECT key, (now() AT TIME ZONE 'UTC')::date - '1970-01-01' - age, 200
+                  FROM links, unnest(ARRAY[1, 2, 40]) AS age";
+    fleet.primary.execute_on("stint", clicks);
+    (fleet, browser, shop)
+}
+
+async fn all_days_are_summed(fleet: &Fleet) {
+    let sums = || fleet.primary.execute_on("stint", "SELECT count(*) >= 40 FROM tag_sums");
+    eventually("the past days are added up", || async { sums().trim() == "t" }).await;
+}
+
+#[tokio::test]
+async fn the_page_and_the_api_read_the_sums_of_a_busy_tag_until_its_clicks_change() {
+    let (fleet, browser, shop) = with_busy_tag().await;
+    let has = async |people: u32, shown: &str| {
+        let stats = shop.get("/api/v1/stats?tag=shop&tagged=now&days=100&tz=Europe/Berlin").await.json();
+        let page = browser.open("/ui/statistics?tag=SHOP&period=year&tz=Asia/Kolkata").await;
+        assert!(stats["people"] == people && page.text().contains(&format!("<dd>{shown} ")), "{stats} {}", page.text());
+    };
+    has(14_400, "14,400").await;
+    all_days_are_summed(&fleet).await;
+    let change = |to| format!("UPDATE click_days SET clicks = {to} WHERE day = (SELECT min(day) FROM click_days)");
+    // Without triggers, only a reader of the links' own rows sees the change.
+    fleet.primary.execute_on("stint", &format!("SET session_replication_role = replica; {}", change(1)));
+    has(14_400, "14,400").await;
+    // A node of an earlier release knows nothing of the sums either.
+    fleet.primary.execute_on("stint", &change(100));
+    has(12_000, "12,000").await;
+    assert_eq!(shop.patch("/api/v1/links/link-0", &json!({ "tags": [] })).await.status, 200);
+    has(11_500, "11,500").await;
+    assert_eq!(shop.delete("/api/v1/links/link-1/stats").await.status, 204);
+    has(11_000, "11,000").await;
+}
+
+#[tokio::test]
+async fn the_tags_of_the_most_clicked_links_are_added_up_before_anybody_looks() {
+    let (fleet, ..) = with_busy_tag().await;
+    all_days_are_summed(&fleet).await;
+}
+
 #[tokio::test]
 async fn all_clicks_of_a_tag_with_too_many_links_begin_with_those_of_the_team() {
     let fleet = Fleet::small(1).await;

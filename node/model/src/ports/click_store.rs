@@ -1,5 +1,6 @@
 //! Stores the statistics of clicks.
 
+mod day_sum;
 mod history;
 
 use std::collections::HashMap;
@@ -7,6 +8,7 @@ use std::collections::HashMap;
 use async_trait::async_trait;
 use stint_idgen::Key;
 
+pub use self::day_sum::{DaySum, DaySumBuilder, FirstDays, SumsOf};
 pub use self::history::{Depth, HistoryBuilder, HistoryQuery, HistoryRow, Part};
 use super::click_queue::ClickQueue;
 use super::link_store::StoreError;
@@ -71,6 +73,12 @@ pub trait ClickStore: ClickQueue {
 
     /// Everything that is known about the clicks of some days.
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError>;
+
+    /// The days before `today` on which these links have no valid [`DaySum`], the latest first.
+    async fn unsummed_days(&self, of: SumsOf, links: &[Subject], today: Day) -> Result<Vec<Day>, StoreError>;
+
+    /// Adds up the clicks of these links on a day, and stores the sum.
+    async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError>;
 
     /// How often people clicked each of these subjects within some days, in all or with one `utm_campaign`. Subjects
     /// without clicks are left out.

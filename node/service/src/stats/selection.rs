@@ -7,6 +7,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Administer, Denied, Permit, ReadLinks, Whose};
 use stint_model::domain::statistics::subject::Subject;
+use stint_model::ports::click_store::SumsOf;
 
 use crate::lists::LinkFilter;
 
@@ -28,8 +29,8 @@ pub(super) enum Source {
     Single(Subject),
     /// In the rows of owners, domains or tags. A tag's rows have the clicks that links got while they had it.
     Groups(LinkFilter),
-    /// In the rows of each of these links.
-    Links(Arc<[Link]>),
+    /// In the rows of each of these links, and perhaps in sums of their past days.
+    Links { links: Arc<[Link]>, sums: Option<SumsOf> },
 }
 
 impl Selection {
@@ -89,7 +90,7 @@ impl Selection {
     pub(super) fn subjects(&self) -> Vec<Subject> {
         match &self.source {
             Source::Single(subject) => vec![*subject],
-            Source::Links(links) => links.iter().map(|link| Subject::link(link.key)).collect(),
+            Source::Links { links, .. } => links.iter().map(|link| Subject::link(link.key)).collect(),
             Source::Groups(LinkFilter { owners, tags, .. }) if !tags.is_empty() => {
                 owners.iter().flatten().flat_map(|owner| Subject::of_spellings(*owner, tags)).collect()
             }

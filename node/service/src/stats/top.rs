@@ -80,8 +80,11 @@ impl LinkStats {
             Source::Groups(filter) if of.is_tagged_at_click() => (self.clone(), filter.clone()),
             _ => return Ok(of),
         };
-        let links = self.reads.run(of.viewer, async move { this.all_of(&filter).await }).await?;
-        Ok(Selection { source: links.map_or(of.source, |links| Source::Links(links.into())), ..of })
+        let read = async move {
+            let links = this.all_of(&filter).await?;
+            Ok(links.map(|links| Source::Links { sums: this.waiting.add(&filter.tags, &links), links: links.into() }))
+        };
+        Ok(Selection { source: self.reads.run(of.viewer, read).await?.unwrap_or(of.source), ..of })
     }
 
     /// The top links and tags of a selection. A single link has none.
@@ -96,7 +99,7 @@ impl LinkStats {
     async fn find_top(&self, of: &Selection, request: &ReportRequest) -> Result<Top, StoreError> {
         let filter = match &of.source {
             Source::Single(_) => return Ok(Top::default()),
-            Source::Links(links) => return self.rank_all(links, of, request).await,
+            Source::Links { links, .. } => return self.rank_all(links, of, request).await,
             Source::Groups(filter) => filter,
         };
         let is_of_team = !filter.owners.contains(&None);
@@ -160,7 +163,7 @@ impl LinkStats {
     }
 
     /// All these links, unless there are too many.
-    async fn all_of(&self, filter: &LinkFilter) -> Result<Option<Vec<Link>>, StoreError> {
+    pub(super) async fn all_of(&self, filter: &LinkFilter) -> Result<Option<Vec<Link>>, StoreError> {
         let page = self.lists.newest(filter, "", false, None, MAX_EXACT + 1).await?;
         Ok(page.next.is_none().then_some(page.links))
     }

@@ -3,13 +3,14 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
-use stint_model::domain::statistics::period::Window;
+use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::ports::click_store::{HistoryQuery, HistoryRow, Part};
 use stint_model::ports::link_store::StoreError;
 
 use super::rows::numbers;
+use super::sums::{self, SumRows, Wanted};
 
 /// Takes the rows of a query, one by one.
 pub(crate) type Rows<'a> = dyn FnMut(HistoryRow<'_>) -> Result<(), StoreError> + Send + 'a;
@@ -22,12 +23,24 @@ pub(crate) trait ClickStatements: Send {
 
     /// The clicks of each subject in `window`. Subjects are given by their numbers.
     async fn within(&mut self, subjects: &[i64], window: Window) -> sqlx::Result<Vec<(i64, i64)>>;
+
+    /// Each subject, with the first day on which it has a row.
+    async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>>;
+
+    /// Runs [`sums::STAMP`].
+    async fn stamp(&mut self, day: Day) -> sqlx::Result<i64>;
+
+    /// Runs [`sums::FIND`].
+    async fn sums(&mut self, wanted: Wanted, take: &mut SumRows<'_>) -> sqlx::Result<()>;
 }
 
 /// Answers a query.
 pub(crate) async fn history(db: &mut dyn ClickStatements, query: &HistoryQuery) -> sqlx::Result<History> {
     let mut history = query.builder();
-    db.rows(query, &mut |row| history.add(row)).await?;
+    let summed = sums::add_valid(db, query, &mut history).await?;
+    for rest in query.without(&summed) {
+        db.rows(&rest, &mut |row| history.add(row)).await?;
+    }
     Ok(history.finish())
 }
 

@@ -16,19 +16,19 @@ use stint_model::ports::click_store::{ClickStore, Depth, HistoryQuery};
 use super::clicks::{add, link};
 
 /// 1 January 2026.
-const TODAY: Day = Day(20_454);
+pub(super) const TODAY: Day = Day(20_454);
 
 /// Numbers that look random, and are the same in each run.
-struct Dice(u64);
+pub(super) struct Dice(pub(super) u64);
 
 impl Dice {
-    fn below(&mut self, limit: i32) -> i32 {
+    pub(super) fn below(&mut self, limit: i32) -> i32 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         i32::try_from(self.0 >> 33).unwrap() % limit
     }
 
     /// A click on one of eight links, on one of `days` days until `last`. The eighth link has only bots.
-    fn click(&mut self, last: Day, days: i32) -> Count {
+    pub(super) fn click(&mut self, last: Day, days: i32) -> Count {
         let (number, quarter) = (1 + self.below(8), Quarter(last.end().0 - 1 - self.below(days * 96)));
         let mut tally = Tally::default();
         tally.count(number < 8);
@@ -41,7 +41,7 @@ impl Dice {
         Count::new(link(number.into()), period, tally)
     }
 
-    fn calendar(&mut self) -> Calendar {
+    pub(super) fn calendar(&mut self) -> Calendar {
         let zones = ["UTC", "Europe/Berlin", "America/St_Johns", "Pacific/Kiritimati", "Etc/GMT+12"];
         let shapes = [(2, Interval::Hour), (9, Interval::Day), (30, Interval::Day), (140, Interval::Week)];
         let [zone, shape] = [5, 4].map(|limit| usize::try_from(self.below(limit)).unwrap());
@@ -66,7 +66,7 @@ async fn read(
     each
 }
 
-fn morning_or_evening_before(calendar: &Calendar, round: i64) -> Calendar {
+pub(super) fn morning_or_evening_before(calendar: &Calendar, round: i64) -> Calendar {
     let last_day = Calendar::new(calendar.end().time_zone(), calendar.last_date(), 1, Interval::Day).unwrap();
     let days = if round % 3 == 0 { &last_day } else { calendar };
     let now = days.end().timestamp().as_millisecond() - (1 + round % 22) * 3_600_000;

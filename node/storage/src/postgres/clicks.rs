@@ -17,7 +17,7 @@ use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
 use stint_model::ports::link_store::StoreError;
 
 use super::connection::was_rolled_back;
@@ -25,6 +25,7 @@ use super::failed;
 use super::servers::Servers;
 use crate::clicks::reads::{clicks_of_each, history};
 use crate::clicks::rows::totals;
+use crate::clicks::sums;
 
 /// Counts clicks in Postgres.
 #[derive(Debug)]
@@ -104,6 +105,21 @@ impl ClickStore for PgClickStore {
         self.read("read the history of clicks", find).await
     }
 
+    async fn unsummed_days(&self, of: SumsOf, links: &[Subject], today: Day) -> Result<Vec<Day>, StoreError> {
+        let find = |pool: PgPool| async move { sums::missing(&mut *pool.acquire().await?, of, links, today).await };
+        self.read("find the sums of a tag", find).await
+    }
+
+    async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError> {
+        let add_up = |pool: PgPool| async move { sums::add_up(&mut *pool.acquire().await?, of, links, day).await };
+        let Some((stamp, sum)) = &self.read("add up a day of a tag", add_up).await? else { return Ok(()) };
+        let save = |pool: PgPool| async move {
+            let save = sqlx::query(sums::SAVE).bind(of.0).bind(stamp).bind(day.0);
+            save.bind(&sum.links).bind(&sum.whole).bind(&sum.quarters).execute(&pool).await.map(drop)
+        };
+        self.write("store the sum of a tag", save).await
+    }
+
     async fn clicks_of_each(
         &self,
         subjects: &[Subject],
@@ -170,13 +186,20 @@ impl ClickStore for PgClickStore {
               FOR UPDATE SKIP LOCKED))";
         let leaders = "DELETE FROM click_leaders WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM click_leaders WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
+        // A sum has about as many bytes as a hundred other rows.
+        let sums = "DELETE FROM tag_sums WHERE ctid = ANY (ARRAY
+             (SELECT ctid FROM tag_sums WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 / 100 + 1 FOR UPDATE SKIP LOCKED))";
+        let quarters_of_sums = "UPDATE tag_sums SET quarters = NULL WHERE ctid = ANY (ARRAY
+             (SELECT ctid FROM tag_sums WHERE -day > -$1 AND quarters IS NOT NULL ORDER BY -day DESC LIMIT $2 / 100 + 1
+              FOR UPDATE SKIP LOCKED))";
         // Only older releases fill these two tables.
         let summed_days = "DELETE FROM summed_days WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM summed_days WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 FOR UPDATE SKIP LOCKED))";
         let summed_links = "DELETE FROM summed_links WHERE ctid = ANY (ARRAY
              (SELECT ctid FROM summed_links WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        let of_days = [days, leaders, summed_days, summed_links].map(|statement| (statement, day.0.into()));
-        let statements = [&of_days[..], &[(quarters, quarter.0.into())]].concat();
+        let of_days = [days, leaders, sums, summed_days, summed_links].map(|statement| (statement, day.0.into()));
+        let of_quarters = [(quarters, quarter.0.into()), (quarters_of_sums, quarter.day().0.into())];
+        let statements = [&of_days[..], &of_quarters].concat();
         self.forget("forget old clicks", &statements, limit).await
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn link(row: LinkRow) -> Result<Link, sqlx::Error> {
 }
 
 /// Wraps the store's own error in the driver's type. `failed` unwraps it.
-pub(super) fn decode_error(error: StoreError) -> sqlx::Error {
+pub(crate) fn decode_error(error: StoreError) -> sqlx::Error {
     sqlx::Error::Decode(Box::new(error))
 }
 

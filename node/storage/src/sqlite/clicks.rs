@@ -13,12 +13,13 @@ use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
 use stint_model::ports::link_store::StoreError;
 
 use super::{SqliteStore, begin, failed};
 use crate::clicks::reads::{clicks_of_each, history};
 use crate::clicks::rows::totals;
+use crate::clicks::sums;
 
 #[async_trait]
 impl ClickStore for SqliteStore {
@@ -46,6 +47,22 @@ impl ClickStore for SqliteStore {
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         let read = async { history(&mut *self.readers.acquire().await?, query).await };
         read.await.map_err(failed("read the history of clicks"))
+    }
+
+    async fn unsummed_days(&self, of: SumsOf, links: &[Subject], today: Day) -> Result<Vec<Day>, StoreError> {
+        let find = async { sums::missing(&mut *self.readers.acquire().await?, of, links, today).await };
+        find.await.map_err(failed("find the sums of a tag"))
+    }
+
+    async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError> {
+        let add_up = async { sums::add_up(&mut *self.readers.acquire().await?, of, links, day).await };
+        let Some((stamp, sum)) = add_up.await.map_err(failed("add up a day of a tag"))? else { return Ok(()) };
+        let save = sqlx::query(sums::SAVE).bind(of.0).bind(stamp).bind(day.0);
+        let save = save.bind(sum.links).bind(sum.whole).bind(sum.quarters);
+        let mut writer = self.writer().await?;
+        save.execute(&mut *writer).await.map_err(failed("store the sum of a tag"))?;
+        writer.done();
+        Ok(())
     }
 
     async fn clicks_of_each(
@@ -127,6 +144,13 @@ impl ClickStore for SqliteStore {
                 quarter.0,
             ),
             ("DELETE FROM click_leaders WHERE rowid IN (SELECT rowid FROM click_leaders WHERE day < ? LIMIT ?)", day.0),
+            // A sum has about as many bytes as a hundred other rows.
+            ("DELETE FROM tag_sums WHERE rowid IN (SELECT rowid FROM tag_sums WHERE day < ? LIMIT ? / 100 + 1)", day.0),
+            (
+                "UPDATE tag_sums SET quarters = NULL WHERE rowid IN
+                 (SELECT rowid FROM tag_sums WHERE day < ? AND quarters IS NOT NULL LIMIT ? / 100 + 1)",
+                quarter.day().0,
+            ),
             // Only older releases fill these two tables.
             ("DELETE FROM summed_days WHERE rowid IN (SELECT rowid FROM summed_days WHERE day < ? LIMIT ?)", day.0),
             ("DELETE FROM summed_links WHERE key IN (SELECT key FROM summed_links WHERE day < ? LIMIT ?)", day.0),

@@ -20,7 +20,7 @@ use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::link_store::StoreError;
@@ -168,6 +168,14 @@ impl ClickStore for Database {
 
     async fn history(&self, query: &HistoryQuery) -> Result<History, StoreError> {
         self.store.history(query).await
+    }
+
+    async fn unsummed_days(&self, of: SumsOf, links: &[Subject], today: Day) -> Result<Vec<Day>, StoreError> {
+        self.store.unsummed_days(of, links, today).await
+    }
+
+    async fn sum_day(&self, of: SumsOf, links: &[Subject], day: Day) -> Result<(), StoreError> {
+        self.store.sum_day(of, links, day).await
     }
 
     async fn clicks_of_each(

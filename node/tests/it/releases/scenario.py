@@ -23,8 +23,8 @@ KEEP_BIN = "UPDATE link_bin SET deleted_at = 32472144000000;"
 # The links of the busy tag were clicked on a day that is old enough to be added up.
 PAST = datetime.now(UTC) - timedelta(days=2)
 CLICK_IN_PAST = f"""
-INSERT INTO click_days (key, day, clicks) SELECT key, {int(PAST.timestamp()) // 86400}, 3 FROM link_tags WHERE tag = 'busy';
-INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 3, owner_id FROM link_tags WHERE tag = 'busy';
+INSERT INTO click_days (key, day, clicks) SELECT key, {int(PAST.timestamp()) // 86400}, 500 FROM link_tags WHERE tag = 'busy';
+INSERT INTO click_totals (key, clicks, owner_id) SELECT key, 500, owner_id FROM link_tags WHERE tag = 'busy';
 """
 BUSY_TAG = f"GET /api/v1/stats?tag=busy&tagged=now&group=code&limit=20&days=7&until={PAST.date()}"
 PHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 17_0 like Mac OS X) AppleWebKit/605.1.15 Version/17.0 Safari/604.1"

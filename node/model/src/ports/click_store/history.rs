@@ -1,10 +1,10 @@
 //! Which clicks a report needs, and how a store adds up their rows. That takes one tally for each period.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
-use super::{number, valid_day};
+use super::{SumsOf, number, valid_day};
 use crate::domain::statistics::calendar::Calendar;
 use crate::domain::statistics::period::{Day, Period, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
@@ -30,6 +30,9 @@ pub struct HistoryQuery {
     /// Also counts each subject by itself in these days. The parts with details must include their edges. As there
     /// can be many subjects, their values are then added up in [`History::values`].
     pub by_subject: Option<Window>,
+    /// The sums that may stand in for the rows of whole days within `by_subject`. The parts of these days must not need
+    /// values.
+    pub sums: Option<SumsOf>,
 }
 
 /// Consecutive quarter hours, and what is needed of them besides their numbers of clicks.
@@ -62,7 +65,7 @@ pub type HistoryRow<'a> = (i64, Option<i32>, i32, i64, i64, Option<&'a [u8]>, Op
 /// The rows that were read so far.
 #[derive(Debug)]
 pub struct HistoryBuilder<'a> {
-    query: &'a HistoryQuery,
+    pub(super) query: &'a HistoryQuery,
     periods: BTreeMap<Period, Tally>,
     by_subject: HashMap<i64, i64>,
     values: Sum,
@@ -71,7 +74,7 @@ pub struct HistoryBuilder<'a> {
 impl HistoryQuery {
     /// The whole days from `first` to `last`.
     pub const fn of_days(subjects: Vec<Subject>, first: Day, last: Day) -> Self {
-        Self { subjects, first, last, parts: Vec::new(), kind: None, campaign: None, by_subject: None }
+        Self { subjects, first, last, parts: Vec::new(), kind: None, campaign: None, by_subject: None, sums: None }
     }
 
     /// What is needed for a report with these intervals.
@@ -82,6 +85,35 @@ impl HistoryQuery {
         let first = days.next().unwrap_or(Day(0));
         let campaign = campaign.map(str::to_owned);
         Self { parts, kind, campaign, ..Self::of_days(subjects, first, days.next_back().unwrap_or(first)) }
+    }
+
+    /// The sums that can be used, with their first and last day. A sum doesn't know each link's clicks by campaign.
+    pub fn summable(&self) -> Option<(SumsOf, Day, Day)> {
+        let (of, window) = (self.sums.filter(|_| self.campaign.is_none())?, self.by_subject?);
+        let mut days = (self.first.0..=self.last.0).map(Day).filter(|it| window.always_has_values_of(Period::Day(*it)));
+        let first = days.next()?;
+        Some((of, first, days.next_back().unwrap_or(first)))
+    }
+
+    /// The queries for the rows that are still needed if these days are known.
+    pub fn without(&self, known: &BTreeSet<Day>) -> Vec<Self> {
+        if known.is_empty() {
+            return vec![self.clone()];
+        }
+        let needed: Vec<Day> = (self.first.0..=self.last.0).map(Day).filter(|day| !known.contains(day)).collect();
+        let of_run = |days: &[Day]| {
+            let (first, last) = (days[0], days[days.len() - 1]);
+            let within = |it: &Part| it.quarters.start.max(first.start().0)..it.quarters.end.min(last.end().0);
+            let parts = self.parts.iter().map(|part| Part { quarters: within(part), ..*part });
+            Self { first, last, parts: parts.filter(|part| !part.quarters.is_empty()).collect(), ..self.clone() }
+        };
+        needed.chunk_by(|day, next| day.0 + 1 == next.0).map(of_run).collect()
+    }
+
+    /// The part that has this quarter hour, if it is needed.
+    pub(super) fn part_with(&self, quarter: i32) -> Option<&Part> {
+        let at = self.parts.partition_point(|part| part.quarters.end <= quarter);
+        self.parts.get(at).filter(|part| part.quarters.contains(&quarter))
     }
 
     /// Begins to add up its rows.
@@ -118,7 +150,21 @@ impl HistoryBuilder<'_> {
     /// # Errors
     /// [`StoreError::Corrupt`] if a number is invalid.
     pub fn add(&mut self, row: HistoryRow<'_>) -> Result<(), StoreError> {
-        let (subject, quarter, day, people, bots, visitors, values) = row;
+        let (period, people) = self.add_up(row)?;
+        if let Some(window) = self.query.by_subject {
+            self.count_for(row.0, window.sign(period) * people.cast_signed());
+        }
+        Ok(())
+    }
+
+    /// Adds clicks to those of one subject.
+    pub(super) fn count_for(&mut self, subject: i64, clicks: i64) {
+        *self.by_subject.entry(subject).or_default() += clicks;
+    }
+
+    /// Adds a row to its period, whatever its subject is. Returns the period, and the clicks that count.
+    pub(super) fn add_up(&mut self, row: HistoryRow<'_>) -> Result<(Period, u64), StoreError> {
+        let (_, quarter, day, people, bots, visitors, values) = row;
         let period = match quarter.map(Quarter::new) {
             Some(quarter) => Period::Quarter(quarter.ok_or(StoreError::Corrupt { what: "the time of clicks" })?),
             None => Period::Day(valid_day(day)?),
@@ -141,10 +187,7 @@ impl HistoryBuilder<'_> {
             (Period::Quarter(_), _) => sum.values.merge_stored(&wanted, MAX_STORED),
         }
         sum.merge(&tally);
-        if let Some(window) = self.query.by_subject {
-            *self.by_subject.entry(subject).or_default() += window.sign(period) * tally.people.cast_signed();
-        }
-        Ok(())
+        Ok((period, tally.people))
     }
 
     /// The clicks of all rows.

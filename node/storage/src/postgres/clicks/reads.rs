@@ -2,11 +2,12 @@
 
 use async_trait::async_trait;
 use sqlx::{FromRow, PgConnection};
-use stint_model::domain::statistics::period::Window;
+use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::ports::click_store::HistoryQuery;
 
 use crate::clicks::reads::{ClickStatements, Rows};
 use crate::clicks::rows::numbers;
+use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
 use crate::postgres::row::decode_error;
 use crate::postgres::streams::next_row;
 
@@ -72,5 +73,23 @@ impl ClickStatements for PgConnection {
         let (Window { last, start, end, .. }, [early, late]) = (window, window.edges());
         let bounds = [window.first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
         bounds.into_iter().fold(sqlx::query_as(find).bind(subjects), sqlx::query::QueryAs::bind).fetch_all(self).await
+    }
+
+    async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>> {
+        let find = "SELECT key, (SELECT day FROM click_days WHERE key = wanted.key ORDER BY day LIMIT 1)
+                    FROM unnest($1::bigint[]) AS wanted (key)";
+        sqlx::query_as(find).bind(subjects).fetch_all(self).await
+    }
+
+    async fn stamp(&mut self, day: Day) -> sqlx::Result<i64> {
+        sqlx::query_scalar(STAMP).bind(day.0).fetch_one(self).await
+    }
+
+    async fn sums(&mut self, (key, first, last, is_whole): Wanted, take: &mut SumRows<'_>) -> sqlx::Result<()> {
+        let mut rows = sqlx::query_as(FIND).bind(key).bind(first).bind(last).bind(is_whole).fetch(self);
+        while let Some(row) = next_row(&mut rows).await? {
+            take(row)?;
+        }
+        Ok(())
     }
 }

@@ -7,13 +7,14 @@ use stint_testbed::postgres::shared;
 use super::database;
 
 /// The large tables and their shard keys.
-const SHARD_KEYS: [(&str, &str); 15] = [
+const SHARD_KEYS: [(&str, &str); 16] = [
     // A redirect computes the key from the code. What belongs to a link stays with it.
     ("links", "key"),
     ("click_totals", "key"),
     ("click_days", "key"),
     ("click_quarters", "key"),
     ("click_leaders", "key"),
+    ("tag_sums", "key"),
     ("summed_links", "key"),
     ("summed_days", "key"),
     ("link_search", "key"),
@@ -29,12 +30,13 @@ const SHARD_KEYS: [(&str, &str); 15] = [
 ];
 
 /// The tables that would stay on one server: the first three are read in order, and the others are small.
-const NOT_SHARDED: [&str; 20] = [
+const NOT_SHARDED: [&str; 21] = [
     "changes",
     "search_queue",
     "click_queue",
     "click_resets",
     "click_turn",
+    "click_day_stamps",
     "owners",
     "api_keys",
     "people",

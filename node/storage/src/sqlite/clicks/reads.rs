@@ -4,10 +4,11 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use serde_json::json;
 use sqlx::{FromRow, SqliteConnection};
-use stint_model::domain::statistics::period::Window;
+use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::ports::click_store::{HistoryQuery, Part};
 
 use crate::clicks::reads::{ClickStatements, Rows};
+use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
 
 #[async_trait]
 impl ClickStatements for SqliteConnection {
@@ -50,5 +51,23 @@ impl ClickStatements for SqliteConnection {
         let bounds = [window.first.0, last.0, start.0, end.0, early.start, early.end, late.start, late.end];
         let find = sqlx::query_as(find).bind(json!(subjects).to_string());
         bounds.into_iter().fold(find, sqlx::query::QueryAs::bind).fetch_all(self).await
+    }
+
+    async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>> {
+        let find =
+            "SELECT value, (SELECT min(day) FROM click_days WHERE key = wanted.value) FROM json_each(?1) AS wanted";
+        sqlx::query_as(find).bind(json!(subjects).to_string()).fetch_all(self).await
+    }
+
+    async fn stamp(&mut self, day: Day) -> sqlx::Result<i64> {
+        sqlx::query_scalar(STAMP).bind(day.0).fetch_one(self).await
+    }
+
+    async fn sums(&mut self, (key, first, last, is_whole): Wanted, take: &mut SumRows<'_>) -> sqlx::Result<()> {
+        let mut rows = sqlx::query_as(FIND).bind(key).bind(first).bind(last).bind(is_whole).fetch(self);
+        while let Some(row) = rows.try_next().await? {
+            take(row)?;
+        }
+        Ok(())
     }
 }

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use foldhash::fast::RandomState;
 
-use super::{Entry, MAX_REPORTED, Values, kind_and_text, split_entry};
+use super::{Entry, MAX_REPORTED, Values, kind_and_text, split_entry, write_number};
 
 /// Up to this many different values, all are counted exactly. They take about 4 MB.
 const MAX_RECENT: usize = 50_000;
@@ -47,6 +47,18 @@ impl Sum {
     pub(crate) fn finish(mut self) -> Values {
         self.keep_frequent();
         self.earlier
+    }
+
+    /// The stored form of all values. `None` if there were too many to count them exactly.
+    pub(crate) fn into_uncut(self) -> Option<Vec<u8>> {
+        let mut values: Vec<_> = self.recent.into_iter().collect();
+        values.sort_unstable();
+        let mut bytes = Vec::new();
+        for (value, clicks) in values {
+            bytes.extend_from_slice(&value);
+            write_number(&mut bytes, clicks);
+        }
+        self.earlier.entries.is_empty().then_some(bytes)
     }
 
     fn keep_frequent(&mut self) {

@@ -1,0 +1,137 @@
+//! Has the past days of busy tags added up in the background, so that their reports read few rows.
+//!
+//! A tag's turn comes when somebody looks at its statistics. The tags of the most clicked links also get one regularly,
+//! so that even their first report is fast. Nothing depends on this: a day without a sum is read from the links' rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use metrics::Counter;
+use parking_lot::Mutex;
+use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::link::Link;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::period::Day;
+use stint_model::domain::statistics::subject::Subject;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_store::SumsOf;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::link_store::StoreError;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use super::{LinkStats, MAX_EXACT};
+use crate::lists::LinkFilter;
+use crate::long_reads::ReadError;
+
+/// With fewer links or clicks, a tag has so few rows that it needs no sums.
+const MIN_LINKS: usize = 20;
+const MIN_CLICKS: u64 = 10_000;
+/// How many tags can wait for their turn. Each takes up to 8 kB.
+const MAX_WAITING: usize = 1000;
+/// When a node first looks for the tags of the most clicked links, and how often after that.
+const LOOK_AFTER: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_hours(6);
+/// However often a tag is viewed, its sums are checked no more often than this.
+const BETWEEN_ROUNDS: Duration = Duration::from_secs(5);
+/// This work takes turns with the owners' reads, as if it were another owner.
+const BACKGROUND: OwnerId = OwnerId(-1);
+
+/// The tags that wait for their turn, with their links.
+#[derive(Debug, Default)]
+pub(super) struct Waiting {
+    tags: Mutex<BTreeMap<SumsOf, Vec<Key>>>,
+    has_more: Notify,
+}
+
+impl Waiting {
+    /// Gives a tag a turn, and returns the name of its sums. `None` if it has too few links for sums.
+    pub(super) fn add(&self, spellings: &[String], links: &[Link]) -> Option<SumsOf> {
+        if links.len() < MIN_LINKS {
+            return None;
+        }
+        let is_wanted = |(_, tag): &(OwnerId, &str)| spellings.iter().any(|wanted| wanted == tag);
+        let of = SumsOf::tags(&links.iter().flat_map(tags_of).filter(is_wanted).collect());
+        let mut tags = self.tags.lock();
+        if tags.len() < MAX_WAITING {
+            tags.insert(of, links.iter().map(|link| link.key).collect());
+            self.has_more.notify_one();
+        }
+        Some(of)
+    }
+}
+
+impl LinkStats {
+    /// Makes the missing sums of busy tags; never returns.
+    pub async fn keep_sums(self, failures: Counter) {
+        let failed = |error: &ReadError| {
+            failures.increment(1);
+            tracing::warn!(error = %Chain(error), "can't add up the past clicks of a tag; its statistics may be slow");
+        };
+        let looking = async {
+            sleep(LOOK_AFTER).await;
+            loop {
+                self.add_popular_tags().await.unwrap_or_else(|error| failed(&error));
+                sleep(LOOK_EVERY).await;
+            }
+        };
+        let summing = async {
+            loop {
+                self.waiting.has_more.notified().await;
+                let tags = std::mem::take(&mut *self.waiting.tags.lock());
+                for (of, links) in tags {
+                    self.sum_missing_days(of, links).await.unwrap_or_else(|error| failed(&error));
+                }
+                sleep(BETWEEN_ROUNDS).await;
+            }
+        };
+        tokio::join!(looking, summing);
+    }
+
+    async fn add_popular_tags(&self) -> Result<(), ReadError> {
+        let filter = |owner, tags| LinkFilter { owners: vec![owner], domain: OnDomain::Any, tags };
+        let (lists, all) = (Arc::clone(&self.lists), filter(None, Vec::new()));
+        let popular = self.gently(async move { lists.most_clicked(&all, None, MAX_EXACT).await }).await?.links;
+        let tags: BTreeSet<_> = popular.iter().flat_map(|(link, _)| tags_of(link)).collect();
+        for (owner, tag) in tags {
+            let (this, tagged) = (self.clone(), filter(Some(owner), vec![tag.to_owned()]));
+            if let Some(links) = self.gently(async move { this.all_of(&tagged).await }).await? {
+                self.waiting.add(&[tag.to_owned()], &links);
+            }
+        }
+        Ok(())
+    }
+
+    async fn sum_missing_days(&self, of: SumsOf, keys: Vec<Key>) -> Result<(), ReadError> {
+        let links: Arc<[Subject]> = keys.iter().copied().map(Subject::link).collect();
+        let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
+        let shared = || (Arc::clone(&self.store), Arc::clone(&links));
+        let (store, all) = shared();
+        let find = async move {
+            let is_busy = store.totals(&keys).await?.values().sum::<u64>() >= MIN_CLICKS;
+            if is_busy { store.unsummed_days(of, &all, today).await } else { Ok(Vec::new()) }
+        };
+        for day in self.gently(find).await? {
+            let (store, all) = shared();
+            self.gently(async move { store.sum_day(of, &all, day).await }).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs `work`, and then rests for as long as it took.
+    async fn gently<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, StoreError>> + Send + 'static,
+    ) -> Result<T, ReadError> {
+        let started = Instant::now();
+        let outcome = self.reads.run(BACKGROUND, work).await;
+        sleep(started.elapsed()).await;
+        outcome
+    }
+}
+
+fn tags_of(link: &Link) -> impl Iterator<Item = (OwnerId, &str)> {
+    link.content.iter().flat_map(|content| content.tags.iter()).map(|tag| (link.owner, tag))
+}
