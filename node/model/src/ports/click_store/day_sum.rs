@@ -76,7 +76,7 @@ impl FirstDays {
     /// Whether a sum has no other links than these, and lacks none that can have clicks on its day. So a new link leaves
     /// the sums of earlier days valid.
     pub fn fit(&self, sum: &DaySum) -> bool {
-        let Ok(links) = postcard::from_bytes::<Vec<OfLink>>(&sum.links) else { return false };
+        let Some(links) = sum.each_link() else { return false };
         let has_begun = |(key, _): &OfLink| Some(usize::from(self.0.get(key)?.is_some_and(|it| it <= sum.day.0)));
         links.iter().map(has_begun).sum::<Option<usize>>() == Some(self.begun_by(sum.day).count())
     }
@@ -133,7 +133,7 @@ impl DaySum {
     /// # Errors
     /// [`StoreError::Corrupt`] if a number is invalid.
     pub fn add_to(&self, history: &mut HistoryBuilder<'_>) -> Result<bool, StoreError> {
-        let Some((links, periods)) = self.read() else { return Ok(false) };
+        let Some((links, periods)) = self.each_link().zip(self.periods()) else { return Ok(false) };
         for (quarter, people, bots, visitors, values) in periods {
             let has_visitors = quarter.map_or(Some(true), |at| history.query.part_with(at).map(|it| it.has_visitors));
             if let Some(has_visitors) = has_visitors {
@@ -154,11 +154,15 @@ impl DaySum {
         Ok(true)
     }
 
-    fn read(&self) -> Option<(Vec<OfLink>, Vec<OfPeriod<&[u8]>>)> {
+    fn each_link(&self) -> Option<Vec<OfLink>> {
+        postcard::from_bytes(&self.links).ok()
+    }
+
+    fn periods(&self) -> Option<Vec<OfPeriod<&[u8]>>> {
         let mut periods: Vec<OfPeriod<&[u8]>> = postcard::from_bytes(self.whole.as_ref()?).ok()?;
         if let Some(quarters) = &self.quarters {
             periods.append(&mut postcard::from_bytes(quarters).ok()?);
         }
-        Some((postcard::from_bytes(&self.links).ok()?, periods))
+        Some(periods)
     }
 }
