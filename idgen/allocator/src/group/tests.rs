@@ -95,6 +95,12 @@ async fn a_crash_at_any_moment_loses_no_acknowledged_grant_and_repeats_none() {
     group.submit(create_links()).await.unwrap();
     let (mut disk, mut issued) = (disk, BTreeSet::new());
     for round in 0..6 {
+        if round == 3 {
+            // Snapshots are also taken at other moments, but a crash can undo the truncation that follows them.
+            group.raft.trigger().snapshot().await.unwrap();
+            let waiting = group.raft.wait(Some(Duration::from_secs(10)));
+            waiting.metrics(|metrics| metrics.purged.is_some(), "the log was purged").await.unwrap();
+        }
         let given = grants(&group, round * 40..(round + 1) * 40).await;
         assert!(given.into_iter().all(|range| issued.insert(range)), "a range was granted twice");
         // The old group keeps running, on the disk as it was before the crash.
@@ -106,9 +112,6 @@ async fn a_crash_at_any_moment_loses_no_acknowledged_grant_and_repeats_none() {
     let disjoint = issued.iter().zip(issued.iter().skip(1)).all(|(a, b)| a.1 <= b.0);
     assert!(disjoint, "{issued:?}");
     assert_eq!(issued.len(), 240);
-    // Snapshots were taken and the log was truncated, so the restarts above covered both.
-    let waiting = group.raft.wait(Some(Duration::from_secs(10)));
-    waiting.metrics(|metrics| metrics.purged.is_some(), "the log was purged").await.unwrap();
     group.stop().await;
 }
 
