@@ -34,6 +34,11 @@ INSERT INTO click_quarters (key, quarter, clicks, bots)
     SELECT busy.key, (day - age) * 96 + 92 + (busy.key % 4)::integer, 1, 0
     FROM busy, model, generate_series(1, 99) AS age WHERE number = 0 ON CONFLICT DO NOTHING;
 """
+# The key of the sums of the tag `shop`, as `Subject::tag` computes it.
+SHOP = """(
+    SELECT (B'001' || substring(('x' || encode(sha256(int8send(owner_id) || 'shop'), 'hex'))::bit(64) FROM 4))::bigint
+    FROM link_tags WHERE tag = 'shop' LIMIT 1
+)"""
 VALID_SUMS = "SELECT count(*) FROM tag_sums JOIN click_day_stamps USING (day, stamp)"
 YEAR_OF_TAG = "/ui/statistics?tag=shop&period=year"
 LEADING = f"""
@@ -88,6 +93,12 @@ def prepare(fleet: Fleet, node: Node) -> None:
         fleet.postgres.sql("stint", QUIET)
     fleet.wait_for_index()
     wait_for_sums(fleet, node)
+    # Among few links, this tag is busy too. Adding up its days must not disturb a measurement.
+    node.get("/api/v1/stats?tag=campaign-0&tagged=now&days=1")
+    before = ""
+    while (count := fleet.postgres.sql("stint", VALID_SUMS)) != before:
+        before = count
+        time.sleep(7)
     fleet.postgres.sql("stint", "VACUUM ANALYZE", "CHECKPOINT")
 
 
@@ -95,16 +106,16 @@ def wait_for_sums(fleet: Fleet, node: Node) -> None:
     """Gives the tag its turn, and waits until the node has added up its past days."""
     node.get("/api/v1/stats?tag=shop&tagged=now&days=1")
     deadline = time.monotonic() + 300
-    while int(fleet.postgres.sql("stint", VALID_SUMS)) < 366:
+    while int(fleet.postgres.sql("stint", f"{VALID_SUMS} WHERE key = {SHOP}")) < 366:
         if time.monotonic() > deadline:
             raise Failed("the past days of the tag were not added up within five minutes")
         time.sleep(0.5)
 
 
 def without_sums(fleet: Fleet, node: Node) -> tuple[float, float]:
-    """Deletes the sums. Returns how many ms the tag's year then takes, and after how many seconds they are back."""
+    """Deletes the tag's sums. Returns how many ms its year then takes, and after how many seconds they are back."""
     headers = sign_in(node.port)
-    fleet.postgres.sql("stint", "TRUNCATE tag_sums")
+    fleet.postgres.sql("stint", f"DELETE FROM tag_sums WHERE key = {SHOP}")
     began = time.monotonic()
     connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=30)
     connection.request("GET", YEAR_OF_TAG, headers=headers)
