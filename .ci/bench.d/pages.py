@@ -36,7 +36,8 @@ INSERT INTO click_quarters (key, quarter, clicks, bots)
 """
 # The key of the sums of the tag `shop`, as `Subject::tag` computes it.
 SHOP = """(
-    SELECT (B'001' || substring(('x' || encode(sha256(int8send(owner_id) || 'shop'), 'hex'))::bit(64) FROM 4))::bigint
+    SELECT ('x' || encode(sha256(int8send(owner_id) || 'shop'), 'hex'))::bit(64)::bigint & ((1::bigint << 61) - 1)
+        | (1::bigint << 61)
     FROM link_tags WHERE tag = 'shop' LIMIT 1
 )"""
 VALID_SUMS = "SELECT count(*) FROM tag_sums JOIN click_day_stamps USING (day, stamp)"
