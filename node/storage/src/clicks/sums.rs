@@ -1,7 +1,7 @@
 //! Makes and finds the sums of past days in `tag_sums`, in any database.
 //!
-//! A trigger gives a day a new stamp whenever a link's row of that day changes. A sum is stored with the stamp from before
-//! its rows were read, and is found only while the day still has that stamp. So making a sum needs no lock.
+//! A trigger gives a day a new stamp whenever a link's row of that day changes. A sum is stored with the stamp from
+//! before its rows were read, and is found only while the day still has that stamp. So making a sum needs no lock.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use super::reads::ClickStatements;
 use super::rows::numbers;
 use crate::postgres::row::decode_error;
 
-/// The sums with the key `$1` from day `$2` to `$3` whose rows haven't changed. Without `$4`, they only have their links.
+/// The sums with the key `$1` from day `$2` to `$3` whose rows haven't changed. Without `$4`, only their links.
 pub(crate) const FIND: &str = "
     SELECT day, links, CASE WHEN $4 THEN whole END, CASE WHEN $4 THEN quarters END
     FROM tag_sums LEFT JOIN click_day_stamps AS now USING (day)

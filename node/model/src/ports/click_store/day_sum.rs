@@ -73,8 +73,8 @@ impl FirstDays {
         self.0.values().flatten().min().copied().map(Day)
     }
 
-    /// Whether a sum has no other links than these, and lacks none that can have clicks on its day. So a new link leaves
-    /// the sums of earlier days valid.
+    /// Whether a sum has no other links than these, and lacks none that can have clicks on its day. So a new link
+    /// leaves the sums of earlier days valid.
     pub fn fit(&self, sum: &DaySum) -> bool {
         let Some(links) = sum.each_link() else { return false };
         let has_begun = |(key, _): &OfLink| Some(usize::from(self.0.get(key)?.is_some_and(|it| it <= sum.day.0)));
