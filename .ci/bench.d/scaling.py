@@ -160,7 +160,7 @@ def visit(fleet: Fleet, nodes: list[Node], rate: int | None, seconds: int) -> Co
         while not sending.done():
             late = max(late, nodes[0].metric("stint_click_delay_seconds"))
             time.sleep(1)
-        wait_until_counted(fleet, nodes)
+        late = max(late, wait_until_counted(fleet, nodes))
         clicks = redirects(nodes) - before
         cost = cost_since(sending.result(), clicks)
     if (found := in_statistics(nodes) - counted) != clicks:
@@ -193,12 +193,15 @@ def in_statistics(nodes: list[Node]) -> int:
     return int(nodes[0].get("/api/v1/stats?days=2&group=device")["people"])
 
 
-def wait_until_counted(fleet: Fleet, nodes: list[Node]) -> None:
+def wait_until_counted(fleet: Fleet, nodes: list[Node]) -> float:
+    """Returns how many seconds the statistics were late meanwhile, at most."""
+    late = 0.0
     for _ in range(120):
         time.sleep(1)
+        late = max(late, nodes[0].metric("stint_click_delay_seconds"))
         in_redis = nodes[0].metric("stint_click_stream_entries")
         if not in_redis and not fleet.postgres.sql("stint", "SELECT 1 FROM click_queue LIMIT 1"):
-            return
+            return late
     raise Failed("the clicks were not counted within two minutes")
 
 

@@ -31,7 +31,12 @@ pub(crate) struct ByTable {
 impl Additions {
     /// `batches` has the numbers and bytes of batches, and `resets` the rows of `click_resets`.
     pub(crate) async fn of(batches: Vec<(i64, Vec<u8>)>, resets: Vec<(i64, i64)>) -> sqlx::Result<Self> {
-        let resets: HashMap<i64, i64> = resets.into_iter().collect();
+        // On a busy node, a task that shares its thread with redirects gets too little of it to keep up with them.
+        let adding = tokio::task::spawn_blocking(move || Self::add_up(batches, &resets.into_iter().collect()));
+        adding.await.map_err(|error| sqlx::Error::Decode(error.into()))?
+    }
+
+    fn add_up(batches: Vec<(i64, Vec<u8>)>, resets: &HashMap<i64, i64>) -> sqlx::Result<Self> {
         let mut additions = Self::default();
         // Many links have the same groups. Adding these links up first saves most merges into large tallies.
         let mut by_groups = BTreeMap::<(Groups, Period), Tally>::new();
@@ -44,12 +49,9 @@ impl Additions {
                     by_groups.entry((groups, period)).or_default().merge(&tally);
                 }
             }
-            // Redirects use this thread too.
-            tokio::task::yield_now().await;
         }
         for ((groups, period), tally) in by_groups {
             groups.subjects().for_each(|group| additions.add(group, period, &tally));
-            tokio::task::coop::consume_budget().await;
         }
         Ok(additions)
     }

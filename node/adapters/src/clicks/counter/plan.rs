@@ -70,20 +70,28 @@ impl Plan {
         self.owners.is_empty()
     }
 
-    /// Takes batches until they cost `room`. Returns their numbers and their cost.
+    /// Takes batches that cost about `room`. Returns their numbers and their cost.
+    ///
+    /// The rows of a divided part are written twice. So this takes up to half more or less, if a part ends there.
     pub(super) fn take(&mut self, room: usize) -> (Vec<i64>, usize) {
         let (mut ids, mut cost) = (Vec::new(), 0);
         while cost < room
-            && let Some(mut batches) = self.owners.pop_front()
+            && let Some(batches) = self.owners.front_mut()
+            && let Some(part) = batches.front().map(|batch| batch.part)
         {
-            while cost < room
-                && let Some(batch) = batches.pop_front()
-            {
+            let of_part: usize = batches.iter().take_while(|batch| batch.part == part).map(|batch| batch.cost).sum();
+            let fits = cost + of_part <= room + room / 2;
+            if !fits && cost > room / 2 {
+                break;
+            }
+            while let Some(batch) = batches.pop_front_if(|batch| batch.part == part && (fits || cost < room)) {
                 ids.push(batch.id);
                 cost += batch.cost;
             }
-            if !batches.is_empty() {
-                self.owners.push_back(batches);
+            if batches.is_empty() {
+                self.owners.pop_front();
+            } else {
+                self.owners.rotate_left(1);
             }
         }
         (ids, cost)
@@ -106,6 +114,18 @@ mod tests {
         let mut plan = Plan::new((1..).zip(waiting).map(|(id, (owner, part))| batch(id, owner, part)).collect());
         assert_eq!([(); 4].map(|()| plan.take(1600).0), [[8, 5], [1, 3], [6, 7], [2, 4]]);
         assert!(plan.is_done());
+    }
+
+    #[test]
+    fn only_a_part_that_is_much_too_large_for_a_transaction_is_divided() {
+        let sizes = |batches_of_part: i32| {
+            let mut plan = Plan::new((0..2 * batches_of_part).map(|id| batch(id.into(), 1, id % 2)).collect());
+            std::iter::from_fn(|| (!plan.is_done()).then(|| plan.take(8000).0.len())).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(7), [14]);
+        assert_eq!(sizes(8), [8, 8]);
+        assert_eq!(sizes(15), [15, 15]);
+        assert_eq!(sizes(28), [10, 10, 8, 10, 10, 8]);
     }
 
     #[test]
