@@ -4,12 +4,14 @@
 //! round waits. It begins at once when no more clicks arrive, or so many that counting them later would end too late.
 
 mod plan;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::ports::click_queue::{Backlog, ClickQueue};
+use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, TransactionTime};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_process::batch::portion::Portion;
@@ -34,6 +36,8 @@ const IDLE_LOOK_EVERY: Duration = Duration::from_secs(15);
 const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// After this time, a round gives way to the next one, in which all owners get their turn again.
 const LONGEST_ROUND: Duration = Duration::from_secs(10);
+/// How often a round lists the queue again, so that each part is counted up to its newest clicks.
+const LIST_EVERY: Duration = Duration::from_secs(1);
 /// How often the work that has piled up is estimated during a pause.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
 /// How long a node that stops goes on counting. The rest stays in the queue.
@@ -71,7 +75,7 @@ pub(super) struct Counter {
 
 impl Counter {
     pub(super) fn new(queue: Arc<dyn ClickQueue>, process: u128, clock: Arc<dyn Clock>, metrics: ClickMetrics) -> Self {
-        let time = queue.transaction_time();
+        let time = queue.transaction_time().usual;
         // At best, a database counts about one full batch in a millisecond.
         let largest = MAX_COST * usize::try_from(time.as_millis()).unwrap_or(1);
         Self {
@@ -184,14 +188,12 @@ impl Counter {
     async fn round(&mut self) -> Result<(), WriteError> {
         let began = Instant::now();
         self.drop_excess().await?;
-        let mut batches = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
-        let failed: HashSet<i64> = self.retries.iter().flatten().copied().collect();
-        batches.retain(|batch| !failed.contains(&batch.id));
+        let (batches, mut next_list) = self.list().await?;
         let pause = pause_after(&batches);
         let mut plan = Plan::new(batches);
         let mut speed = Speed::default();
         while !plan.is_done() && began.elapsed() < LONGEST_ROUND && self.has_turn().await? {
-            let (ids, cost) = plan.take(self.portion.size());
+            let (ids, cost) = plan.take(self.portion.size(), self.largest_transaction());
             let started = Instant::now();
             if self.count(&ids).await {
                 self.portion.succeeded(cost, started.elapsed());
@@ -201,12 +203,33 @@ impl Counter {
             } else {
                 self.portion.failed();
             }
+            if !plan.is_done() && Instant::now() >= next_list {
+                let batches;
+                (batches, next_list) = self.list().await?;
+                plan.update(batches);
+            }
         }
         self.retry().await?;
         self.changed_at = Instant::now();
         self.last_round = (began, speed);
         self.next_round = if plan.is_done() { began + pause } else { began };
         Ok(())
+    }
+
+    /// Returns the batches that haven't failed, and when to list them again. That takes a tenth of the time at most.
+    async fn list(&self) -> Result<(Vec<Batch>, Instant), WriteError> {
+        let began = Instant::now();
+        let mut batches = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
+        let failed: HashSet<i64> = self.retries.iter().flatten().copied().collect();
+        batches.retain(|batch| !failed.contains(&batch.id));
+        Ok((batches, began + LIST_EVERY.max(10 * began.elapsed())))
+    }
+
+    /// The cost that fits into the longest transaction that the database allows.
+    fn largest_transaction(&self) -> usize {
+        let TransactionTime { usual, longest } = self.queue.transaction_time();
+        let cost = self.portion.size() as u128 * longest.as_micros() / usual.as_micros().max(1);
+        usize::try_from(cost).unwrap_or(usize::MAX)
     }
 
     /// Tries the batches that have failed, for about a second.

@@ -57,6 +57,14 @@ pub struct Backlog {
     pub newest: i64,
 }
 
+/// How long a transaction that counts clicks may take.
+#[derive(Clone, Copy, Debug)]
+pub struct TransactionTime {
+    pub usual: Duration,
+    /// If that saves dividing a part. At least 1.5 times the usual time.
+    pub longest: Duration,
+}
+
 /// Keeps clicks until they are counted. A call that fails may have had its effect, and can safely be repeated.
 #[async_trait]
 pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
@@ -82,7 +90,7 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError>;
 
     /// How long [`ClickQueue::count_batches`] may take without holding up other work.
-    fn transaction_time(&self) -> Duration;
+    fn transaction_time(&self) -> TransactionTime;
 
     /// Deletes the newest batches of each owner whose batches cost more than this together. Returns their clicks.
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError>;

@@ -38,17 +38,22 @@ impl Additions {
 
     fn add_up(batches: Vec<(i64, Vec<u8>)>, resets: &HashMap<i64, i64>) -> sqlx::Result<Self> {
         let mut additions = Self::default();
-        // Many links have the same groups. Adding these links up first saves most merges into large tallies.
+        // A link is in many batches, and many links have the same groups. Adding up in these two steps saves most
+        // merges into large tallies.
+        let mut by_link = BTreeMap::<(Subject, Period, Groups), Tally>::new();
         let mut by_groups = BTreeMap::<(Groups, Period), Tally>::new();
         for (id, bytes) in batches {
             for count in counts(id, &bytes)? {
                 additions.clicks += count.clicks();
                 let Count { subject, period, tally, groups } = count;
                 if resets.get(&subject.number()).is_none_or(|last_batch| id > *last_batch) {
-                    additions.add(subject, period, &tally);
-                    by_groups.entry((groups, period)).or_default().merge(&tally);
+                    by_link.entry((subject, period, groups)).and_modify(|sum| sum.merge(&tally)).or_insert(tally);
                 }
             }
+        }
+        for ((subject, period, groups), tally) in by_link {
+            additions.add(subject, period, &tally);
+            by_groups.entry((groups, period)).or_default().merge(&tally);
         }
         for ((groups, period), tally) in by_groups {
             groups.subjects().for_each(|group| additions.add(group, period, &tally));

@@ -19,7 +19,7 @@ use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
 use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
@@ -143,7 +143,7 @@ impl ClickQueue for Database {
         self.store.count_batches(ids).await
     }
 
-    fn transaction_time(&self) -> Duration {
+    fn transaction_time(&self) -> TransactionTime {
         self.store.transaction_time()
     }
 

@@ -1,8 +1,9 @@
 //! Decides which batches of a round share a transaction, and when the next round begins.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
+use stint_model::domain::access::OwnerId;
 use stint_model::ports::click_queue::Batch;
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
@@ -45,6 +46,18 @@ pub(super) fn pause_after(batches: &[Batch]) -> Duration {
     Duration::from_millis(cost_of(batches) * 1000 / COST_PER_SECOND).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }
 
+/// A part's batches stay together. The part that has waited longest comes first, as a round may be cut short.
+fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch>> {
+    batches.sort_unstable_by_key(|batch| batch.id);
+    let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.part), batch.id)).collect();
+    batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.part)]);
+    let mut owners = BTreeMap::<_, VecDeque<Batch>>::new();
+    for batch in batches {
+        owners.entry(batch.owner).or_default().push_back(batch);
+    }
+    owners
+}
+
 /// The batches that are left in a round. Owners take turns, and those with the least to count begin.
 #[derive(Debug)]
 pub(super) struct Plan {
@@ -52,18 +65,18 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn new(mut batches: Vec<Batch>) -> Self {
-        // A part's batches stay together. The part that has waited longest comes first, as a round may be cut short.
-        batches.sort_unstable_by_key(|batch| batch.id);
-        let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.part), batch.id)).collect();
-        batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.part)]);
-        let mut owners = BTreeMap::<_, VecDeque<Batch>>::new();
-        for batch in batches {
-            owners.entry(batch.owner).or_default().push_back(batch);
-        }
-        let mut owners: Vec<_> = owners.into_values().collect();
+    pub(super) fn new(batches: Vec<Batch>) -> Self {
+        let mut owners: Vec<_> = by_owner(batches).into_values().collect();
         owners.sort_by_cached_key(|batches| batches.iter().map(|batch| batch.cost).sum::<usize>());
         Self { owners: owners.into() }
+    }
+
+    /// Gives the parts that are left the batches that they have now. Other parts wait for the next round.
+    pub(super) fn update(&mut self, mut waiting: Vec<Batch>) {
+        let left: HashSet<_> = self.owners.iter().flatten().map(|batch| (batch.owner, batch.part)).collect();
+        waiting.retain(|batch| left.contains(&(batch.owner, batch.part)));
+        let mut waiting = by_owner(waiting);
+        self.owners = self.owners.iter().filter_map(|batches| waiting.remove(&batches.front()?.owner)).collect();
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -72,18 +85,19 @@ impl Plan {
 
     /// Takes batches that cost about `room`. Returns their numbers and their cost.
     ///
-    /// The rows of a divided part are written twice. So this takes up to half more or less, if a part ends there.
-    pub(super) fn take(&mut self, room: usize) -> (Vec<i64>, usize) {
+    /// The rows of a divided part are written twice, which slows counting down just when it is behind. So this takes
+    /// half more or less if a part ends there, and up to `most` rather than divide a part.
+    pub(super) fn take(&mut self, room: usize, most: usize) -> (Vec<i64>, usize) {
         let (mut ids, mut cost) = (Vec::new(), 0);
         while cost < room
             && let Some(batches) = self.owners.front_mut()
             && let Some(part) = batches.front().map(|batch| batch.part)
         {
             let of_part: usize = batches.iter().take_while(|batch| batch.part == part).map(|batch| batch.cost).sum();
-            let fits = cost + of_part <= room + room / 2;
-            if !fits && cost > room / 2 {
+            if cost > room / 2 && cost + of_part > room + room / 2 {
                 break;
             }
+            let fits = cost + of_part <= most;
             while let Some(batch) = batches.pop_front_if(|batch| batch.part == part && (fits || cost < room)) {
                 ids.push(batch.id);
                 cost += batch.cost;
@@ -100,8 +114,6 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use stint_model::domain::access::OwnerId;
-
     use super::*;
 
     fn batch(id: i64, owner: i64, part: i32) -> Batch {
@@ -112,7 +124,7 @@ mod tests {
     fn small_owners_come_first_large_ones_take_turns_and_parts_stay_together() {
         let waiting = [(1, 9), (1, 2), (1, 9), (1, 2), (2, 0), (2, 0), (2, 0), (3, 0)];
         let mut plan = Plan::new((1..).zip(waiting).map(|(id, (owner, part))| batch(id, owner, part)).collect());
-        assert_eq!([(); 4].map(|()| plan.take(1600).0), [[8, 5], [1, 3], [6, 7], [2, 4]]);
+        assert_eq!([(); 4].map(|()| plan.take(1600, 2400).0), [[8, 5], [1, 3], [6, 7], [2, 4]]);
         assert!(plan.is_done());
     }
 
@@ -120,12 +132,23 @@ mod tests {
     fn only_a_part_that_is_much_too_large_for_a_transaction_is_divided() {
         let sizes = |batches_of_part: i32| {
             let mut plan = Plan::new((0..2 * batches_of_part).map(|id| batch(id.into(), 1, id % 2)).collect());
-            std::iter::from_fn(|| (!plan.is_done()).then(|| plan.take(8000).0.len())).collect::<Vec<_>>()
+            std::iter::from_fn(|| (!plan.is_done()).then(|| plan.take(8000, 24_000).0.len())).collect::<Vec<_>>()
         };
         assert_eq!(sizes(7), [14]);
         assert_eq!(sizes(8), [8, 8]);
-        assert_eq!(sizes(15), [15, 15]);
-        assert_eq!(sizes(28), [10, 10, 8, 10, 10, 8]);
+        assert_eq!(sizes(30), [30, 30]);
+        assert_eq!(sizes(38), [10, 28, 10, 28]);
+    }
+
+    #[test]
+    fn an_update_adds_new_batches_only_to_the_parts_that_are_left_and_keeps_the_order_of_owners() {
+        let mut plan = Plan::new(vec![batch(1, 1, 0), batch(2, 1, 1), batch(3, 2, 0), batch(4, 2, 0), batch(5, 2, 1)]);
+        assert_eq!(plan.take(800, 1200).0, [1]);
+        // Another node has counted batch 5.
+        let waiting = [(2, 1, 1), (3, 2, 0), (4, 2, 0), (6, 1, 0), (7, 1, 1), (8, 2, 0), (9, 3, 0)];
+        plan.update(waiting.map(|(id, owner, part)| batch(id, owner, part)).into());
+        assert_eq!([(); 2].map(|()| plan.take(1600, 2400).0), [vec![3, 4, 8], vec![2, 7]]);
+        assert!(plan.is_done());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 
 use super::{PgClickStore, begin_counting, rows};
@@ -90,9 +90,10 @@ impl ClickQueue for PgClickStore {
         self.write("count clicks", count).await
     }
 
-    /// Only a reset, and deleting or handing over one of the clicked links, wait for the transaction.
-    fn transaction_time(&self) -> Duration {
-        Duration::from_secs(1)
+    /// Only a reset, and deleting or handing over one of the clicked links, wait for the transaction. They give up
+    /// after 4 s.
+    fn transaction_time(&self) -> TransactionTime {
+        TransactionTime { usual: Duration::from_secs(1), longest: Duration::from_secs(3) }
     }
 
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {

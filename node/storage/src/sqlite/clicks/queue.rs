@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue};
+use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
 use stint_model::ports::link_store::StoreError;
 
 use super::rows;
@@ -78,8 +78,8 @@ impl ClickQueue for SqliteStore {
     }
 
     /// All other writes wait for the transaction.
-    fn transaction_time(&self) -> Duration {
-        Duration::from_millis(200)
+    fn transaction_time(&self) -> TransactionTime {
+        TransactionTime { usual: Duration::from_millis(200), longest: Duration::from_millis(300) }
     }
 
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
