@@ -312,8 +312,8 @@ impl Tracker {
     fn report_rotation(&self, index: usize, was: Option<&String>, is: Option<&String>) {
         let server = &self.servers[index].name;
         match (was, is) {
-            (None, Some(why)) => tracing::warn!(%server, why, "a replica is no longer used for reads"),
-            (Some(_), None) => tracing::info!(%server, "a replica is used for reads"),
+            (None, Some(why)) => tracing::warn!(%server, why, "a database server is no longer used for reads"),
+            (Some(_), None) => tracing::info!(%server, "a database server is used for reads"),
             _ => {}
         }
     }
