@@ -3,6 +3,7 @@
 //! A backend runs them with `conforms!(path::to::fresh)`. `fresh` is an async function that returns an empty store, and
 //! a value that must live as long as the store.
 
+pub(super) mod cancelling;
 pub(super) mod changing;
 pub(super) mod clicks;
 pub(super) mod counting;

@@ -47,6 +47,8 @@ impl TcpProxy {
                 let Ok(far) = TcpStream::connect(("127.0.0.1", port.load(Ordering::Relaxed))).await else { continue };
                 let (from, silenced) = (far.local_addr().expect("it is connected").port(), Arc::clone(&silenced));
                 let is_silent = move || silenced.lock().contains(&from);
+                // Otherwise, the second of two small messages would wait for 40 ms.
+                let _ = (near.set_nodelay(true), far.set_nodelay(true));
                 let (near, far) = (near.into_split(), far.into_split());
                 connections.spawn(carry(near.0, far.1, cut.clone(), Arc::clone(&slowing), is_silent.clone()));
                 connections.spawn(carry(far.0, near.1, cut, Arc::default(), is_silent));

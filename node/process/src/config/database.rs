@@ -58,11 +58,13 @@ impl DatabaseConfig {
         let value = |variable: &str| environment.iter().find(|(name, value)| name == variable && !value.is_empty());
         let defaults: Vec<_> =
             VARIABLES.iter().filter_map(|(variable, parameter)| Some((*parameter, &value(variable)?.1))).collect();
-        if defaults.is_empty() {
-            return;
-        }
         for DatabaseUrl { given, complete } in self.primary_urls.iter_mut().chain(&mut self.replica_urls) {
-            complete.query_pairs_mut().clear().extend_pairs(&defaults).extend_pairs(given.query_pairs());
+            // Without a host, the driver would prefer a local socket to this address.
+            let host = value("PGHOSTADDR").filter(|_| !given.has_host()).map(|(_, address)| ("host", address));
+            if host.is_some() || !defaults.is_empty() {
+                let mut query = complete.query_pairs_mut();
+                query.clear().extend_pairs(host).extend_pairs(&defaults).extend_pairs(given.query_pairs());
+            }
         }
     }
 }

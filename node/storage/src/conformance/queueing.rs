@@ -12,7 +12,7 @@ use super::clicks::{count_all, link};
 use super::{at, key};
 
 /// Appends a click on each of these links of an owner. They have the tag `sale`.
-async fn enqueue(store: &dyn ClickStore, seq: u8, owner: i64, links: impl IntoIterator<Item = i64>) {
+pub(super) async fn enqueue(store: &dyn ClickStore, seq: u16, owner: i64, links: impl IntoIterator<Item = i64>) {
     let groups = Groups { owner: Some(OwnerId(owner)), others: vec![Subject::tag(OwnerId(owner), "sale")] };
     let period = Period::Quarter(Quarter(94 + i32::from(seq)));
     let count = |number| Count { subject: link(number), period, tally: Tally::of_people(1), groups: groups.clone() };

@@ -12,11 +12,13 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{LinkStore as _, NewLink};
 use stint_process::lifecycle::Tasks;
 use stint_testbed::postgres::{migrated_database, shared};
+use stint_testbed::tcp_proxy::TcpProxy;
 use tokio::time::Instant;
 
 use super::*;
 use crate::conformance::Content as _;
 use crate::conformance::Store as _;
+use crate::conformance::cancelling::no_transaction_stays_open;
 use crate::conformance::{DELETE, conforms, new, with_everything};
 
 /// Ends all other connections to the database.
@@ -112,4 +114,16 @@ async fn deleting_erases_what_the_link_held() {
     let left = "SELECT json_object_keys(json_strip_nulls(to_json(links))) FROM links";
     let left: Vec<String> = sqlx::query_scalar(left).fetch_all(&store.servers.primary().unwrap().pool).await.unwrap();
     assert_eq!(left, ["key", "created_at", "owner_id", "version", "nonce", "alias", "naming"]);
+}
+
+#[tokio::test]
+async fn a_cancelled_request_leaves_no_transaction_open() {
+    // The proxy runs on this thread, so no answer can arrive before its request has waited.
+    let proxy = TcpProxy::to(shared().port()).await;
+    let store = open_single(&database().replace(&format!(":{}/", shared().port()), &format!(":{}/", proxy.port())));
+    let has_open_transaction = async || {
+        let began_earlier = sqlx::raw_sql("SELECT WHERE transaction_timestamp() <> statement_timestamp()");
+        !began_earlier.fetch_all(&store.servers.primary().unwrap().pool).await.unwrap().is_empty()
+    };
+    no_transaction_stays_open(&store, &PgClickStore::new(Arc::clone(&store.servers)), has_open_transaction).await;
 }

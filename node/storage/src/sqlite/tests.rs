@@ -20,6 +20,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::conformance::Content as _;
 use crate::conformance::Store as _;
+use crate::conformance::cancelling::no_transaction_stays_open;
 use crate::conformance::{DELETE, clicks_conform, conforms, new, with_everything};
 
 conforms!(crate::sqlite::tests::fresh);
@@ -261,4 +262,14 @@ async fn a_cancelled_write_leaves_the_store_usable() {
     }
     let outcome = store.create(vec![whole(100, "https://example.com/last")]).await.unwrap();
     assert!(matches!(outcome[..], [CreateOutcome::Created(_)]));
+}
+
+#[tokio::test]
+async fn a_cancelled_request_leaves_no_transaction_open() {
+    let (store, _dir) = fresh().await;
+    let observer = SqlitePool::connect_lazy_with(store.write_options.clone());
+    // This checkpoint waits for all readers and writers, and reports whether it has given up.
+    let has_open_transaction =
+        async || sqlx::query_scalar("PRAGMA wal_checkpoint(TRUNCATE)").fetch_one(&observer).await.unwrap();
+    no_transaction_stays_open(&store, &store, has_open_transaction).await;
 }

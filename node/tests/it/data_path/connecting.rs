@@ -5,9 +5,10 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::process::{Command, Output};
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+use serde_json::json;
 use tokio::time::timeout;
 
-use crate::support::fleet::{create, followed, ready};
+use crate::support::fleet::{create, create_eventually, followed, ready};
 use crate::support::{Cluster, DEADLINE, PgBouncer, Postgres, Program, last_line, run};
 
 type Variables<'a> = &'a [(&'a str, &'a str)];
@@ -107,6 +108,35 @@ async fn parameters_that_demand_a_checked_server_get_one() {
     let (node, cluster) = serve(&neon, &public).await;
     create(&node.client(), "https://example.com/").await;
     cluster.wait_for_log("serve-1", &["channel_binding=require means sslmode=verify-full"]).await;
+}
+
+/// Restarts the server with a certificate for 127.0.0.1 from a new authority, and returns the authority's file.
+fn restart_with_new_authority(server: &Postgres, name: &str) -> String {
+    let (key, (issuer, pem)) = (KeyPair::generate().unwrap(), authority(name));
+    let certificate = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &issuer).unwrap();
+    restart_with_tls(server, &certificate.pem(), &key);
+    write(server, "root.pem", pem)
+}
+
+#[tokio::test]
+async fn a_running_node_uses_renewed_certificates() {
+    let server = Postgres::start();
+    let roots = restart_with_new_authority(&server, "first");
+    let url = format!("{}?sslmode=verify-full&sslrootcert={roots}", server.url("postgres"));
+    migrate(&url, &[]).await;
+    let (node, _cluster) = serve(&url, &[]).await;
+    create(&node.client(), "https://example.com/before").await;
+    restart_with_new_authority(&server, "second");
+    create_eventually(&node.client(), &json!({ "url": "https://example.com/after" })).await;
+}
+
+#[tokio::test]
+async fn hostaddr_replaces_the_host() {
+    let server = Postgres::start();
+    let roots = restart_with_new_authority(&server, "ours");
+    let query = format!("user=postgres&port={}&sslmode=verify-full&sslrootcert={roots}", server.port());
+    migrate(&format!("postgres://localhost/postgres?{query}&hostaddr=127.0.0.1"), &[]).await;
+    migrate(&format!("postgres:///postgres?{query}"), &[("PGHOSTADDR", "127.0.0.1")]).await;
 }
 
 #[tokio::test]

@@ -85,6 +85,10 @@ impl Parameters {
                 return Err(unusable("host names several servers", "write them as postgres://user@one,two/name"));
             } else if FOR_DRIVER.contains(&&**name) || name.starts_with("options[") {
                 parameters.for_driver.push((name.to_string(), value.to_string()));
+                if name == "hostaddr" {
+                    // The address replaces the host: in messages, and when the certificate is checked.
+                    parameters.for_driver.push(("host".to_owned(), value.to_string()));
+                }
             } else if !is_replaced && (!value.is_empty() || key == "sslmode" || key == "channelbinding") {
                 parameters.add(key, name, value)?;
             }

@@ -4,7 +4,7 @@ use sqlx::postgres::PgConnectOptions;
 use sqlx::{ConnectOptions, PgConnection};
 use tokio::sync::Notify;
 
-use super::address::{Address, Notes};
+use super::address::{Address, Notes, with_fresh_certificates};
 use super::check::Lineage;
 use super::pool::Pool;
 use super::probe_error::ProbeError;
@@ -48,11 +48,11 @@ impl Server {
 
     /// A separate connection. Its statements aren't logged, because they run twice a second.
     pub(super) async fn connect(&self) -> sqlx::Result<PgConnection> {
-        self.options.clone().disable_statement_logging().connect().await
+        with_fresh_certificates(&self.options).disable_statement_logging().connect().await
     }
 
     /// A pool of connections. With a lineage, it is for writing, and only connects to the primary of this lineage.
     pub(super) fn pool(&self, size: u32, primary: Option<Lineage>) -> Pool {
-        Pool::new(self.options.clone(), size, primary)
+        Pool::new(with_fresh_certificates(&self.options), size, primary)
     }
 }

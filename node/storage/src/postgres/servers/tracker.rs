@@ -165,6 +165,8 @@ impl Tracker {
             tracing::warn!(server = %server.name, "connections to the primary don't answer: opening new ones");
             let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| lineage));
             self.replace(Some(Primary::new(pool, state.timeline)));
+        } else if let Some(primary) = self.primary() {
+            primary.watched.refresh_certificates();
         }
     }
 
@@ -270,6 +272,7 @@ impl Tracker {
             }
             if seen.exclusion.is_none() {
                 let pool = seen.pool.get_or_insert_with(|| self.servers[index].pool(self.pool_size, None));
+                pool.refresh_certificates();
                 rotation.push(pool.connections.clone());
             }
         }

@@ -1,0 +1,121 @@
+//! A client that hangs up cancels its request at any `await`. If the request's transaction stayed open, later writes
+//! on that connection would be confirmed without ever being committed.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+use stint_model::domain::access::OwnerId;
+use stint_model::domain::on_domain::OnDomain;
+use stint_model::domain::statistics::period::Day;
+use stint_model::ports::click_queue::ChunkId;
+use stint_model::ports::click_store::ClickStore;
+use stint_model::ports::link_store::{Edit, LinkChange, ListQuery};
+
+use super::clicks::count_all;
+use super::queueing::enqueue;
+use super::searching::{found, index_all};
+use super::{Store, at, insert, key, limited, new};
+
+/// Everything that uses a transaction in one of the stores.
+#[derive(Clone, Copy, Debug)]
+enum Request {
+    Create,
+    Edit,
+    Visit,
+    List,
+    ListByClicks,
+    Search,
+    Index,
+    QueueClicks,
+    DivideChunk,
+    CountClicks,
+    DiscardQueuedClicks,
+    ResetDay,
+}
+
+const REQUESTS: [Request; 12] = [
+    Request::Create,
+    Request::Edit,
+    Request::Visit,
+    Request::List,
+    Request::ListByClicks,
+    Request::Search,
+    Request::Index,
+    Request::QueueClicks,
+    Request::DivideChunk,
+    Request::CountClicks,
+    Request::DiscardQueuedClicks,
+    Request::ResetDay,
+];
+
+impl Request {
+    /// Gives the request something to do for the link with this number.
+    async fn prepare(self, store: &dyn Store, clicks: &dyn ClickStore, number: u16) {
+        insert(store, [limited(number.into(), 9)]).await;
+        if matches!(self, Self::CountClicks | Self::DiscardQueuedClicks | Self::ResetDay) {
+            enqueue(clicks, number, 1, [number.into()]).await;
+        }
+        if matches!(self, Self::ResetDay) {
+            count_all(clicks).await;
+        }
+    }
+
+    async fn send(self, store: &dyn Store, clicks: &dyn ClickStore, number: u16) {
+        let (link, owner) = (key(number.into()), Some(OwnerId(1)));
+        let chunk = |process| ChunkId { process, seq: number.into() };
+        let page = ListQuery { owner, tag: None, domain: OnDomain::Any, deleted: false, after: None, limit: 2 };
+        match self {
+            Self::Create => insert(store, [new(100_000 + link.get())]).await,
+            Self::Edit => assert!(store.edit(link, Edit::Change(LinkChange::default())).await.unwrap().is_ok()),
+            Self::Visit => assert_eq!(store.count_visits(vec![link]).await.unwrap().len(), 1),
+            Self::List => assert_eq!(store.list(page).await.unwrap().len(), 2),
+            Self::ListByClicks => assert_eq!(store.list_by_clicks(owner, OnDomain::Any, None, 2).await.unwrap(), []),
+            Self::Search => assert!(found(store, None, None, "nowhere", 2).await.is_empty()),
+            Self::Index => index_all(store).await,
+            Self::QueueClicks => enqueue(clicks, number, 1, [link.get()]).await,
+            Self::DivideChunk => assert!(clicks.divide_chunk(chunk(2), chunk(3), at(0)).await.unwrap()),
+            Self::CountClicks => assert!(count_all(clicks).await > 0),
+            Self::DiscardQueuedClicks => clicks.discard_queued(link).await.unwrap(),
+            Self::ResetDay => {
+                let days = clicks.clicks(super::clicks::link(link.get()), Day(0)).await.unwrap().days;
+                clicks.remove_clicks(link, &[], days[0].0).await.unwrap();
+            }
+        }
+    }
+}
+
+/// Lets `work` wait so many times, and drops it when it waits once more. Returns whether it has finished before.
+async fn finishes_within(mut waits: u32, work: impl Future<Output = ()>) -> bool {
+    let mut work = pin!(work);
+    poll_fn(|context| match work.as_mut().poll(context) {
+        Poll::Ready(()) => Poll::Ready(true),
+        Poll::Pending if waits == 0 => Poll::Ready(false),
+        Poll::Pending => {
+            waits -= 1;
+            Poll::Pending
+        }
+    })
+    .await
+}
+
+/// Cancels each request at each of its round trips, and asks the database each time whether a transaction is open.
+pub(crate) async fn no_transaction_stays_open(
+    store: &dyn Store,
+    clicks: &dyn ClickStore,
+    has_open_transaction: impl AsyncFn() -> bool,
+) {
+    let mut number = 0;
+    // Twice, because preparing a statement is a round trip that happens only once.
+    for request in REQUESTS.into_iter().flat_map(|request| [request; 2]) {
+        for waits in 0.. {
+            number += 1;
+            request.prepare(store, clicks, number).await;
+            let has_finished = finishes_within(waits, request.send(store, clicks, number)).await;
+            assert!(!has_open_transaction().await, "{request:?}, cancelled after {waits} waits");
+            if has_finished {
+                break;
+            }
+        }
+    }
+}
