@@ -4,6 +4,7 @@
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
+use stint_model::domain::time_zone;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::cells::{Unclear, is_any};
@@ -190,7 +191,7 @@ fn zone_of(text: &str) -> Option<TimeZone> {
     if offset.is_empty() || offset == "Z" {
         return Some(TimeZone::UTC);
     }
-    let Some(digits) = offset.strip_prefix(['+', '-']) else { return TimeZone::get(text).ok() };
+    let Some(digits) = offset.strip_prefix(['+', '-']) else { return time_zone::find(text).ok() };
     let number = i32::from(digits.parse::<u16>().ok()?);
     let minutes = if digits.len() > 2 { number / 100 * 60 + number % 100 } else { number * 60 };
     let sign = if offset.starts_with('-') { -60 } else { 60 };

@@ -26,4 +26,5 @@ pub mod short_domain;
 pub mod sparse;
 pub mod statistics;
 pub mod target_url;
+pub mod time_zone;
 pub mod timestamp;

@@ -239,7 +239,11 @@ impl LinkForm {
         let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));
         let toggled = |now: &str, before: &str| (now.is_empty() != before.is_empty()).then_some(Some(!now.is_empty()));
         let moment = |moment: Moment, now: [&String; 2], before: [&String; 2]| {
-            (now != before).then(|| moment.read(now[0], now[1], zone)).transpose()
+            let read = (now != before).then(|| moment.read(now[0], now[1], zone)).transpose()?;
+            if matches!(read, Some(Some(_))) && zone.unless(&self.zone).is_err() {
+                return Err(wrong("zone", "your time zone is unknown here; choose one from this list"));
+            }
+            Ok(read)
         };
         let whole = |text: String| text.parse::<u64>().map_err(|_| wrong("max_visits", "use a whole number"));
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();

@@ -86,6 +86,7 @@ mod statistics_pages;
 mod support;
 mod takeovers;
 mod targets;
+mod time_zones;
 mod together;
 mod top_links;
 mod traces;

@@ -7,6 +7,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use stint_import::{DateOrder, DecimalMark, Field, Folder};
+use stint_model::domain::time_zone;
 
 /// How to read what an input leaves open.
 #[derive(Debug, Clone, Args)]
@@ -19,7 +20,7 @@ pub struct ReadingArgs {
           value_parser = either(("day-first", DateOrder::DayFirst), ("month-first", DateOrder::MonthFirst)))]
     pub dates: Option<DateOrder>,
     /// The zone of times that have none, such as Europe/Berlin [default: UTC]
-    #[arg(long, value_name = "ZONE", value_parser = TimeZone::get)]
+    #[arg(long, value_name = "ZONE", value_parser = time_zone::find)]
     pub time_zone: Option<TimeZone>,
     /// What stands before the fraction of a number, which decides whether 1.000 is 1 or 1000
     #[arg(long, value_name = "MARK",

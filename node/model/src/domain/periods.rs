@@ -5,6 +5,8 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
 use stint_idgen::allocator::{Period, PeriodUnit, Periodic};
 
+use crate::domain::time_zone;
+
 /// Finds the period of a moment.
 #[derive(Clone, Debug)]
 pub struct Periods {
@@ -15,7 +17,7 @@ pub struct Periods {
 impl Periods {
     /// `None` if this version doesn't know the time zone.
     pub fn of(periodic: &Periodic) -> Option<Self> {
-        Some(Self { unit: periodic.unit, zone: TimeZone::get(&periodic.time_zone).ok()? })
+        Some(Self { unit: periodic.unit, zone: time_zone::find(&periodic.time_zone).ok()? })
     }
 
     /// The period that contains this Unix millisecond. A later moment never has an earlier period. `None` after the
@@ -88,7 +90,7 @@ mod tests {
 
     #[test]
     fn in_every_zone_each_day_begins_where_the_one_before_ends() {
-        for zone in jiff::tz::db().available() {
+        for zone in time_zone::names() {
             let days = periods(PeriodUnit::Day, zone.as_str());
             let mut last = days.at(ms("2027-01-01T00:00:00Z")).unwrap();
             for _ in 0..365 {

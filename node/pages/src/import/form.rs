@@ -16,6 +16,7 @@ use stint_api::http::extract::{content_type, read_upload, wrong_content_type};
 use stint_api::http::html::session::{LARGEST_FORM, Session, check_token, parse_fields};
 use stint_api::http::state::Api;
 use stint_import::{DateOrder, DecimalMark, Domains, Field, Folder, Format, Options};
+use stint_model::domain::time_zone;
 use url::form_urlencoded::byte_serialize;
 
 /// The largest file or list, in bytes.
@@ -135,7 +136,7 @@ impl Choices {
     /// The options for the reader, or what to change.
     pub(super) fn options(&self, mut domains: Domains) -> Result<Options, String> {
         let given = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
-        let time_zone = given(&self.time_zone).map(|name| jiff::tz::TimeZone::get(&name)).transpose();
+        let time_zone = given(&self.time_zone).map(|name| time_zone::find(&name)).transpose();
         let target = given(&self.target).map(|name| (name, Field::Url));
         domains.default = given(&self.domain).filter(|host| domains.first.as_ref() != Some(host));
         if domains.default.as_ref().is_some_and(|host| !domains.open.contains(host)) {

@@ -105,8 +105,9 @@ pub(super) async fn save(
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, true).await;
     };
-    // Pages of earlier releases have days in UTC.
-    let visit = Visit { api: &api, session: &session, zone: Zone(TimeZone::UTC).unless(&form.zone) };
+    // Pages of earlier releases have days in UTC. `change` refuses times in an unknown zone.
+    let utc = Zone(TimeZone::UTC);
+    let visit = Visit { api: &api, session: &session, zone: utc.unless(&form.zone).unwrap_or(utc) };
     let current = visit.form(&link);
     form.complete(&current);
     if form.version.is_some_and(|version| version != link.version) {

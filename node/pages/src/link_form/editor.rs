@@ -26,8 +26,8 @@ pub(crate) struct Editor {
 
 impl Editor {
     pub(crate) fn new(api: &Api, form: LinkForm, own_zone: &Zone) -> Self {
-        let (rows, zone, knows_countries) =
-            (form.offered_rows(), own_zone.unless(&form.zone), api.create.knows_countries);
+        let zone = own_zone.unless(&form.zone).unwrap_or_else(|_| own_zone.clone());
+        let (rows, knows_countries) = (form.offered_rows(), api.create.knows_countries);
         Self { form, rows, zone, domains: Vec::new(), is_new: true, has_password: false, knows_countries, error: None }
     }
 

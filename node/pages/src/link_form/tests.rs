@@ -1,17 +1,17 @@
 //! What the form asks for.
 
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::short_domain::Place;
 use stint_model::domain::sparse::Sparse;
+use stint_model::domain::time_zone;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::*;
 
 fn berlin() -> Zone {
-    Zone(TimeZone::get("Europe/Berlin").unwrap())
+    Zone(time_zone::find("Europe/Berlin").unwrap())
 }
 
 fn form_of(content: LinkContent) -> LinkForm {

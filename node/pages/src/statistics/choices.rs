@@ -64,7 +64,7 @@ pub(crate) struct Period {
     pub(crate) before: Option<Calendar>,
     pub(crate) interval: Interval,
     pub(crate) zone: Zone,
-    /// Why the dates in the address aren't used.
+    /// Why the dates or the time zone in the address aren't used.
     pub(crate) error: Option<&'static str>,
 }
 
@@ -95,7 +95,10 @@ impl StatisticsQuery {
 
     /// The days and bars that were chosen. "All" begins with `first_day`.
     pub(super) fn period(&self, api: &Api, own: &Zone, first_day: Option<Day>) -> Result<Period, Problem> {
-        let zone = own.unless(&self.tz);
+        let (zone, zone_error) = match own.unless(&self.tz) {
+            Ok(zone) => (zone, None),
+            Err(_) => (own.clone(), Some("Your time zone is unknown here. Choose one under “Other dates”.")),
+        };
         let today = api.stats.today(&zone.0);
         let earliest = today.saturating_sub(Span::new().days(self.preset().2 - 1));
         let began = first_day.map_or(today, |day| zone.at(day.midnight()).date());
@@ -110,7 +113,7 @@ impl StatisticsQuery {
         let calendar = Calendar::between(&zone.0, first, last, interval)
             .ok_or_else(|| Problem::new(ProblemKind::InvalidQuery, "use days between the years 1970 and 9999"))?;
         let before = calendar.before(UnixMs::from_clock(api.clock.unix_ms())).filter(|_| !self.wants_all());
-        Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err) })
+        Ok(Period { calendar, before, interval, zone, error: dates.and_then(Result::err).or(zone_error) })
     }
 
     /// All days that can be asked for, as one period.

@@ -6,6 +6,7 @@ use jiff::tz::TimeZone;
 use stint_idgen::allocator::{Periodic, Shape};
 use stint_idgen::scramble;
 use stint_model::domain::periods::Periods;
+use stint_model::domain::time_zone;
 use stint_model::ports::coordination::NamespaceReport;
 
 use super::{BadSetting, NamespaceChange, NamespaceSettings};
@@ -68,7 +69,7 @@ impl NamespaceSettings {
         }
         refuse(&[("max_block", self.max_block.is_some())], RESERVES_NONE)?;
         let unit = self.period.ok_or(BadSetting::Period)?;
-        let zone = TimeZone::get(self.time_zone.as_deref().unwrap_or("UTC")).ok();
+        let zone = time_zone::find(self.time_zone.as_deref().unwrap_or("UTC")).ok();
         let time_zone = zone.as_ref().and_then(TimeZone::iana_name).ok_or(BadSetting::TimeZone)?.to_owned();
         Ok(Some(Shape::Periodic(Periodic { unit, time_zone, digits: self.digits_in(unit.counter_digits())? })))
     }

@@ -10,6 +10,7 @@ use stint_model::domain::statistics::period::{Day, Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::Tally;
 use stint_model::domain::statistics::values::Kind;
+use stint_model::domain::time_zone;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::click_store::{ClickStore, Depth, HistoryQuery};
 
@@ -46,7 +47,7 @@ impl Dice {
         let shapes = [(2, Interval::Hour), (9, Interval::Day), (30, Interval::Day), (140, Interval::Week)];
         let [zone, shape] = [5, 4].map(|limit| usize::try_from(self.below(limit)).unwrap());
         let last = TODAY.back(self.below(40).try_into().unwrap()).to_string().parse().unwrap();
-        Calendar::new(&TimeZone::get(zones[zone]).unwrap(), last, shapes[shape].0, shapes[shape].1).unwrap()
+        Calendar::new(&time_zone::find(zones[zone]).unwrap(), last, shapes[shape].0, shapes[shape].1).unwrap()
     }
 }
 

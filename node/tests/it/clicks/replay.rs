@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::civil::Date;
-use jiff::tz::TimeZone;
 use stint_adapters::clicks::{Profile, Target, Visit};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Tags;
@@ -17,6 +16,7 @@ use stint_model::domain::statistics::figures::{Counts, Figures};
 use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::values::{Kind, Values};
+use stint_model::domain::time_zone;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{ClickStore as _, Depth, HistoryQuery};
 use stint_model::ports::clock::{Clock, SystemClock};
@@ -206,7 +206,7 @@ async fn statistics_match_an_independent_count_over_kills_and_a_loss_of_redis() 
         (Subject::ALL, &[1, 2, 3, 4, 5, 6]),
     ];
     for (zone, hours) in [("Europe/Berlin", 25), ("America/New_York", 24), ("Asia/Kolkata", 24)] {
-        let zone = TimeZone::get(zone).unwrap();
+        let zone = time_zone::find(zone).unwrap();
         let calendar = Calendar::new(&zone, sunday, 1, Interval::Hour).unwrap();
         assert_eq!(calendar.len(), hours);
         let local: Vec<_> = clicks.iter().map(|click| (click.at.to_zoned(zone.clone()), click)).collect();

@@ -1,8 +1,8 @@
 //! Cells as spreadsheets, databases and pandas write them.
 
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use stint_import::{DateOrder, DecimalMark, Options};
+use stint_model::domain::time_zone;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::{assert_has, options, read, read_with, report, stop, workbook};
@@ -42,7 +42,7 @@ fn every_spelling_of_a_time_gives_the_same_one() {
     for cell in ["soon", "31.02.2033", "13/13/2033", "2033", "1969-12-31", "2033-11-05 25:00"] {
         assert_has(link("Expires", cell), &["column \"Expires\"", cell]);
     }
-    let berlin = Options { time_zone: TimeZone::get("Europe/Berlin").ok(), ..options() };
+    let berlin = Options { time_zone: time_zone::find("Europe/Berlin").ok(), ..options() };
     let links = read_with(table("Expires", &["2033-07-01 12:00", "9999-12-31 23:59:59", "1.7.2033"]), &berlin).unwrap();
     assert_eq!(expiry(&links[2]), "2033-07-01T21:59:59.999Z");
     assert_eq!([expiry(&links[0]), expiry(&links[1])], ["2033-07-01T10:00:00.000Z", "9999-12-31T23:59:59.000Z"]);

@@ -7,6 +7,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use stint_model::domain::time_zone::{self, UnknownTimeZone};
 use stint_model::domain::timestamp::UnixMs;
 
 use crate::http::sessions::cookies;
@@ -19,10 +20,9 @@ const REGIONS: [&str; 8] = ["Africa", "America", "Asia", "Atlantic", "Australia"
 pub struct Zone(pub TimeZone);
 
 impl Zone {
-    /// The zone with this name, or else this one.
-    #[must_use]
-    pub fn unless(&self, name: &str) -> Self {
-        Self(TimeZone::get(name).ok().filter(|zone| zone.iana_name().is_some()).unwrap_or_else(|| self.0.clone()))
+    /// The zone that a field names, or this one if the field is empty.
+    pub fn unless(&self, name: &str) -> Result<Self, UnknownTimeZone> {
+        if name.is_empty() { Ok(self.clone()) } else { time_zone::find(name).map(Self) }
     }
 
     pub fn name(&self) -> &str {
@@ -38,9 +38,7 @@ impl Zone {
     pub fn others(&self) -> impl Iterator<Item = &'static String> {
         static ALL: LazyLock<Vec<String>> = LazyLock::new(|| {
             let is_place = |name: &String| name.split_once('/').is_some_and(|(region, _)| REGIONS.contains(&region));
-            let mut places: Vec<_> = jiff::tz::db().available().map(|name| name.to_string()).filter(is_place).collect();
-            places.sort_unstable();
-            ["UTC".to_owned()].into_iter().chain(places).collect()
+            ["UTC".to_owned()].into_iter().chain(time_zone::names().into_iter().filter(is_place)).collect()
         });
         ALL.iter().filter(|name| *name != self.name())
     }
@@ -50,6 +48,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Zone {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self(TimeZone::UTC).unless(cookies(&parts.headers, COOKIE).next().unwrap_or_default()))
+        let of_browser = cookies(&parts.headers, COOKIE).next().and_then(|name| time_zone::find(name).ok());
+        Ok(Self(of_browser.unwrap_or(TimeZone::UTC)))
     }
 }

@@ -192,9 +192,10 @@ fn quarter(moment: &Zoned) -> Option<Quarter> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::time_zone;
 
     fn calendar(zone: &str, last: &str, days: u16, interval: Interval) -> Calendar {
-        Calendar::new(&TimeZone::get(zone).unwrap(), last.parse().unwrap(), days, interval).unwrap()
+        Calendar::new(&time_zone::find(zone).unwrap(), last.parse().unwrap(), days, interval).unwrap()
     }
 
     fn lengths(calendar: &Calendar) -> Vec<i32> {
@@ -237,7 +238,7 @@ mod tests {
 
     #[test]
     fn a_range_between_two_dates_has_no_other_days_and_the_one_before_has_as_many() {
-        let (zone, date) = (TimeZone::get("Europe/Berlin").unwrap(), |text: &str| text.parse::<Date>().unwrap());
+        let (zone, date) = (time_zone::find("Europe/Berlin").unwrap(), |text: &str| text.parse::<Date>().unwrap());
         let months = Calendar::between(&zone, date("2026-01-30"), date("2026-03-02"), Interval::Month).unwrap();
         assert_eq!(lengths(&months), [2 * 96, 28 * 96, 2 * 96]);
         let before = months.before("2030-01-01T00:00:00Z".parse().unwrap()).unwrap();

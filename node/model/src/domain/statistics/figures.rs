@@ -96,13 +96,13 @@ mod tests {
 
     use std::collections::BTreeSet;
 
-    use jiff::tz::TimeZone;
     use jiff::{Timestamp, Zoned};
 
     use super::*;
     use crate::domain::statistics::calendar::Interval;
     use crate::domain::statistics::period::Period;
     use crate::domain::statistics::values::Kind;
+    use crate::domain::time_zone;
     use crate::domain::timestamp::UnixMs;
 
     /// A click by a person: when, by whom, and from where.
@@ -148,7 +148,7 @@ mod tests {
         for zone in ["UTC", "Europe/Berlin", "Asia/Kathmandu", "America/St_Johns", "Pacific/Kiritimati"] {
             for (interval, days) in [(Interval::Hour, 3), (Interval::Day, 5), (Interval::Week, 3), (Interval::Month, 1)]
             {
-                let zone = TimeZone::get(zone).unwrap();
+                let zone = time_zone::find(zone).unwrap();
                 let calendar = Calendar::new(&zone, "2026-10-27".parse().unwrap(), days, interval).unwrap();
                 let figures = Figures::new(&calendar, &history);
                 let bounds: Vec<_> = calendar.starts().iter().chain([calendar.end()]).map(Zoned::timestamp).collect();
@@ -173,7 +173,7 @@ mod tests {
         history.quarters = kept;
         assert!(!missing.is_empty());
         let all: u64 = history.days.iter().map(|(_, tally)| tally.people).sum();
-        let berlin = TimeZone::get("Europe/Berlin").unwrap();
+        let berlin = time_zone::find("Europe/Berlin").unwrap();
         for quarters in [history.quarters.clone(), Vec::new()] {
             history.quarters = quarters;
             let calendar = Calendar::new(&berlin, "2026-10-31".parse().unwrap(), 14, Interval::Day).unwrap();
@@ -183,7 +183,8 @@ mod tests {
         assert_eq!(day.to_string(), "2026-10-24");
         for zone in ["Europe/Berlin", "Pacific/Auckland", "Pacific/Kiritimati", "Etc/GMT+12"] {
             for interval in [Interval::Day, Interval::Hour] {
-                let calendar = Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-24".parse().unwrap(), 1, interval);
+                let calendar =
+                    Calendar::new(&time_zone::find(zone).unwrap(), "2026-10-24".parse().unwrap(), 1, interval);
                 let history = History { days: vec![(*day, tally.clone())], ..History::default() };
                 assert_eq!(Figures::new(&calendar.unwrap(), &history).total.people, tally.people, "{zone}");
             }

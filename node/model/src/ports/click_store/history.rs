@@ -206,14 +206,14 @@ impl HistoryBuilder<'_> {
 
 #[cfg(test)]
 mod tests {
-    use jiff::tz::TimeZone;
 
     use super::*;
     use crate::domain::statistics::calendar::Interval;
     use crate::domain::statistics::figures::Figures;
+    use crate::domain::time_zone;
 
     fn calendar(zone: &str, days: u16, interval: Interval) -> Calendar {
-        Calendar::new(&TimeZone::get(zone).unwrap(), "2026-10-27".parse().unwrap(), days, interval).unwrap()
+        Calendar::new(&time_zone::find(zone).unwrap(), "2026-10-27".parse().unwrap(), days, interval).unwrap()
     }
 
     /// What a store would read if somebody clicked in two of three quarter hours. Some clicks have no time.

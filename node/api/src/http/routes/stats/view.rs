@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use jiff::Zoned;
 use jiff::civil::Date;
-use jiff::tz::TimeZone;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::domain::statistics::calendar::{Calendar, Interval, MAX_DAYS, MAX_DAYS_BY_HOUR};
 use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
+use stint_model::domain::time_zone;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{Ranked, Report, ReportRequest, Selection, Top};
 
@@ -87,7 +87,7 @@ impl StatsParams {
 
     /// The period, divided into these intervals.
     pub(crate) fn calendar(&self, api: &Api, interval: Interval) -> Result<Calendar, Problem> {
-        let zone = TimeZone::get(self.tz.as_deref().unwrap_or("UTC"))
+        let zone = time_zone::find(self.tz.as_deref().unwrap_or("UTC"))
             .map_err(|_| refused("`tz` must be the name of a time zone, such as Europe/Berlin or UTC"))?;
         let date = |name: &str, text: &Option<String>| {
             let wrong = |_| refused(format!("`{name}` must be a day, such as 2026-11-25"));
