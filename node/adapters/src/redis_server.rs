@@ -125,7 +125,7 @@ impl RedisServer {
     pub(crate) fn open_with(url: &RedisUrl, timeouts: Timeouts) -> Result<Self, RedisError> {
         // The redis crate uses the process's TLS provider. There is no default one if two are compiled in. An existing
         // one is kept.
-        let _ = tokio_rustls::rustls::crypto::ring::default_provider().install_default();
+        let _ = stint_process::tls::provider().install_default();
         let slot = Slot { connection: None, generation: 0, pause: FIRST_PAUSE, last_failure: None };
         Ok(Self {
             shared: Arc::new(Shared {

@@ -10,3 +10,4 @@ pub mod link_cache;
 pub mod metrics;
 pub mod shares;
 pub mod telemetry;
+pub mod tls;

@@ -18,8 +18,6 @@ use stint_process::metrics::{AdminMetrics, Registry, RespMetrics};
 use stint_service::cluster::InspectCluster;
 use stint_service::health::Health;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_util::sync::CancellationToken;
@@ -66,10 +64,7 @@ pub(super) fn resp_tls(config: &RespConfig) -> anyhow::Result<Option<TlsAcceptor
     let chain = chain.with_context(|| format!("can't read a certificate from {cert} (resp.cert)"))?;
     // The path isn't shown, because somebody may have set the key itself.
     let key = PrivateKeyDer::from_pem_file(key).context("can't read a private key from the file resp.key")?;
-    let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
+    let server = stint_process::tls::server(chain, key)
         .with_context(|| format!("{cert} (resp.cert) has no certificate for the key in resp.key"))?;
     Ok(Some(Arc::new(server).into()))
 }

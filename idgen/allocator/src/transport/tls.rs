@@ -92,6 +92,7 @@ impl Tls {
             roots.add(authority).map_err(|error| unusable(error.into()))?;
         }
         let roots = Arc::new(roots);
+        #[expect(deprecated, reason = "rustls prefers aws-lc for post-quantum algorithms, but it's slow to compile")]
         let provider = Arc::new(ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()

@@ -19,9 +19,9 @@ use hyper_util::rt::TokioExecutor;
 use serde::de::DeserializeOwned;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::identity_provider::ProviderError;
+use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::{Host, Url};
 
 /// The time limit of one request. Two of them fit into the default of `http.request_timeout`.
@@ -51,10 +51,8 @@ impl ProviderClient {
     /// The certificates of the authorities can't be read.
     pub fn new(issuer: &str, ca: Option<&Path>) -> io::Result<Self> {
         let is_local = issuer.starts_with("http:");
-        let trusting = |roots: RootCertStore| {
-            let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-            HttpsConnectorBuilder::new().with_tls_config(config)
-        };
+        let trusting =
+            |roots: RootCertStore| HttpsConnectorBuilder::new().with_tls_config(stint_process::tls::client(roots));
         let tls = match ca {
             Some(file) => trusting(read_authorities(file)?),
             None if is_local => trusting(RootCertStore::empty()),

@@ -24,7 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stint_process::config::Secret;
 use tokio::time::{Instant, sleep, timeout};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::RootCertStore;
 
 use super::error::{ApiProblem, ClientError};
 use super::table::printable;
@@ -302,8 +302,7 @@ fn connector(is_encrypted: bool) -> io::Result<HttpsConnector<HttpConnector>> {
         tls.with_native_roots()?
     } else {
         // Commands also run in containers without certificates.
-        let no_roots = ClientConfig::builder().with_root_certificates(RootCertStore::empty());
-        tls.with_tls_config(no_roots.with_no_client_auth())
+        tls.with_tls_config(stint_process::tls::client(RootCertStore::empty()))
     };
     Ok(tls.https_or_http().enable_http1().wrap_connector(http))
 }
