@@ -62,7 +62,7 @@ x-allocator: &allocator
 
 x-postgres: &postgres
   <<: *hardened
-  image: ${POSTGRES_IMAGE:-postgres:15.14-bookworm}
+  image: ${POSTGRES_IMAGE:-postgres:15.20-bookworm}
   # To change the owner of its volume, and to switch to the user postgres.
   cap_add: [CHOWN, DAC_OVERRIDE, FOWNER, SETGID, SETUID]
   mem_limit: ${STINT_POSTGRES_MEMORY:-1g}
@@ -99,7 +99,7 @@ x-postgres-exporter: &postgres-exporter
 services:
   nginx:
     <<: *hardened
-    image: ${NGINX_IMAGE:-nginx:1.28}
+    image: ${NGINX_IMAGE:-nginx:1.30.6}
     entrypoint: [/bin/sh, /etc/stint/start]
     # To change the owner of its temporary files, to switch to the workers' user, to read a certificate's key that
     # belongs to another user, and to reopen the log.
@@ -298,7 +298,7 @@ services:
 
   redis:
     <<: *hardened
-    image: ${REDIS_IMAGE:-redis:7.2-bookworm}
+    image: ${REDIS_IMAGE:-redis:7.2.16-bookworm}
     user: redis
     entrypoint: [/bin/sh, /etc/stint/start]
     mem_limit: 512m
@@ -319,7 +319,7 @@ services:
 
   prometheus:
     <<: *hardened
-    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.55.1}
+    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.13.5}
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
@@ -365,7 +365,7 @@ services:
 
   grafana:
     <<: *hardened
-    image: ${GRAFANA_IMAGE:-grafana/grafana:11.4.0}
+    image: ${GRAFANA_IMAGE:-grafana/grafana:12.4.16}
     profiles: [grafana]
     mem_limit: 512m
     cpus: 0.5

@@ -1,7 +1,8 @@
 # What users see over days: failures that use up an error budget slowly.
 
 rule_files: [../recording.yml, ../alerts.yml]
-evaluation_interval: 5m
+# An alert may read the ratios of the evaluation before. Prometheus 3 no longer finds them after five minutes.
+evaluation_interval: 4m
 
 tests:
   # 0.2 % of the requests fail, which is four times the budget. This is no reason to wake anybody.
