@@ -96,8 +96,9 @@ jobs:
         with:
           persist-credentials: false
       # With the same tools as in the tests, and without a cache.
+      - uses: ./.github/actions/rust
       - run: |
-          .ci/tools
+          .ci/tools --interop
           idgen/clients/package "$RUNNER_TEMP/clients"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
@@ -172,6 +173,8 @@ jobs:
         with:
           name: stint-ids
           path: ${{ runner.temp }}/clients
+      - if: matrix.registry == 'crates.io'
+        uses: ./.github/actions/rust
       - env:
           REGISTRY: ${{ matrix.registry }}
           TOKEN: ${{ secrets[matrix.secret] }}

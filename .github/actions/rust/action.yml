@@ -3,17 +3,18 @@ name: Rust
 description: Installs the toolchain and restores cargo's cache
 inputs:
   cache:
-    description: The name of the cache. Jobs with the same build options can share one
-    required: true
+    description: The name of the cache. Jobs with the same build options can share one. Without it, nothing is cached
+    required: false
 runs:
   using: composite
   steps:
     # Pinned, because a newer clippy has additional lints. Raise it together with `rust-version` in Cargo.toml.
     - shell: bash
       run: |
-        rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
-        echo RUSTUP_TOOLCHAIN=1.95 >>"$GITHUB_ENV" # Instead of the one in rust-toolchain.toml.
-    - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
+        echo RUSTUP_TOOLCHAIN=1.95.0 >>"$GITHUB_ENV" # Instead of the one in rust-toolchain.toml.
+    - if: inputs.cache != ''
+      uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: |
           ~/.cargo/registry/index
