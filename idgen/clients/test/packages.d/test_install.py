@@ -102,7 +102,7 @@ class Python(Package):
 
 
 class JavaScript(Package):
-    TSC = "tsc --strict --skipLibCheck --target es2022 --lib es2022 --module nodenext"
+    TSC = f"'{TOOLS.parent}/javascript/bin/tsc' --strict --skipLibCheck --target es2022 --lib es2022 --module nodenext"
 
     def test_a_program_in_typescript_gets_ids(self) -> None:
         project = Project("javascript")
