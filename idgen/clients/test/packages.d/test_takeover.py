@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import subprocess
 import tempfile
 import threading
 import unittest
@@ -16,7 +17,7 @@ from collections.abc import Callable, Iterator
 import psycopg
 import services
 import test_orms
-from project import FIRST_ID, ROOT, block
+from project import FIRST_ID, HERE, ROOT, block
 
 # The clients' tests have another module with the name `servers`.
 SPEC = importlib.util.spec_from_file_location("bench_servers", ROOT / ".ci/bench.d/servers.py")
@@ -220,6 +221,13 @@ class Hibernate(ServiceTakeover):
 
 class WithGorm(ServiceTakeover):
     """Its name makes it run last, because `packages` compiles GORM during the other tests."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        done = subprocess.run([HERE / "build-with-gorm", "gorm.io/gorm"], capture_output=True, text=True, check=False)
+        if done.returncode == 77:
+            print(f"\nGORM was NOT tested. Raise the versions in {HERE}/build-with-gorm:\n{done.stderr}")
+            raise unittest.SkipTest("Debian has replaced a version")
 
     def setUp(self) -> None:
         super().setUp()
