@@ -54,14 +54,8 @@ def alternate(rounds, seconds, *contenders):
     return results
 
 
-def wrk(port, requests, seconds, files="", **options):
+def wrk(port, requests, seconds, files="", path="/", connections=CONNECTIONS, **variables):
     """Sends HTTP requests from `requests.lua`. Returns their number and the time."""
-    count, microseconds, *_ = wrk_result(port, requests, seconds, files, **options)
-    return count, microseconds / 1e6
-
-
-def wrk_result(port, requests, seconds, files, path="/", connections=CONNECTIONS, **variables):
-    """The same, with the time in microseconds, followed by the p50, p99 and longest of the response times."""
     command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--timeout", "10s", "-s", REQUESTS]
     variables = {name: str(value) for name, value in variables.items()}
     environment = {"PATH": os.environ["PATH"], "REQUESTS": requests, "FILES": str(files), "KEY": ADMIN_KEY, **variables}
@@ -69,10 +63,10 @@ def wrk_result(port, requests, seconds, files, path="/", connections=CONNECTIONS
     result = re.search(r"^RESULT ([\d ]+)$", output, re.MULTILINE)
     if not result:
         raise Failed(f"wrk printed no result: {output[-500:]}")
-    failed, count, *times = map(int, result[1].split())
+    failed, count, microseconds = map(int, result[1].split())
     if failed > count / 1000:
         raise Failed(f"{failed} of {count} requests failed ({requests})")
-    return count, *times
+    return count, microseconds / 1e6
 
 
 def pgbench(postgres, statements, seconds, connections=CONNECTIONS):

@@ -59,12 +59,6 @@ elseif kind == "bulk" then
     for row = 1, 1000 do rows[row] = new_link() end
     return post("/api/v1/links/bulk", "application/x-ndjson", table.concat(rows, "\n"))
   end
-elseif kind == "known" then
-  -- The second thousand URLs were shortened without title and tags, so their links are reused.
-  load_lines("urls")
-  function request()
-    return post("/api/v1/links", "application/json", '{"url":' .. lines[1000 + math.random(1000)] .. '"}')
-  end
 elseif kind == "follow" then
   load_lines("codes")
   function request() return follow(math.random(#lines)) end
@@ -109,9 +103,8 @@ if rate then
   end
 end
 
-function done(summary, times)
+function done(summary)
   local errors = summary.errors
   local failed = errors.connect + errors.read + errors.write + errors.status + errors.timeout
-  io.write(string.format("RESULT %d %d %d %d %d %d\n", failed, summary.requests, summary.duration,
-    times:percentile(50), times:percentile(99), times.max))
+  io.write(string.format("RESULT %d %d %d\n", failed, summary.requests, summary.duration))
 end
