@@ -7,22 +7,29 @@ import os
 import re
 import subprocess
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from servers import ADMIN_KEY, Failed, Server, answers, free_port
+from servers import ADMIN_KEY, Failed, Server, ask, free_port
 
 FINISHED_WITHIN = 900
 
 
 class Dev(Server):
-    def __init__(self, work: Path, stint: Path) -> None:
-        self.port, self.data = free_port(), work / "stint-data"
-        addresses = ["--listen", f"127.0.0.1:{self.port}", "--admin-listen", "127.0.0.1:0"]
-        super().__init__(work, "dev", [stint, "dev", "--data-dir", self.data, *addresses], STINT_ADMIN_KEY=ADMIN_KEY)
+    """`wrapper` is a command that runs the program, such as valgrind."""
+
+    def __init__(self, work: Path, stint: Path, wrapper: Sequence[str] = (), **settings: str) -> None:
+        self.port, self.admin_port, self.data = free_port(), free_port(), work / "stint-data"
+        addresses = ["--listen", f"127.0.0.1:{self.port}", "--admin-listen", f"127.0.0.1:{self.admin_port}"]
+        command = [*wrapper, stint, "dev", "--data-dir", self.data, *addresses]
+        super().__init__(work, "dev", command, STINT_ADMIN_KEY=ADMIN_KEY, **settings)
 
     def is_ready(self) -> bool:
-        return bool(answers(self.port))
+        try:
+            return bool(ask(self.admin_port, "GET", "/readyz")[0] == 200)
+        except OSError:
+            return False
 
 
 def measure(work: Path, command: list[str | Path], **variables: str) -> tuple[float, int]:
