@@ -1,18 +1,20 @@
-"""Checks the chart and the manifests with a real API server: check.py PROGRAM [SCENARIO…]. .ci/kubernetes runs this."""
+"""Runs the scenarios at the same time, each in a new namespace, and then deletes these namespaces."""
 
+import argparse
+import os
+import re
+import secrets
 import signal
 import sys
-import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
+from multiprocessing import get_context
 
 import scenarios
-from kubelet import Kubelet
+from client import Client
+from cluster import Cluster
 from namespace import Namespace
-from rendering import check_rendering
-from servers import ControlPlane, Failed, run, start_postgres
+from steps import ROOT, WITHIN, Failed
 
 SCENARIOS = {
     "ids-only": scenarios.ids_only,
@@ -22,55 +24,68 @@ SCENARIOS = {
 }
 
 
-def define_monitoring(api: ControlPlane) -> None:
-    """Lets the API server store the objects of the Prometheus Operator. .ci/kind checks them with its real schemas."""
-    group, schema = "monitoring.coreos.com", {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
-    for kind in ["ServiceMonitor", "PrometheusRule"]:
-        plural = f"{kind.lower()}s"
-        spec = {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}, "versions": [version]}
-        definition = {"metadata": {"name": f"{plural}.{group}"}, "spec": spec}
-        api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-    run("kubectl", "wait", "--for=condition=established", "crd", "--all", env=api.environment)
+def read_arguments() -> tuple[Cluster, list[str]]:
+    postgres = re.findall(r"\$\{POSTGRES_IMAGE:-(.*)\}", (ROOT / "compose/compose.yml").read_text())[0]
+    parser = argparse.ArgumentParser(prog=".ci/kubernetes", description=__doc__)
+    parser.add_argument("--kubeconfig", required=True, metavar="FILE")
+    parser.add_argument("--context", required=True, help="the cluster's context in that file")
+    parser.add_argument("--image", required=True, metavar="REPOSITORY:TAG", help="Stint's image")
+    parser.add_argument("--next-tag", required=True, metavar="TAG", help="the tag to upgrade to")
+    parser.add_argument("--postgres-image", default=postgres, metavar="IMAGE", help="default: %(default)s")
+    parser.add_argument("scenario", nargs="*", help=f"default: {' '.join(SCENARIOS)}")
+    given = parser.parse_args()
+    # For an empty value, kubectl and Helm would take the user's current one.
+    if not given.kubeconfig or not given.context:
+        parser.error("--kubeconfig and --context must not be empty")
+    if not re.fullmatch(r"[^@]+:[\w.-]+", given.image) or given.image.endswith(f":{given.next_tag}"):
+        parser.error("--image needs a tag, and --next-tag another one")
+    if unknown := set(given.scenario) - set(SCENARIOS):
+        parser.error(f"no such scenario: {', '.join(unknown)}")
+    cluster = Cluster(given.kubeconfig, given.context, given.image, given.next_tag, given.postgres_image)
+    return cluster, given.scenario or list(SCENARIOS)
 
 
-def passes(kubelet: Kubelet, name: str) -> bool:
-    space, started = Namespace(kubelet, name), time.monotonic()
+def run_scenario(name: str, space: Namespace) -> None:
+    started = time.monotonic()
     try:
-        SCENARIOS[name](space)
-    except (Failed, OSError) as error:
-        # A pod that isn't admitted shows only in the events.
-        events = space.kubectl("get events --field-selector type=Warning")
-        print(events, *last_lines(kubelet.work, f"{name}.*.log"), f"{name}: {error}", sep="\n", file=sys.stderr)
-        return False
+        SCENARIOS[name](space, Client(space))
+    except Failed:
+        print(space.describe(), file=sys.stderr)
+        raise
     print(f"{name}: passed after {time.monotonic() - started:.0f} s", flush=True)
-    return True
 
 
-def last_lines(work: Path, pattern: str) -> list[str]:
-    return [f"{log.stem}: {line}" for log in sorted(work.glob(pattern)) for line in log.read_text().splitlines()[-5:]]
-
-
-def main(program: Path, names: list[str]) -> bool:
+def main(cluster: Cluster, names: list[str]) -> None:
+    # Variables such as HELM_KUBEAPISERVER would override the context.
+    for variable in list(os.environ):
+        if variable.startswith("HELM_"):
+            del os.environ[variable]
+    for gap in cluster.gaps():
+        print(f"the cluster has {gap}", flush=True)
+    processes = []
     with ExitStack() as stack:
-        # In memory, because twelve allocators and etcd would wait for one disk.
-        work = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
-        # Postgres may run as another user.
-        work.chmod(0o711)
-        try:
-            check_rendering()
-            postgres = start_postgres(stack, work / "postgres")
-            api = ControlPlane(stack, work)
-            define_monitoring(api)
-        except Failed as error:
-            print(*last_lines(work, "*.log"), error, sep="\n", file=sys.stderr)
-            return False
-        threads = stack.enter_context(ThreadPoolExecutor())
-        kubelet = Kubelet(api, work, program, {"kubernetes.default.svc:443": api.address, scenarios.POSTGRES: postgres})
-        stack.callback(kubelet.close)
-        return all(list(threads.map(lambda name: passes(kubelet, name), names)))
+        spaces = {name: Namespace(cluster, f"stint-test-{name}-{secrets.token_hex(4)}") for name in names}
+        deletion = ["delete", "namespaces", "--ignore-not-found", f"--timeout={WITHIN}s"]
+        stack.callback(cluster.kubectl, *deletion, *(space.name for space in spaces.values()))
+        for name, space in spaces.items():
+            space.create()
+            # Unlike a thread, a process can be stopped while it waits for Helm.
+            process = get_context("fork").Process(target=run_scenario, args=(name, space), name=name)
+            process.start()
+            stack.callback(process.join)
+            stack.callback(process.terminate)
+            processes.append(process)
+        for process in processes:
+            process.join()
+    if failed := [process.name for process in processes if process.exitcode]:
+        raise Failed(f"failed: {', '.join(failed)}")
+    print("the chart and the manifests on Kubernetes: no problems found")
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    sys.exit(0 if main(Path(sys.argv[1]).resolve(), sys.argv[2:] or list(SCENARIOS)) else 1)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda *_: sys.exit(1))
+    try:
+        main(*read_arguments())
+    except Failed as failure:
+        sys.exit(str(failure))

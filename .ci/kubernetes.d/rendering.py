@@ -1,13 +1,10 @@
-"""Checks of the chart that need no cluster."""
+"""Checks of the chart that need no cluster. .ci/chart runs this."""
 
 import re
-from pathlib import Path
+import sys
 
-import yaml
-from servers import Failed, run
+from steps import CHART, ROOT, Failed, documents, expect, run
 
-ROOT = Path(__file__).resolve().parents[2]
-CHART = ROOT / "compose/kubernetes/chart"
 ENOUGH = "image.repository=stint,publicUrl=https://sho.rt"
 # Wrong values, and what the error must say.
 REFUSED = {
@@ -36,16 +33,11 @@ REFUSED = {
 }
 
 
-def expect(condition: object, message: str) -> None:
-    if not condition:
-        raise Failed(message)
-
-
 def check_hosts() -> None:
     values = "ingress.enabled=true,ingress.tlsSecret=first,ingress.moreHosts[0].host=a.example"
     values += ",ingress.moreHosts[1].host=b.example,ingress.moreHosts[1].tlsSecret=own"
-    objects = yaml.safe_load_all(run("helm", "template", "stint", CHART, "--set", ENOUGH, "--set", values))
-    (spec,) = (found["spec"] for found in objects if found and found["kind"] == "Ingress")
+    objects = documents(run("helm", "template", "stint", CHART, "--set", ENOUGH, "--set", values))
+    (spec,) = (found["spec"] for found in objects if found["kind"] == "Ingress")
     secrets = {host: entry["secretName"] for entry in spec["tls"] for host in entry["hosts"]}
     expect(secrets == {"sho.rt": "first", "a.example": "first", "b.example": "own"}, f"wrong certificates: {secrets}")
     expect([rule["host"] for rule in spec["rules"]] == list(secrets), f"wrong rules: {spec['rules']}")
@@ -57,7 +49,7 @@ def check_serving_allocators() -> None:
     values += ",redisPort.enabled=true,redisPort.tlsSecret=tls,allocators.clusterId="
     for group in ["", "c" * 32]:
         text = run("helm", "template", "stint", CHART, "--set", ENOUGH, "--set", values + group)
-        objects = {(found["kind"], found["metadata"]["name"]): found for found in yaml.safe_load_all(text) if found}
+        objects = {(found["kind"], found["metadata"]["name"]): found for found in documents(text)}
         expect(not {kind for kind, _ in objects} & {"Deployment", "Role"}, f"objects of nodes: {list(objects)}")
         pod = objects["StatefulSet", "stint-allocator"]["spec"]["template"]
         (container,) = pod["spec"]["containers"]
@@ -91,7 +83,7 @@ def check_rendering() -> None:
         )
         expect(originals == copies, f"the chart's copy of dashboards/{pattern} differs: run `make chart`")
     version = re.findall('(?m)^version = "(.*)"', (ROOT / "Cargo.toml").read_text())[0]
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    (chart,) = documents((CHART / "Chart.yaml").read_text())
     expect(chart["version"] == chart["appVersion"] == version, f"set both versions in Chart.yaml to {version}")
     run("helm", "lint", "--strict", CHART, "--set", ENOUGH)
     check_hosts()
@@ -104,3 +96,10 @@ def check_rendering() -> None:
             expect(reason in str(error), f"{values} is refused for another reason: {error}")
         else:
             raise Failed(f"{values} is accepted")
+
+
+if __name__ == "__main__":
+    try:
+        check_rendering()
+    except Failed as failure:
+        sys.exit(str(failure))

@@ -3,24 +3,175 @@
 import json
 import secrets
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
-import yaml
-from kubelet import request
-from namespace import ADMIN_KEY, RESTORE, Namespace
-from rendering import CHART, ROOT, expect
-from servers import Json, certificate, eventually, run
+from client import ADMIN_KEY, Client
+from fixtures import certificates, create_database
+from monitoring import check_monitoring
+from namespace import CPU_REQUEST, Namespace
+from steps import CHART, Json, documents, eventually, expect
 
 ORDERS = {"name": "orders"}
-# CloudNativePG's Secret names the Service of the primary like this.
-POSTGRES = "db-rw.shortener:5432"
+# Selects the chart's objects, and not those of the client or the database.
+RELEASE = "-l stint/release=stint"
+# The end of the message of allocators that have lost their volumes.
+RESTORE = "When a majority is lost"
 
 
-def new_key(space: Namespace, name: str, *flags: str) -> tuple[str, Json]:
-    """A new API key, and its line in the key file."""
-    file = space.kubelet.work / f"{space.name}.{name}.jsonl"
-    key = run(space.kubelet.program, "keys", "create", "--file", file, "--name", name, *flags, env={})
-    return key.strip(), json.loads(file.read_text())
+def ids_only(space: Namespace, client: Client) -> None:
+    """ID-only nodes, applied as Argo CD does it."""
+    admin, admin_line = client.key("operator")
+    key, line = client.key("shop")
+    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16)})
+    space.values |= {"mode": "ids-only", "keys": [admin_line, line], "ids": {"warm": ["orders"]}}
+    space.values |= {"redisPort": {"enabled": True}}
+    space.sync()
+    node = space.node_address()
+    eventually("the node to wait for its warm namespace", lambda: "orders" in client.request(node, 9464, "/readyz")[1])
+    expect(client.post("namespaces", ORDERS, key, direct=True)[0] == 403, "a service's key can create namespaces")
+    client.create("namespaces", ORDERS, admin, direct=True)
+    space.wait_until_ready()
+    expect_first_ids(client, key)
+    client.incr(key)
+
+    space.values["keys"].append(client.key("billing")[1])
+    apply_again_and_restart(space, space.sync)
+    client.take_ids(key)
+
+    # One volume is lost.
+    space.stint_cluster("remove 1")
+    space.values["allocators"]["members"] = [4, 2, 3]
+    space.sync()
+    space.delete("pvc/data-stint-allocator-1 pod/stint-allocator-1")
+    space.stint_cluster("add 4=stint-allocator-1.stint-allocator:7101")
+    space.wait_until_ready()
+    client.take_ids(key)
+
+    # All volumes are lost.
+    space.delete(f"pvc,pods {RELEASE}")
+    space.sync()
+    expect_no_group(space, client)
+    expect_no_new_namespace(client, admin, direct=True)
+    restore(space, space.sync)
+    client.create("namespaces", ORDERS, admin, direct=True)
+    highest = max(client.issued)
+    expect(client.take_ids(key)[0] > highest, "the new group doesn't continue above the old one")
+    group = space.get("configmap/stint-group")["data"]["STINT_CLUSTER__ID"]
+    check_late_node(space)
+
+    # With the ID in the values, the record isn't needed, as in a new cluster.
+    space.values["allocators"]["clusterId"] = group
+    space.values["nodes"]["repairIds"] = False
+    space.kubectl("delete --cascade=foreground configmap/stint-group statefulset/stint-allocator deployment/stint")
+    space.delete(f"pvc,pods {RELEASE}")
+    space.sync()
+    expect_no_group(space, client)
+    expect_no_new_namespace(client, admin, direct=True)
+
+
+def three_pods(space: Namespace, client: Client) -> None:
+    """Allocators that serve IDs themselves."""
+    key, line = client.key("shop")
+    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
+    space.values |= {"mode": "ids-only", "keys": [line], "redisPort": {"enabled": True}, "nodes": {}}
+    space.values["allocators"]["serveIds"] = True
+    space.sync()
+    space.wait_for_rollout("statefulset/stint-allocator")
+    first = "stint-allocator-1"
+    status = space.stint_cluster(f"status --json --allocators={first}.stint-allocator:7101", first)
+    space.values["allocators"]["clusterId"] = json.loads(status)["cluster_id"]
+    space.sync()
+    space.wait_for_rollout("statefulset/stint-allocator")
+    client.create("namespaces", ORDERS)
+    expect_first_ids(client, key)
+    client.incr(key)
+
+    space.delete(f"pvc,pods {RELEASE}")
+    space.sync()
+    expect_no_group(space, client)
+
+
+def shortener(space: Namespace, client: Client) -> None:
+    """Shorteners, installed by Helm, as Flux does it."""
+    tls = certificates("stint")
+    space.secret("redis", {name: tls[name] for name in ["tls.crt", "tls.key"]})
+    generated = {name: secrets.token_hex(16) for name in ["STINT_CLUSTER_SECRET", "STINT_CODE_KEY"]}
+    space.secret("stint", generated | {"STINT_ADMIN_KEY": ADMIN_KEY, "DATABASE_URL": create_database(space)})
+    space.values |= documents(Path(__file__).with_name("shortener.yaml").read_text())[0]
+    space.values |= {"redisPort": {"enabled": True, "tlsSecret": "redis"}}
+    for name in ["serviceMonitor", "rules"]:
+        space.values["monitoring"][name]["enabled"] = space.cluster.has_monitoring
+    # Both record the group at the same time.
+    space.values["nodes"]["replicas"] = 2
+    space.helm("install", "--wait", "--wait-for-jobs")
+    links = [create_link(client), create_link(client, alias="hello")]
+    expect(links[1]["code"] == "hello", f"the alias wasn't used: {links[1]}")
+    client.create("namespaces", ORDERS)
+    expect_first_ids(client, ADMIN_KEY)
+    client.incr(ADMIN_KEY, authority=tls["ca.crt"])
+    check_ingress(space)
+    check_monitoring(space, client)
+    apply_again_and_restart(space, lambda: space.helm("upgrade", "--wait"))
+    client.take_ids()
+
+    # A new version, with Postgres from an address.
+    space.values["nodes"]["replicas"] = 1
+    space.values["image"]["tag"] = space.cluster.next_tag
+    space.values["database"] = {}
+    space.helm("upgrade", "--wait", "--wait-for-jobs")
+    space.wait_until_ready()
+    links.append(create_link(client))
+    client.take_ids()
+
+    # All volumes of the allocators are lost. Neither an upgrade nor a new installation founds a group.
+    space.delete(f"pvc,pods {RELEASE}")
+    space.helm("upgrade")
+    expect_no_group(space, client)
+    # Flux does this after a failed installation.
+    space.helm("uninstall")
+    space.delete(f"pvc,pods {RELEASE}")
+    space.helm("install")
+    expect_no_group(space, client)
+    eventually("redirects without allocators", lambda: all(redirects(client, link) for link in links))
+    expect_no_new_namespace(client, ADMIN_KEY, direct=False)
+    restore(space, lambda: space.helm("upgrade"))
+    links.append(create_link(client))
+    expect(all(redirects(client, link) for link in links), f"wrong links: {links}")
+
+
+def manifests(space: Namespace, client: Client) -> None:
+    """The plain manifests, where someone has forgotten to remove `--bootstrap`."""
+    key, line = client.key("billing")
+    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
+    text = "---\n".join((CHART.parent / f"{name}.yaml").read_text() for name in ["allocators", "ids-only", "nodes"])
+    text = text.replace("#first: ", "").replace("replicas: 2", "replicas: 1")
+    objects = documents(text.replace("  keys.jsonl: |\n", f"  keys.jsonl: |\n    {json.dumps(line)}\n"))
+    for pod in (found["spec"]["template"]["spec"] for found in objects if "template" in found.get("spec", {})):
+        pod["containers"][0]["image"] = space.cluster.image
+        pod["containers"][0]["resources"]["requests"]["cpu"] = CPU_REQUEST
+        if not space.cluster.has_three_machines:
+            pod.pop("affinity", None)
+    space.apply(*objects)
+    space.wait_until_ready("allocator")
+    group = json.loads(space.stint_cluster("status --json"))["cluster_id"]
+    space.kubectl(f"create configmap stint-group --from-literal=STINT_CLUSTER__ID={group}")
+    client.create("namespaces", ORDERS)
+    expect_first_ids(client, key)
+    client.incr(key, "stint-redis")
+
+    space.delete("pvc,pods -l app!=client")
+    wait_for_log(space, "allocator-1", RESTORE)
+    expect_no_new_namespace(client, ADMIN_KEY, direct=True)
+
+
+def apply_again_and_restart(space: Namespace, apply: Callable[[], object]) -> None:
+    generations = "get statefulsets,deployments -o jsonpath={..generation}"
+    before = space.kubectl(generations)
+    apply()
+    expect(space.kubectl(generations) == before, "applying again restarts pods")
+    space.delete(f"pods {RELEASE}")
+    space.wait_until_ready()
 
 
 def restore(space: Namespace, apply: Callable[[], object]) -> None:
@@ -29,184 +180,65 @@ def restore(space: Namespace, apply: Callable[[], object]) -> None:
     apply()
     eventually("all nodes to stop", lambda: not space.pods("serve"))
     space.kubectl("delete configmap stint-group")
-    space.delete("pvc,pods -l stint/release=stint,app.kubernetes.io/component=allocator")
+    space.delete(f"pvc,pods {RELEASE},app.kubernetes.io/component=allocator")
     space.values["nodes"] |= {"replicas": 1, "repairIds": True}
     apply()
 
 
-def ids_only(space: Namespace) -> None:
-    """ID-only nodes, applied as Argo CD does it."""
-    admin, admin_line = new_key(space, "operator", "--scopes", "admin")
-    key, line = new_key(space, "shop", "--scopes", "ids", "--namespaces", "orders")
-    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16)})
-    space.values |= {"mode": "ids-only", "keys": [admin_line, line], "ids": {"warm": ["orders"]}}
-    space.values |= {"redisPort": {"enabled": True}}
-    space.sync()
-    readiness = f"http://{space.node().address}:9464/readyz"
-    eventually("the node to wait for its warm namespace", lambda: "orders" in request(readiness)[1])
-    expect(space.post("namespaces", ORDERS, key)[0] == 403, "a service's key can create namespaces")
-    space.create("namespaces", ORDERS, admin)
-    space.wait_until_ready()
-    expect(space.take_ids(key) == [1, 2, 3], "the first IDs aren't 1, 2 and 3")
-    space.incr(key)
-
-    before = space.kubectl("get statefulsets,deployments -o jsonpath={..generation}")
-    space.values["keys"].append(new_key(space, "billing", "--scopes", "ids")[1])
-    space.sync()
-    after = space.kubectl("get statefulsets,deployments -o jsonpath={..generation}")
-    expect(before == after, "applying again, with a new key, restarts pods")
-    space.delete("pods")
-    space.wait_until_ready()
-    space.take_ids(key)
-
-    # One volume is lost.
-    space.change_members("remove", "1")
-    space.values["allocators"]["members"] = [4, 2, 3]
-    space.sync()
-    space.delete("pvc/data-stint-allocator-1 pod/stint-allocator-1")
-    space.change_members("add", "4=stint-allocator-1.stint-allocator:7101")
-    space.wait_until_ready()
-    space.take_ids(key)
-
-    space.lose_everything()
-    space.sync()
-    space.expect_no_group()
-    expect(space.post("namespaces", ORDERS, admin)[0] == 503, "a namespace can be created without the group")
-    restore(space, space.sync)
-    space.create("namespaces", ORDERS, admin)
-    highest = max(space.issued)
-    expect(space.take_ids(key)[0] > highest, "the new group doesn't continue above the old one")
-
-    # A node that is late can't overwrite the record of another group.
-    record = space.get("configmap/stint-group")
-    space.values["allocators"]["clusterId"] = record["data"]["STINT_CLUSTER__ID"]
-    space.kubectl("replace --force -f -", json.dumps(record | {"data": {"STINT_CLUSTER__ID": "0" * 32}}))
-    error = space.node().run_init_container()
-    expect("does it record another group?" in error, f"the record was overwritten: {error}")
-
-    # With the ID in the values, the record isn't needed, as in a new cluster.
-    space.values["nodes"]["repairIds"] = False
-    space.kubectl("delete configmap/stint-group statefulset/stint-allocator deployment/stint")
-    space.lose_everything()
-    space.sync()
-    space.expect_no_group()
-    expect(space.post("namespaces", ORDERS, admin)[0] == 503, "a namespace can be created without the group")
+def check_late_node(space: Namespace) -> None:
+    """A node that started before another group was recorded can't overwrite that record."""
+    record = space.get("configmap/stint-group") | {"data": {"STINT_CLUSTER__ID": "0" * 32}}
+    space.kubectl("replace --force -f -", json.dumps(record))
+    spec = space.get("deployment/stint")["spec"]["template"]["spec"]
+    (recorder,) = spec.pop("initContainers")
+    recorder["env"] = [variable for variable in recorder["env"] if variable["name"] != "STINT_CLUSTER__ID"]
+    spec |= {"containers": [recorder], "restartPolicy": "Never"}
+    space.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "late"}, "spec": spec})
+    wait_for_log(space, "late", "does it record another group?")
 
 
-def three_pods(space: Namespace) -> None:
-    """Allocators that serve IDs themselves."""
-    key, line = new_key(space, "shop", "--scopes", "ids", "--namespaces", "orders")
-    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
-    space.values |= {"mode": "ids-only", "keys": [line], "redisPort": {"enabled": True}, "nodes": {}}
-    space.values["allocators"] = {"serveIds": True, "settings": {"STINT_HTTP__DRAIN_DELAY": "0s"}}
-    rollout = "rollout status --timeout=90s statefulset/stint-allocator"
-    space.sync()
-    space.kubectl(rollout)
-    status = space.node().execute("cluster", "status", "--json", "--allocators=stint-allocator-1.stint-allocator:7101")
-    space.values["allocators"]["clusterId"] = json.loads(status)["cluster_id"]
-    space.sync()
-    space.kubectl(rollout)
-    space.create("namespaces", ORDERS)
-    expect(space.take_ids(key) == [1, 2, 3], "the first IDs aren't 1, 2 and 3")
-    space.incr(key)
-
-    space.lose_everything()
-    space.sync()
-    space.expect_no_group()
-
-
-def shortener(space: Namespace) -> None:
-    """Shorteners, installed by Helm, as Flux does it."""
-    work, uri = space.kubelet.work, f"postgresql://app:secret@{POSTGRES}/app"
-    certificate(work / "redis", "127.0.0.1")
-    space.secret("redis", {name: (work / "redis" / name).read_text() for name in ["tls.crt", "tls.key"]})
-    space.secret("db-app", {"uri": uri})
-    space.secret("db-ca", {name: (work / "postgres" / name).read_text() for name in ["ca.crt", "ca.key"]})
-    generated = {name: secrets.token_hex(16) for name in ["STINT_CLUSTER_SECRET", "STINT_CODE_KEY"]}
-    space.secret("stint", generated | {"STINT_ADMIN_KEY": ADMIN_KEY, "DATABASE_URL": uri})
-    space.values |= yaml.safe_load(Path(__file__).with_name("shortener.yaml").read_text())
-    space.values |= {"redisPort": {"enabled": True, "tlsSecret": "redis"}}
-    # Both record the group at the same time.
-    space.values["nodes"]["replicas"] = 2
-    space.helm("install", "--wait", "--wait-for-jobs", "--timeout=90s")
-    codes = [create_link(space, 0)]
-    space.create("namespaces", ORDERS)
-    space.incr(ADMIN_KEY, work / "redis/ca.crt")
-    check_monitoring(space)
-
-    # A new version, with Postgres from an address.
-    space.values["nodes"]["replicas"] = 1
-    space.values |= {"image": {"repository": "stint", "tag": "next"}, "database": {}}
-    space.helm("upgrade", "--wait", "--wait-for-jobs", "--timeout=90s")
-    space.wait_until_ready()
-    codes.append(create_link(space, 1))
-    space.take_ids(ADMIN_KEY)
-
-    # Flux does this after a failed installation.
-    space.helm("uninstall")
-    space.lose_everything()
-    space.helm("install")
-    space.expect_no_group()
-    eventually("a redirect without allocators", lambda: redirects(space, 0, codes[0]))
-    restore(space, lambda: space.helm("upgrade"))
-    codes.append(create_link(space, 2))
-    expect(all(redirects(space, *link) for link in enumerate(codes)), f"wrong links: {codes}")
-
-
-def create_link(space: Namespace, number: int) -> str:
-    link = space.create("links", {"url": f"https://example.com/{number}"})
-    expect(link["short_url"] == f"https://sho.rt/{link['code']}", f"a wrong short URL: {link}")
-    return str(link["code"])
-
-
-def redirects(space: Namespace, number: int, code: str) -> bool:
-    return request(f"http://{space.node().address}:8080/{code}") == (302, f"https://example.com/{number}")
-
-
-def check_monitoring(space: Namespace) -> None:
-    """Checks the Ingress and what Prometheus and Grafana get, as the API server has stored them."""
+def check_ingress(space: Namespace) -> None:
     (rule,) = space.get("ingress/stint")["spec"]["rules"]
     backend = rule["http"]["paths"][0]["backend"]["service"]
     ports = [port["name"] for port in space.get(f"service/{backend['name']}")["spec"]["ports"]]
     expect(rule["host"] == "sho.rt" and backend["port"]["name"] in ports, f"a wrong Ingress: {rule}")
     expect("admin" not in ports, "the admin port is in the Service for clients")
 
-    monitor, jobs = space.get("servicemonitor/stint")["spec"], {}
-    selector = [f"{name}={value}" for name, value in monitor["selector"]["matchLabels"].items()]
-    selector += [exists["key"] for exists in monitor["selector"]["matchExpressions"]]
-    for service in space.get(f"services -l {','.join(selector)}")["items"]:
-        (port,) = (p["targetPort"] for p in service["spec"]["ports"] if p["name"] == monitor["endpoints"][0]["port"])
-        pods = space.pods("serve") + space.pods("allocator")
-        pods = [pod for pod in pods if service["spec"]["selector"].items() <= pod.metadata["labels"].items()]
-        scraped = [pod for pod in pods if "stint_build_info" in request(f"http://{pod.address}:{port}/metrics")[1]]
-        jobs[service["metadata"]["labels"][monitor["jobLabel"]]] = len(scraped)
-    expect(jobs == {"stint-allocator": 3, "stint-shortener": 2}, f"wrong targets: {jobs}")
 
-    files = [yaml.safe_load(file.read_text()) for file in sorted(ROOT.glob("dashboards/rules/*.yml"))]
-    groups = [group for file in files for group in file["groups"]]
-    expect(space.get("prometheusrule/stint")["spec"]["groups"] == groups, "the rules differ from dashboards/rules")
-    dashboards = {f"stint-{file.name}": file.read_text() for file in ROOT.glob("dashboards/*.json")}
-    expect(space.get("configmap/stint-dashboards")["data"] == dashboards, "the dashboards differ from dashboards/")
+def expect_no_group(space: Namespace, client: Client) -> None:
+    """Checks that each allocator says what to do instead of founding a group."""
+
+    def decision(address: str) -> int | None:
+        status, text = client.request(address, 9464, "/readyz")
+        return status if status == 200 or RESTORE in text else None
+
+    for number in (1, 2, 3):
+        pod = f"stint-allocator-{number}"
+        status = eventually(f"{pod} to found a group or to refuse", partial(decision, space.address(pod)))
+        expect(status == 503, "after the loss of all volumes, a group was founded")
+        wait_for_log(space, pod, RESTORE)
 
 
-def manifests(space: Namespace) -> None:
-    """The plain manifests, where someone has forgotten to remove `--bootstrap`."""
-    key, line = new_key(space, "shop", "--scopes", "ids")
-    space.secret("stint", {"STINT_CLUSTER_SECRET": secrets.token_hex(16), "STINT_ADMIN_KEY": ADMIN_KEY})
-    allocators, settings, nodes = (
-        (CHART.parent / f"{name}.yaml").read_text() for name in ["allocators", "ids-only", "nodes"]
-    )
-    nodes = nodes.replace("replicas: 2", "replicas: 1")
-    settings = settings.replace("  keys.jsonl: |\n", f"  keys.jsonl: |\n    {json.dumps(line)}\n")
-    space.kubectl("apply -f -", "---\n".join([allocators.replace("#first: ", ""), settings, nodes]))
-    space.wait_until_ready("allocator")
-    group = json.loads(space.node().execute("cluster", "status", "--json"))["cluster_id"]
-    space.kubectl(f"create configmap stint-group --from-literal=STINT_CLUSTER__ID={group}")
-    space.create("namespaces", ORDERS)
-    expect(space.take_ids(key) == [1, 2, 3], "the first IDs aren't 1, 2 and 3")
-    space.incr(key)
-    space.lose_everything()
-    eventually(
-        "a refusal to found a group", lambda: any(RESTORE in pod.log.read_text() for pod in space.pods("allocator"))
-    )
-    expect(space.post("namespaces", ORDERS)[0] == 503, "a namespace can be created without the group")
+def expect_no_new_namespace(client: Client, key: str, *, direct: bool) -> None:
+    status, answer = client.post("namespaces", ORDERS, key, direct=direct)
+    expect(status == 503, f"without the group, a new namespace gets {status}: {answer}")
+
+
+def expect_first_ids(client: Client, key: str) -> None:
+    ids = client.take_ids(key)
+    expect(ids == [1, 2, 3], f"the first IDs are {ids}")
+
+
+def wait_for_log(space: Namespace, pod: str, text: str) -> None:
+    eventually(f"{text!r} in the log of {pod}", lambda: text in space.kubectl(f"logs {pod}"))
+
+
+def create_link(client: Client, **fields: str) -> Json:
+    url = f"https://example.com/{secrets.token_hex(8)}"
+    link = client.create("links", {"url": url, **fields})
+    expect(link["url"] == url and link["short_url"] == f"https://sho.rt/{link['code']}", f"a wrong link: {link}")
+    return link
+
+
+def redirects(client: Client, link: Json) -> bool:
+    return client.request("stint", 80, f"/{link['code']}") == (302, link["url"])

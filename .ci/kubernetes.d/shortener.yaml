@@ -1,4 +1,4 @@
-# The values with which .ci/kubernetes and .ci/kind install shorteners.
+# The values for shorteners, which .ci/kubernetes installs and .ci/chart validates.
 publicUrl: https://sho.rt
 trustedProxies: [10.244.0.0/16]
 database:
