@@ -1,17 +1,11 @@
 # The targets that people and CI use. The line with `##` above a target is its description, which `make` prints.
 
-.PHONY: help quick test test-interop test-loadtest lint lint-files checks verify fix tools up down smoke docs chart package \
-	bench bench-cluster sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
+.PHONY: help quick test test-interop test-loadtest lint lint-files checks verify fix tools tools-interop up down smoke docs chart package \
+	bench sizes instructions chaos chaos-short fuzz sim sim-faults loadtest billion
 
-# All packages except the load tester, whose TLS features must not get into the server. With any other selection of
-# packages, cargo compiles many dependencies again.
-SERVER = --workspace --exclude stint-loadtest
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 # The unit tests that start Postgres or Redis have one of these in their names.
 WITHOUT_SERVERS = --skip postgres --skip redis --skip ids::conformance::fallback --skip limits::shared
-# The tests that try Stint with other projects' programs, by a part of their names. They are few, but slow.
-INTEROP = browser::every_page compat::clients:: dashboards:: data_path::patroni:: data_path::timelines::an_upgraded id_clients:: \
-	id_faults:: outages:: resp::clients:: sso::a_real_provider
 # Tests often wait for servers, so more of them run at once than there are cores.
 export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.
@@ -27,16 +21,15 @@ help:
 
 ## Runs the unit tests that need no servers, and the rules on files. Some of them: make quick ONLY=domain::label
 quick:
-	cargo test --quiet $(SERVER) --lib --test tidy -- $(WITHOUT_SERVERS) $(ONLY)
+	cargo test --quiet --lib --test reader --test tidy -- $(WITHOUT_SERVERS) $(ONLY)
 
-## Installs what the tests need, and runs them. Some of them: make test ONLY=links::  With more data: LONG=1
+## Installs Postgres, Redis and libfaketime if they are missing, and runs `cargo test`. Some tests: ONLY=links::  More data: LONG=1
 test: tools
-	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(SERVER) \
-		$(if $(ONLY),--tests --quiet -- --nocapture $(ONLY),-- $(addprefix --skip ,$(INTEROP)))
+	$(if $(LONG),TEST_ALL_URLS=1,$(IN_MEMORY)) cargo test $(if $(ONLY),--tests --quiet -- --nocapture $(ONLY))
 
-## Runs the tests that `make test` leaves out: with Prometheus, Patroni, axe-core, a sign-on provider and clients in other languages.
-test-interop: tools
-	$(IN_MEMORY) cargo test $(SERVER) --tests -- $(INTEROP)
+## Installs Chromium, nginx, PgBouncer, Patroni, Prometheus and other languages, and tests Stint with them. Takes ONLY too.
+test-interop: tools-interop
+	$(IN_MEMORY) cargo test --test interop $(if $(ONLY),-- --nocapture $(ONLY))
 
 ## Runs the tests of the load tester.
 test-loadtest:
@@ -44,20 +37,21 @@ test-loadtest:
 
 ## Checks the format, the lints of Rust and scripts, and the dashboards and alerts.
 lint: lint-files
-	cargo clippy $(SERVER) --all-targets -- -D warnings
+	cargo clippy --all-targets -- -D warnings
+	cargo clippy --test interop -- -D warnings
 	cargo clippy -p stint-loadtest --all-targets -- -D warnings
 
 ## The same without clippy, so it compiles nothing.
-lint-files: tools
+lint-files: tools-interop
 	cargo fmt --all --check
 	.ci/lint
 	dashboards/check
 
-## Runs `test-interop` and `test-loadtest`, and checks the program with Kubernetes, Schemathesis, the guides, its packages, and faults.
+## Runs `test-interop` and `test-loadtest`, and checks the Helm chart, the API with Schemathesis, the guides, the packages, and faults.
 checks:
 	$(MAKE) test-interop
 	$(MAKE) test-loadtest
-	.ci/kubernetes
+	.ci/chart
 	idgen/clients/test/packages
 	.ci/api
 	.ci/guides
@@ -74,21 +68,26 @@ verify:
 
 ## Formats the code, and applies the fixes that clippy suggests.
 fix:
-	cargo clippy $(SERVER) --all-targets --fix --allow-dirty --allow-staged
+	cargo clippy --all-targets --fix --allow-dirty --allow-staged
+	cargo clippy --test interop --fix --allow-dirty --allow-staged
 	cargo clippy -p stint-loadtest --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt --all
 
 ## Simulates a cluster of allocators with 200 random seeds. More: make sim SEEDS=2000
 sim:
-	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test $(SERVER) --test sim every_seed_keeps_every_invariant -- --exact --nocapture
+	STINT_SIM_SEEDS=$(or $(SEEDS),200) cargo test --test sim every_seed_keeps_every_invariant -- --exact --nocapture
 
 ## Checks that the simulation finds bugs, by adding known ones to the allocators one at a time.
 sim-faults:
 	.ci/sim-faults
 
-## Installs PostgreSQL, Redis, nginx and other tools for the tests, or lists what to install.
+## Installs what `make test` needs, or prints the command for that.
 tools:
 	.ci/tools
+
+## The same for all other tests and checks. Needs Debian.
+tools-interop:
+	.ci/tools --interop
 
 ## Starts a whole fleet with Docker. See compose/README.md.
 up:
@@ -108,7 +107,7 @@ loadtest:
 
 ## Generates docs/openapi.json, and commands.md and metrics.md in docs/reference/, from the code.
 docs:
-	STINT_WRITE_DOCS=1 cargo test --quiet $(SERVER) --test it the_generated_documents_are_up_to_date
+	STINT_WRITE_DOCS=1 cargo test --quiet --test it the_generated_documents_are_up_to_date
 
 ## Makes the packages of the crates, builds the program and a user of the Rust client from them, and runs both.
 package:
@@ -124,10 +123,6 @@ chart:
 bench:
 	.ci/bench
 
-## Measures more of the allocators: failovers, and the load of a thousand nodes. Needs etcd (Debian: etcd-server).
-bench-cluster:
-	cargo bench -p stint --bench cluster -- $(or $(SECONDS),10) $(or $(CLIENTS),64) $(or $(ROUNDS),5) $(PARTS)
-
 ## Measures the memory and disk space that a link, its clicks and a connection take. Takes a minute after the build.
 sizes: tools
 	cargo build --release --bin stint
@@ -138,18 +133,18 @@ instructions:
 	.ci/instructions
 
 ## Breaks a real cluster of allocators under load, each fault several times. Takes up to 10 minutes.
-chaos: tools
-	cargo build $(SERVER) --bin stint --example chaos
+chaos: tools-interop
+	cargo build --bin stint --example chaos
 	$(CHAOS)
 
 ## The same with each fault once. Takes up to 2 minutes.
-chaos-short: tools
-	cargo build $(SERVER) --bin stint --example chaos
+chaos-short: tools-interop
+	cargo build --bin stint --example chaos
 	$(CHAOS) --short
 
 ## Gets a billion IDs through all clients and from two clusters while nodes and allocators fail, and checks each one. Takes a few minutes.
-billion: tools
-	STINT_TEST_IDS=1000000000 cargo test $(SERVER) --test it id_faults -- --nocapture
+billion: tools-interop
+	STINT_TEST_IDS=1000000000 cargo test --test interop id_faults -- --nocapture
 
 ## Fuzzes the decoders, each for a minute.
 fuzz:

@@ -1,6 +1,6 @@
 # Patroni's configuration for three PostgreSQL servers that lose no confirmed link in a failover. It is the same on each
 # machine: names, addresses and passwords come from the environment. docs/running/patroni.md explains how to use it.
-# compose.yml doesn't use this file. node/tests/it/data_path/patroni.rs tests it.
+# compose.yml doesn't use this file. node/tests/interop/patroni.rs tests it.
 
 scope: stint
 

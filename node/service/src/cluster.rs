@@ -1,7 +1,7 @@
 //! The diagnosis: what works for users, and what operators should look at first.
 //!
 //! **Invariant: `stint doctor`, the page "Cluster", `/health` and the metric `stint_works` draw their conclusions from an
-//! [`Overview`], by the same rules.** `node/tests/it/outages.rs` compares them with what really happens.
+//! [`Overview`], by the same rules.** `node/tests/interop/outages.rs` compares them with what really happens.
 
 mod findings;
 #[cfg(test)]

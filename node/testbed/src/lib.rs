@@ -1,10 +1,12 @@
 //! Starts real servers for the tests, the chaos runs and the benchmarks. Each has its own ports and directory, and ends
-//! when its handle is dropped. `make tools` installs their programs.
+//! when its handle is dropped. `make test` and `make test-interop` install their programs.
 
 pub mod countries;
 pub mod faults;
 pub mod http;
+pub mod installed;
 pub mod nginx;
+pub mod oidc;
 pub mod patroni;
 pub mod pgbouncer;
 pub mod postgres;
@@ -23,14 +25,30 @@ pub const DEADLINE: Duration = Duration::from_secs(30);
 /// Waits until `condition` holds.
 pub async fn eventually<F: Future<Output = bool>>(what: &str, mut condition: impl FnMut() -> F) {
     let started = tokio::time::Instant::now();
-    while !condition().await {
+    loop {
+        let asked = tokio::time::Instant::now();
+        if condition().await {
+            return;
+        }
         assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        // A condition that starts a program would otherwise keep a core busy.
+        tokio::time::sleep((asked.elapsed() * 4).clamp(Duration::from_millis(10), Duration::from_millis(200))).await;
     }
 }
 
-/// A free port, from a range in which the system doesn't choose ports by itself.
+/// The pause between two looks at a server, in code that can't await.
+#[expect(clippy::disallowed_methods, reason = "the callers wait for a condition, with a deadline")]
+fn pause_briefly() {
+    std::thread::sleep(Duration::from_millis(10));
+}
+
+/// Loopback with a [`free_port`].
 pub fn free_address() -> String {
+    format!("127.0.0.1:{}", free_port())
+}
+
+/// A free port, from a range in which the system doesn't choose ports by itself.
+pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
     loop {
@@ -38,7 +56,7 @@ pub fn free_address() -> String {
         // The socket doesn't listen. Otherwise, a child process that is just starting could keep the port in use.
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
         if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
-            return format!("127.0.0.1:{port}");
+            return port;
         }
     }
 }

@@ -96,7 +96,7 @@ impl Patroni {
         let mut command = tokio::process::Command::new("patronictl");
         command.arg("-c").arg(&self.members[0].supervisor.root).args(["switchover", "--force"]);
         let output = timeout(PATIENCE, command.kill_on_drop(true).output()).await.expect("patronictl ends");
-        let output = output.expect("Patroni is installed: `make tools`");
+        let output = output.expect("Patroni is installed: `make test-interop`");
         assert!(output.status.success(), "{output:?}");
     }
 

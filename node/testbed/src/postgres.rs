@@ -3,7 +3,6 @@
 //! files are removed.
 
 use std::io::Write as _;
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -11,6 +10,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
+
+use crate::free_port;
+pub use crate::installed::postgres as bin;
 
 /// The settings of every test server: small, on loopback, and ready for replicas. fsync is turned off. A crash of the
 /// server still loses nothing, and the tests don't simulate a crash of the machine.
@@ -32,7 +34,7 @@ unix_socket_directories = ''
 /// Waits until the test process has ended, then stops the server and removes its files. A paused server can't be
 /// stopped.
 const SUPERVISOR: &str = r#"cat > /dev/null; root=$1; shift
-pid=$(head -n 1 "$root/data/postmaster.pid" 2> /dev/null) && kill -CONT "$pid" && pkill --signal CONT --parent "$pid"
+pid=$(head -n 1 "$root/data/postmaster.pid" 2> /dev/null) && kill -CONT "$pid" $(cat "/proc/$pid/task/$pid/children")
 "$@" > /dev/null 2>&1; rm -rf "$root""#;
 
 /// One server, with its own directory and port.
@@ -229,22 +231,25 @@ impl Postgres {
 
     /// Pauses all its processes.
     pub fn pause(&self) {
-        self.signal(Signal::STOP, "STOP");
+        self.signal(Signal::STOP);
     }
 
     /// Continues its processes.
     pub fn resume(&self) {
-        self.signal(Signal::CONT, "CONT");
+        self.signal(Signal::CONT);
     }
 
-    fn signal(&self, signal: Signal, name: &str) {
+    fn signal(&self, signal: Signal) {
         let postmaster = std::fs::read_to_string(self.data().join("postmaster.pid")).expect("it runs");
         let postmaster = postmaster.lines().next().expect("the first line is the pid").to_owned();
         // First the main process, so that it starts no more children. Each child has its own session.
         let pid = postmaster.parse().ok().and_then(Pid::from_raw).expect("it is a number");
         kill_process(pid, signal).expect("it runs");
-        let status = Command::new("pkill").args(["--signal", name, "--parent", &postmaster]).status();
-        assert!(status.expect("procps is installed: `make tools`").success(), "{postmaster} has no children");
+        let children = std::fs::read_to_string(format!("/proc/{postmaster}/task/{postmaster}/children"));
+        for child in children.expect("Linux lists them").split_whitespace() {
+            // It may have ended since.
+            let _ = kill_process(child.parse().ok().and_then(Pid::from_raw).expect("it is a number"), signal);
+        }
     }
 
     fn control(&self, arguments: &[&str]) {
@@ -301,21 +306,6 @@ pub(crate) fn as_postgres(program: &Path) -> Command {
 
 fn is_root() -> bool {
     rustix::process::geteuid().is_root()
-}
-
-/// The directory of PostgreSQL's programs on Debian. On other systems, they are in the `PATH`. `STINT_TEST_POSTGRES`
-/// names another directory.
-pub fn bin() -> PathBuf {
-    if let Some(directory) = std::env::var_os("STINT_TEST_POSTGRES") {
-        return directory.into();
-    }
-    let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let newest = versions.map(|version| version.path().join("bin")).filter(|bin| bin.join("initdb").exists()).max();
-    newest.unwrap_or_default()
-}
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("loopback has free ports").port()
 }
 
 fn succeeded(what: &str, output: &Output) {

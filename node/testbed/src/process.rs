@@ -60,15 +60,6 @@ impl Process {
         Ok(())
     }
 
-    /// The CPU time that it has used, in seconds.
-    pub fn cpu_seconds(&self) -> anyhow::Result<f64> {
-        let pid = self.child.id().with_context(|| format!("{} has ended already", self.name))?;
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-        // User and system time in ticks of 10 ms are the fields 14 and 15 in proc(5). The second field is the name.
-        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-        Ok(fields.skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / 100.0)
-    }
-
     /// Whether it ended by itself.
     pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().is_ok_and(|status| status.is_some())
@@ -78,5 +69,5 @@ impl Process {
 /// Starts another project's server without output. It is killed when the returned handle is dropped.
 pub fn quiet(command: &mut Command) -> Child {
     let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    command.spawn().expect("it is installed: `make tools`")
+    command.spawn().expect("it is installed: `make test-interop`")
 }

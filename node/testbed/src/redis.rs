@@ -2,13 +2,15 @@
 //! process ends, in any way, its servers and their files are removed.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::{free_port, pause_briefly};
 
 /// Starts a server for each line on its input, after the previous server has ended. When its input ends, stops the last
 /// server and removes the files.
@@ -85,7 +87,7 @@ impl Redis {
         let deadline = Instant::now() + STARTED_WITHIN;
         while !server.ask(&["CLUSTER", "INFO"]).contains("cluster_state:ok") {
             assert!(Instant::now() < deadline, "the cluster doesn't start: {}", server.log());
-            std::thread::yield_now();
+            pause_briefly();
         }
         server
     }
@@ -97,7 +99,7 @@ impl Redis {
         let deadline = Instant::now() + STARTED_WITHIN;
         while !replica.ask(&["INFO", "replication"]).contains("master_link_status:up") {
             assert!(Instant::now() < deadline, "the replica doesn't follow: {}", replica.log());
-            std::thread::yield_now();
+            pause_briefly();
         }
         replica
     }
@@ -213,7 +215,7 @@ impl Redis {
                 return;
             }
             assert!(Instant::now() < deadline, "it doesn't start: {}", self.log());
-            std::thread::yield_now();
+            pause_briefly();
         }
     }
 
@@ -249,23 +251,10 @@ impl Supervisor {
     }
 }
 
-/// Each test binary uses only some of these functions. This prevents warnings about unused ones.
-const _: fn(&Redis) = |redis| {
-    redis.flush();
-    redis.pause();
-    redis.resume();
-    redis.restore(&redis.keep_dump());
-    let _ = (redis.replica().url(), redis.port(), redis.tls_port(), Redis::sentinel, Redis::cluster, Redis::start);
-};
-
 impl Drop for Redis {
     fn drop(&mut self) {
         let supervisor = self.supervisor.get_mut();
         drop(supervisor.shell.stdin.take());
         let _ = supervisor.shell.wait();
     }
-}
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("loopback has free ports").port()
 }

@@ -16,14 +16,7 @@ use std::collections::HashSet;
 
 use serde_json::json;
 
-use crate::support::{Client, Cluster, Program, draw, eventually, in_parallel};
-
-/// Creates the namespace from which the tests draw.
-pub(crate) async fn create_orders(client: &Client) {
-    let made = client.post("/api/v1/namespaces", &json!({ "name": "orders" })).await;
-    // The status is 200 if the first answer was lost and the request was repeated.
-    assert!(made.status.is_success(), "{made:?}");
-}
+use crate::support::{Cluster, Program, create_orders, draw, eventually, in_parallel};
 
 /// A count of the namespace from `stint cluster status`.
 async fn total(cluster: &Cluster, what: &str) -> u64 {

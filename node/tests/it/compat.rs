@@ -1,6 +1,5 @@
 //! Programs that were written for YOURLS or Shlink.
 
-mod clients;
 mod shlink;
 mod tokens;
 mod yourls;

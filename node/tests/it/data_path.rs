@@ -6,7 +6,6 @@ mod connecting;
 mod failover;
 mod managed;
 mod migrating;
-mod patroni;
 mod privileges;
 mod redis_services;
 mod refusals;

@@ -13,8 +13,7 @@ use std::process::Output;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::snowflake::faketime;
-use crate::support::{Client, Cluster, Program, RespClient, Response, free_address, run_client, shell};
+use crate::support::{Client, Cluster, Program, RespClient, Response, faketime, free_address, run_client, shell};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 const PATTERNS: &str = "/api/v1/patterns";

@@ -10,8 +10,8 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use crate::import_products::import;
-use crate::short_domains::{register, visit};
 use crate::support::TestNode;
+use crate::support::short_domains::{register, visit};
 
 const HOSTS: [&str; 4] = ["sho.rt", "sho.rt", "go.test", "old.test"];
 /// The cells for a password, a start, an expiry, a visit limit, a status and a title.

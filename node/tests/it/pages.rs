@@ -5,19 +5,11 @@ use axum::body::Body;
 use axum::http::Method;
 use html_escape::decode_html_entities;
 use serde_json::json;
-use url::Url;
 
 use crate::support::fleet::{Fleet, FleetOptions};
-use crate::support::{Browser, Client, Nginx, Response, TestNode, eventually, free_address, open};
+use crate::support::{Browser, TestNode, addresses, eventually, open};
 
 const HTML: &str = "text/html; charset=utf-8";
-
-/// The values of all attributes in a page that contain a URL.
-fn addresses(page: &Response) -> Vec<String> {
-    let values = |attribute| page.text().split(attribute).skip(1).filter_map(|rest| rest.split('"').next());
-    let values = [" href=\"", " src=\"", " action=\""].into_iter().flat_map(values);
-    values.map(|value| decode_html_entities(value).into_owned()).collect()
-}
 
 #[tokio::test]
 async fn the_pages_work_without_scripts_and_put_no_key_into_an_address() {
@@ -242,54 +234,4 @@ async fn the_site_has_the_configured_name_colour_and_logo() {
     }
     assert!(texts.contains(&"image/svg+xml: <svg/>".to_owned()), "{page:?}");
     assert!(texts.contains(&"text/css; charset=utf-8: :root { --brand: #0b6e4f; }\n".to_owned()), "{page:?}");
-}
-
-#[tokio::test]
-async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {
-    let address = free_address();
-    let public_url = format!("http://{address}/s");
-    let node = TestNode::start_with(&[("http.public_url", &public_url)]).await;
-    let _nginx = Nginx::strip(&address, "/s", &node.node.address.to_string()).await;
-    let proxy = Client::new(format!("http://{address}"), Some(&node.key));
-    let (visitor, mut signed_in) = (Browser::new(&proxy), Browser::new(&proxy.below("/s")));
-    let open = async |url: &Url| visitor.open(&url[url::Position::BeforePath..]).await;
-    let at = |path: &str| Url::parse(&public_url).unwrap().join(path).unwrap();
-
-    let link = proxy.post("/s/api/v1/links", &json!({ "url": "https://example.com/", "alias": "shown" })).await;
-    assert_eq!(link.header("location"), format!("{public_url}/shown"));
-    assert_eq!(proxy.location("s/shown").await, "https://example.com/");
-    for path in ["/s/", "/s/login", "/s/shown+", "/s/missing1", "/s/a/b/c", "/s/docs/", "/s/docs/problems/alias-taken"]
-    {
-        let page = open(&at(path)).await;
-        for found in addresses(&page).iter().filter(|found| !found.starts_with('#')) {
-            let found = at(path).join(found).unwrap();
-            if found.as_str().starts_with(&format!("http://{address}")) {
-                assert!(found.path().starts_with("/s/"), "{path} leads to {found}");
-                assert_eq!(open(&found).await.status, 200, "{path} leads to {found}");
-            }
-        }
-    }
-    let front = addresses(&open(&at("/s/")).await);
-    assert!(["/s/", "/s/login", "/s/docs/"].iter().all(|known| front.iter().any(|found| found == known)));
-    let origin = format!("http://{address}");
-    let made = signed_in.send("/", &[("origin", &origin)], &[("url", "https://a.example/")]).await;
-    assert!(made.text().contains(&public_url), "the form works: {made:?}");
-    let script = open(&at("/s/static/stint.js")).await;
-    assert!(!script.text().contains("\"/") && !script.text().contains("`/"), "{}", script.text());
-    let entered = signed_in.submit("/login", &[("key", &node.key), ("next", "/ui/links")]).await;
-    assert_eq!(entered.header("location"), "/s/ui/links");
-    assert!(entered.header("set-cookie").contains("; Path=/s/; "), "{entered:?}");
-    assert_eq!(signed_in.open("/ui/links").await.status, 200);
-
-    let moved = open(&at("/s/docs")).await;
-    assert_eq!(at("/s/docs").join(moved.header("location")).unwrap(), at("/s/docs/"), "{moved:?}");
-    assert!(open(&at("/s/docs/swagger-initializer.js")).await.text().contains("\"/s/openapi.json\""));
-    let document = open(&at("/s/openapi.json")).await.json();
-    let server = at("/s/openapi.json").join(document["servers"][0]["url"].as_str().unwrap()).unwrap();
-    assert_eq!(server, at("/s"));
-    let problem = proxy.get("/s/missing1").await.json();
-    let about = at("/s/missing1").join(problem["type"].as_str().unwrap()).unwrap();
-    assert!(open(&about).await.text().contains("There is no such link"), "{about}");
-    let rows = proxy.post("/s/api/v1/links/bulk", &json!([{ "url": "no URL" }])).await.json();
-    assert_eq!(rows[0]["problem"]["type"], "/s/docs/problems/invalid-url");
 }

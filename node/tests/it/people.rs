@@ -1,11 +1,10 @@
 //! People: they join by invitation, sign in with a password, work in teams, and are removed.
 
 mod escalation;
-mod in_chromium;
 mod keys;
-pub(crate) mod leavers;
+mod leavers;
 mod property;
-pub(crate) mod teams;
+mod teams;
 
 use serde_json::json;
 
@@ -20,19 +19,6 @@ fn says(page: &Response, status: u16, text: &str) {
 
 async fn creates(browser: &mut Browser) -> bool {
     browser.submit("/", &[("url", "https://example.com/")]).await.header("location").starts_with("/ui/links?made=")
-}
-
-/// The newest entries of the audit log, oldest first, each as its sender, action and details.
-pub(crate) async fn audited(admin: &Client, count: usize) -> Vec<String> {
-    let log = admin.get(&format!("/api/v1/audit?limit={count}")).await.json();
-    let line =
-        |entry: &serde_json::Value| ["key_name", "action", "details"].map(|it| entry[it].as_str().unwrap()).join(" ");
-    log["entries"].as_array().unwrap().iter().rev().map(line).collect()
-}
-
-/// Whether an invitation can still be used.
-async fn is_open(browser: &Browser, token: &str) -> bool {
-    browser.open(&format!("/ui/invitation?token={token}")).await.status == 200
 }
 
 /// An invitation survives being opened and mistakes, and then works exactly once.

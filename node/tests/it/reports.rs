@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use crate::support::TestNode;
 use crate::support::fleet::on_both_databases;
-use crate::support::{Chromium, TestNode};
 
 const REPORTS: &str = "/api/v1/links/prize/reports";
 
@@ -37,29 +37,4 @@ async fn reports_are_counted_and_limited() {
         assert_eq!(node.visitor().post(REPORTS, &json!({ "reason": "spam" })).await.status, status);
     }
     assert_eq!(node.admin().sample("stint_link_reports_total").await, Some(2));
-}
-
-#[tokio::test]
-async fn in_the_browser_a_visitor_reports_a_link_and_an_admin_blocks_its_domain() {
-    let node = TestNode::start().await;
-    node.client().create(&json!({ "url": "https://evil.example/", "alias": "big/prize" })).await;
-    let browser = Chromium::start(&node.node.public_url).await;
-    browser.open("/big/prize+").await;
-    browser.press("Report this link").await;
-    browser.fill("Comment", "Asks for my <b>PIN</b>").await;
-    browser.press("Send the report").await;
-    browser.sees("Thank you").await;
-
-    browser.open("/ui/abuse").await;
-    browser.sign_in(&node.key).await;
-    browser.sees("Asks for my <b>PIN</b>").await;
-    browser.fill("Domain", ".evil.example").await;
-    browser.press("Block").await;
-    browser.sees("Domain blocked").await;
-    browser.press("Dismiss").await;
-    browser.sees("There are no open reports").await;
-    browser.sees("report.dismiss big/prize").await;
-    browser.open("/big/prize").await;
-    browser.sees("This link is blocked").await;
-    assert_eq!(browser.end(&["/big/prize"]).await, [""; 0]);
 }

@@ -1,46 +1,16 @@
 //! IDs over the Redis protocol, with the clients that people already have.
 
-mod clients;
 mod keys;
 mod like_redis;
 mod replays;
 mod transactions;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use tokio::process::Command;
 
-use crate::cluster::create_orders;
-use crate::support::{Cluster, DEADLINE, RespClient, TestNode, eventually, free_address};
-
-const PYTHON: &str = r#"
-import sys, redis
-ids = redis.from_url(sys.argv[1], client_name="shop")
-assert ids.ping() and ids.info()["loading"] == 0
-assert (ids.incr("orders"), ids.incrby("orders", 10)) == (1, 11)
-pipeline = ids.pipeline(transaction=False)
-for _ in range(2000):
-    pipeline.incr("orders")
-assert pipeline.execute() == list(range(12, 2012))
-assert ids.pipeline().incr("orders").incrby("orders", 2).execute() == [2012, 2014]
-try:
-    ids.set("orders", 0)
-except redis.ResponseError as error:
-    print(error)
-"#;
-
-/// A node with the namespace `orders`, and the address of its port.
-async fn start(settings: &[(&'static str, &str)]) -> (TestNode, String) {
-    let address = free_address();
-    let node = TestNode::start_with(&[&[("resp.listen", address.as_str())], settings].concat()).await;
-    create_orders(&node.client()).await;
-    (node, address)
-}
-
-async fn create(node: &TestNode, namespace: Value) {
-    assert_eq!(node.client().post("/api/v1/namespaces", &namespace).await.status, 201, "{namespace}");
-}
+use crate::support::resp::start;
+use crate::support::{Cluster, DEADLINE, RespClient, create_orders, eventually, free_address};
 
 /// Sends each command, and checks how its answer begins.
 async fn expect(client: &mut RespClient, steps: &[(&str, &str)]) {
@@ -48,39 +18,6 @@ async fn expect(client: &mut RespClient, steps: &[(&str, &str)]) {
         let answer = client.ask(command).await;
         assert!(answer.starts_with(expected), "{command}: {answer}");
     }
-}
-
-async fn output_of(program: &str, arguments: &[&str]) -> String {
-    let output = tokio::time::timeout(DEADLINE, Command::new(program).args(arguments).kill_on_drop(true).output());
-    let output = output.await.expect("it ends").expect("it is installed: `make tools`");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
-}
-
-#[tokio::test]
-async fn redis_py_redis_benchmark_and_redis_cli_work_unchanged() {
-    let (node, address) = start(&[]).await;
-    let url = format!("redis://default:{}@{address}/0", node.key);
-    assert!(output_of("/usr/bin/python3", &["-c", PYTHON, &url]).await.contains("this could repeat IDs"));
-    assert_eq!(output_of("redis-cli", &["-3", "-u", &url, "incr", "orders"]).await, "2015\n");
-    output_of("redis-benchmark", &["-u", &url, "-n", "1600", "-c", "4", "-P", "16", "INCR", "orders"]).await;
-    let issued = node.admin().sample::<u64>("stint_ids_issued_by_key_total{namespace=\"orders\",key=\"admin\"}").await;
-    assert_eq!(issued, Some(2015 + 1600));
-    let _idle = RespClient::signed_in(&address, &node.key).await.unwrap();
-    assert!(node.node.stop().await, "an idle connection doesn't delay the stop");
-}
-
-#[tokio::test]
-async fn with_a_certificate_only_clients_with_tls_are_served() {
-    let (dir, made) =
-        (tempfile::tempdir().unwrap(), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
-    let [cert, key] = ["cert.pem", "key.pem"].map(|name| dir.path().join(name).display().to_string());
-    std::fs::write(&cert, made.cert.pem()).unwrap();
-    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    let (node, address) = start(&[("resp.cert", &cert), ("resp.key", &key)]).await;
-    assert!(RespClient::signed_in(&address, &node.key).await.is_none());
-    let url = format!("rediss://:{}@{address}?ssl_ca_certs={cert}", node.key);
-    output_of("/usr/bin/python3", &["-c", PYTHON, &url]).await;
 }
 
 #[tokio::test]

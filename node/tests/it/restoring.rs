@@ -9,7 +9,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::short_domains::{link, register, visit};
+use crate::support::short_domains::{link, register, visit};
 use crate::support::{Client, Program, eventually, run, run_client};
 
 const FIRST: &str = "127.0.0.1";

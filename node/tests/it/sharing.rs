@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use crate::statistics::wait_for;
 use crate::support::Browser;
 use crate::support::fleet::on_both_databases;
 use crate::support::people::between;
+use crate::support::statistics::wait_for;
 
 /// Shares statistics, and returns their path.
 async fn share(browser: &mut Browser, what: (&str, &str)) -> String {

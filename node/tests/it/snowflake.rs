@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, Stamped, State};
-use stint_model::ports::clock::{Clock, SystemClock};
+use stint_model::ports::clock::SystemClock;
 use stint_model::ports::coordination::{
     Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
 };
@@ -23,7 +23,7 @@ use stint_process::lifecycle::Tasks;
 use stint_process::metrics::{Registry, SnowflakeMetrics};
 use tokio::task::JoinSet;
 
-use crate::support::{DEADLINE, eventually};
+use crate::support::{DEADLINE, eventually, faketime};
 
 const CLOCK_FILE: &str = "FAKETIME_TIMESTAMP_FILE";
 /// Printed by the child at the end. Otherwise, a filter that matches no test would look like success.
@@ -108,15 +108,6 @@ impl Drawing {
         let enough = self.so_far() + 10_000;
         eventually("drawing goes on", || async { self.so_far() > enough }).await;
     }
-}
-
-/// The library's variant for threads. The other one sometimes gives a wrong time while two threads read its file.
-pub(crate) fn faketime() -> PathBuf {
-    let mut folders: Vec<PathBuf> = ["/usr/lib", "/usr/lib64", "/usr/local/lib"].map(PathBuf::from).into();
-    // Debian has it one level deeper, in a directory for the architecture.
-    folders.extend(std::fs::read_dir("/usr/lib").unwrap().map(|entry| entry.unwrap().path()));
-    let library = folders.iter().map(|folder| folder.join("faketime/libfaketimeMT.so.1")).find(|file| file.is_file());
-    library.expect("libfaketime is installed; `make tools` does it")
 }
 
 /// Runs this test again as a child process, whose wall clock is set by the file at `clock`.

@@ -3,11 +3,11 @@
 use axum::body::Body;
 use axum::http::Method;
 use http_body_util::BodyExt as _;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::snowflake::faketime;
 use crate::support::fleet::{Fleet, FleetOptions, create_eventually};
-use crate::support::{Browser, Client, DEADLINE, TestNode, eventually};
+use crate::support::statistics::wait_for;
+use crate::support::{Browser, DEADLINE, TestNode, eventually, faketime};
 
 const FIREFOX: (&str, &str) = ("user-agent", "Mozilla/5.0 (X11; Linux x86_64; rv:145.0) Gecko/20100101 Firefox/145.0");
 const PHONE: (&str, &str) = (
@@ -19,19 +19,6 @@ const SECOND: (&str, &str) = ("x-forwarded-for", "192.0.2.2");
 
 async fn start() -> TestNode {
     TestNode::start_with(&[("http.trusted_proxies", "127.0.0.0/8")]).await
-}
-
-/// Waits until as many people and programs are counted at `path`, and returns the statistics.
-pub(crate) async fn wait_for(client: &Client, path: &str, people: u64, bots: u64) -> Value {
-    let read = async || client.get(path).await.json();
-    eventually("the visits are counted", || async {
-        let stats = read().await;
-        stats["people"].as_u64() >= Some(people) && stats["bots"].as_u64() >= Some(bots)
-    })
-    .await;
-    let stats = read().await;
-    assert_eq!((&stats["people"], &stats["bots"]), (&json!(people), &json!(bots)), "{stats}");
-    stats
 }
 
 #[tokio::test]

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::statistics::wait_for;
 use crate::support::fleet::on_both_databases;
+use crate::support::statistics::wait_for;
 use crate::support::{Browser, TestNode, in_parallel};
 
 /// The row of a panel, as the page has it.

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::statistics::wait_for;
 use crate::support::fleet::on_both_databases;
+use crate::support::statistics::wait_for;
 use crate::support::{Browser, Client, TestNode, in_parallel};
 
 async fn click(client: &Client, path: &str, times: usize) {

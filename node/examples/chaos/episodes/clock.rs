@@ -1,6 +1,6 @@
 //! The leader's wall clock jumps an hour forward and back. Its monotonic clock doesn't jump.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context as _;
 
@@ -17,7 +17,7 @@ pub(super) async fn jumps(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<
     if !faults.iter().any(|(fault, _)| plan.has(fault)) {
         return Ok(());
     }
-    let Some(library) = library() else {
+    let Some(library) = stint_testbed::installed::find_faketime() else {
         say("skipped: jumps of the clock, because libfaketime is not installed (`make tools`)");
         return Ok(());
     };
@@ -65,12 +65,4 @@ fn set_clock(clock: &Path, offset: &str) -> anyhow::Result<()> {
     let written = clock.with_extension("new");
     std::fs::write(&written, offset)?;
     std::fs::rename(&written, clock).context("the clock can't be set")
-}
-
-/// The path of the library, as installed by the distribution.
-fn library() -> Option<PathBuf> {
-    let mut folders: Vec<PathBuf> = ["/usr/lib", "/usr/lib64", "/usr/local/lib"].map(PathBuf::from).into();
-    // Debian has it one level deeper, in a directory for the architecture.
-    folders.extend(std::fs::read_dir("/usr/lib").ok()?.flatten().map(|entry| entry.path()));
-    folders.iter().map(|folder| folder.join("faketime/libfaketime.so.1")).find(|file| file.is_file())
 }

@@ -4,9 +4,8 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::create_orders;
 use crate::support::faults::{self, CLOCK_JUMPS};
-use crate::support::{Client, Cluster, Program, draw, eventually, last_line, run_client};
+use crate::support::{Client, Cluster, Program, create_orders, draw, eventually, last_line, run_client};
 
 async fn snowflake_status(client: &Client) -> u16 {
     client.post("/api/v1/ids", &json!({ "namespace": "snowflake" })).await.status.as_u16()

@@ -6,8 +6,7 @@ use std::path::Path;
 
 use redb::{Database, TableDefinition};
 
-use super::create_orders;
-use crate::support::{Cluster, draw};
+use crate::support::{Cluster, create_orders, draw};
 
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 

@@ -6,8 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, interval};
 
-use super::create_orders;
-use crate::support::{Client, Cluster, Program, Response, draw, eventually, in_parallel};
+use crate::support::{Client, Cluster, Program, Response, create_orders, draw, eventually, in_parallel};
 
 /// An answer from memory takes a millisecond. The limit is higher because the machine may be busy.
 const AT_ONCE: Duration = Duration::from_millis(300);

@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use super::create_orders;
 use crate::startup::error_line;
-use crate::support::{Cluster, draw, eventually, free_address};
+use crate::support::{Cluster, create_orders, draw, eventually, free_address};
 
 const OTHER_SECRET: (&str, &str) = ("STINT_CLUSTER_SECRET", "another-secret-long-enough");
 

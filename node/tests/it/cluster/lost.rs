@@ -5,9 +5,8 @@ use std::fs;
 
 use serde_json::json;
 
-use super::create_orders;
 use crate::support::fleet::{Fleet, FleetOptions, create, followed, ready};
-use crate::support::{Client, Cluster, commands, draw, eventually, in_parallel, last_line, run_client};
+use crate::support::{Client, Cluster, commands, create_orders, draw, eventually, in_parallel, last_line, run_client};
 
 fn documented(name: &str) -> String {
     commands("running/allocator.md", name)

@@ -12,8 +12,7 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::create_orders;
-use crate::support::{Cluster, SECRET, draw, eventually};
+use crate::support::{Cluster, SECRET, create_orders, draw, eventually};
 
 const RAFT: [&str; 5] = ["/raft/append", "/raft/vote", "/raft/pre-vote", "/raft/snapshot", "/raft/transfer"];
 const WITH_BODY: [&str; 5] =

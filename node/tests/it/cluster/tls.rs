@@ -1,63 +1,10 @@
 //! Mutual TLS between the nodes, with certificates that the test creates. A node without a matching certificate is
 //! refused, and the log says why.
 
-use std::path::PathBuf;
-
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 use serde_json::json;
 
-use super::create_orders;
-use crate::support::{Cluster, Program, Prometheus, draw, eventually};
-
-/// A certificate authority.
-struct Authority {
-    issuer: Issuer<'static, KeyPair>,
-    pem: String,
-}
-
-/// A node's environment variables, with the paths of its files.
-type Settings = Vec<(String, String)>;
-
-impl Authority {
-    fn new() -> Self {
-        let mut params = CertificateParams::new(Vec::new()).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().unwrap();
-        let pem = params.self_signed(&key).unwrap().pem();
-        Self { issuer: Issuer::new(params, key), pem }
-    }
-
-    /// Creates a certificate for this name, and writes it with its key and the trusted authority to files.
-    fn certify(&self, trusted: &Self, cluster: &Cluster, file: &str, name: &str, last_year: i32) -> Settings {
-        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-        params.not_before = date_time_ymd(2000, 1, 1);
-        params.not_after = date_time_ymd(last_year, 12, 31);
-        // Strict parsers refuse an extension with such a large number, but rustls accepts it.
-        params.custom_extensions = vec![rcgen::CustomExtension::from_oid_content(&[2, 25, u64::MAX], vec![5, 0])];
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap().pem();
-        let files = [("CERT", certificate), ("KEY", key.serialize_pem()), ("CA", trusted.pem.clone())];
-        let write = |(what, pem): (&str, String)| {
-            let path: PathBuf = cluster.dir.path().join(format!("{file}.{what}.pem"));
-            std::fs::write(&path, pem).unwrap();
-            (format!("STINT_CLUSTER__TLS__{what}"), path.to_str().unwrap().to_owned())
-        };
-        files.map(write).to_vec()
-    }
-}
-
-/// A cluster that uses TLS, and its authority.
-async fn secured() -> (Cluster, Authority) {
-    let (authority, mut cluster) = (Authority::new(), Cluster::of(3));
-    let settings = authority.certify(&authority, &cluster, "nodes", "127.0.0.1", 2100);
-    cluster.environment.extend(settings);
-    (cluster.start_all().await, authority)
-}
-
-async fn serve(cluster: &Cluster, number: u64, settings: &Settings) -> Program {
-    let settings: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-    cluster.serve(number, &settings).await
-}
+use crate::support::cluster_tls::{Authority, Settings, secured, serve};
+use crate::support::{Cluster, Program, create_orders, draw, eventually};
 
 /// Checks that the shortener has no IDs, and returns its error.
 async fn has_no_ids(shortener: &Program) -> String {
@@ -98,7 +45,7 @@ async fn a_client_without_a_certificate_or_with_a_wrong_one_is_refused_and_a_log
     let stranger = Authority::new().certify(&authority, &cluster, "stranger", "127.0.0.1", 2100);
     for (number, settings, reason) in [
         (1, plain, "received corrupt message of type InvalidContentType"),
-        (2, expired.clone(), "invalid peer certificate: certificate expired"),
+        (2, expired, "invalid peer certificate: certificate expired"),
         (3, stranger, "invalid peer certificate: "),
     ] {
         let shortener = serve(&cluster, number, &settings).await;
@@ -106,13 +53,6 @@ async fn a_client_without_a_certificate_or_with_a_wrong_one_is_refused_and_a_log
         cluster.wait_for_log(&format!("serve-{number}"), &["no allocator answers"]).await;
         cluster.wait_for_log("1", &["WARN", "a TLS handshake failed", reason]).await;
     }
-    let shortener = serve(&cluster, 4, &expired).await;
-    let address = shortener.admin.trim_start_matches("http://").trim_end_matches("/metrics").to_owned();
-    let prometheus = Prometheus::start(&[("stint-shortener", vec![address])]).await;
-    eventually("the alert for the certificate fires", || async {
-        prometheus.firing().await.iter().any(|(name, _)| name == "StintClusterCertificateEnds")
-    })
-    .await;
 }
 
 #[tokio::test]

@@ -2,57 +2,14 @@
 //! alike.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
-use std::process::{Command, Output};
+use std::process::Command;
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use serde_json::json;
-use tokio::time::timeout;
 
-use crate::support::fleet::{create, create_eventually, followed, ready};
-use crate::support::{Cluster, DEADLINE, PgBouncer, Postgres, Program, last_line, run};
-
-type Variables<'a> = &'a [(&'a str, &'a str)];
-
-/// What a node needs besides a database.
-const NODE: [(&str, &str); 4] = [
-    ("STINT_IDS__SOURCE", "postgres"),
-    ("STINT_CODE_KEY", "000102030405060708090a0b0c0d0e0f"),
-    ("STINT_HTTP__LISTEN", "127.0.0.1:0"),
-    ("STINT_ADMIN__LISTEN", "127.0.0.1:0"),
-];
-
-/// Runs a command that ends by itself.
-pub(super) async fn stint(command: &str, url: &str, more: Variables<'_>) -> Output {
-    let environment = [&NODE[..], &[("DATABASE_URL", url)], more].concat();
-    timeout(DEADLINE, run(&[command], &environment)).await.unwrap_or_else(|_| panic!("{command} doesn't end: {url}"))
-}
-
-/// Migrates successfully, and returns the warnings.
-pub(super) async fn migrate(url: &str, more: Variables<'_>) -> String {
-    let output = stint("migrate", url, more).await;
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{url}: {said}");
-    said
-}
-
-/// Starts a node and waits until it is ready. Its log is `serve-1` of the cluster, which has no allocators.
-pub(super) async fn serve(url: &str, more: Variables<'_>) -> (Program, Cluster) {
-    let cluster = Cluster::of(0);
-    let node = cluster.serve_links(1, &[&NODE[..], &[("DATABASE_URL", url)], more].concat()).await;
-    ready(&node).await;
-    (node, cluster)
-}
-
-#[track_caller]
-pub(super) fn assert_says(text: &str, parts: &[&str]) {
-    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} are not all in {text:?}");
-}
-
-async fn both_refuse(url: &str, more: Variables<'_>, parts: &[&str]) {
-    for command in ["migrate", "serve"] {
-        assert_says(&last_line(&stint(command, url, more).await, 1), parts);
-    }
-}
+use crate::support::connecting::{assert_says, both_refuse, migrate, serve, stint};
+use crate::support::fleet::{create, create_eventually, followed};
+use crate::support::{Postgres, last_line, run};
 
 /// A certificate authority, and its certificate.
 fn authority(name: &str) -> (Issuer<'static, KeyPair>, String) {
@@ -210,9 +167,4 @@ async fn a_search_path_is_honoured_or_refused() {
     both_refuse(&url("currentSchema=other"), &[], &["tables are in the schema \"Short links\""]).await;
     assert_says(&last_line(&stint("serve", &url(""), &[]).await, 1), &["Short links", "search_path"]);
     assert_says(&migrate(&url(""), &[]).await, &["Short links", "second deployment"]);
-    // PgBouncer refuses a search path, or drops it.
-    for settings in ["", "ignore_startup_parameters = options"] {
-        let pooler = PgBouncer::start_with(&server, "session", settings).await;
-        both_refuse(&format!("{}?schema=Short%20links", pooler.url("postgres")), &[], &["ALTER ROLE"]).await;
-    }
 }

@@ -1,36 +1,10 @@
-//! `stint migrate` finds the primary, and works through a connection pooler.
+//! `stint migrate` finds the primary.
 
-use sqlx::{Connection as _, PgConnection};
+use sqlx::Connection as _;
 
-use super::connecting::{assert_says, migrate, serve, stint};
-use crate::support::fleet::{create, database_url};
-use crate::support::{PgBouncer, Postgres, eventually, last_line};
-
-const LOCKS: &str = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'";
-
-#[tokio::test]
-async fn migrations_through_pgbouncer_wait_for_each_other_and_leave_no_lock() {
-    let server = Postgres::start();
-    for mode in ["session", "transaction"] {
-        server.execute(&format!("CREATE DATABASE {mode}"));
-        let pooler = PgBouncer::start(&server, mode).await;
-        let url = format!("{}?schema=public", pooler.url(mode));
-        // Holds both back, so that both have seen an empty database.
-        let mut gate = PgConnection::connect(&server.url(mode)).await.unwrap();
-        sqlx::raw_sql("SELECT pg_advisory_lock(495874305652)").execute(&mut gate).await.unwrap();
-        let open = async {
-            eventually("both wait for the lock", || async { server.execute(LOCKS) == "3" }).await;
-            sqlx::raw_sql("SELECT pg_advisory_unlock_all()").execute(&mut gate).await.unwrap();
-        };
-        tokio::join!(migrate(&url, &[]), migrate(&url, &[]), open);
-        assert_eq!(server.execute(LOCKS), "0");
-        let again = stint("migrate", &url, &[]).await;
-        assert_says(&String::from_utf8_lossy(&again.stdout), &["up to date"]);
-        create(&serve(&server.url(mode), &[]).await.0.client(), "https://example.com/").await;
-    }
-    let pooler = PgBouncer::start(&server, "statement").await;
-    assert_says(&last_line(&stint("migrate", &pooler.url("postgres"), &[]).await, 1), &["pool_mode = session"]);
-}
+use crate::support::connecting::{assert_says, migrate, stint};
+use crate::support::fleet::database_url;
+use crate::support::{Postgres, last_line};
 
 #[tokio::test]
 async fn neither_a_silent_server_nor_a_replica_hides_the_primary() {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::connecting::{assert_says, migrate, serve, stint};
+use crate::support::connecting::{assert_says, migrate, serve, stint};
 use crate::support::fleet::{create, create_eventually, followed};
 use crate::support::{Postgres, eventually, last_line};
 

@@ -3,25 +3,8 @@
 use serde_json::json;
 
 use crate::support::fleet::{Fleet, FleetOptions, create, create_eventually, followed, ready};
-use crate::support::{Cluster, PgBouncer, Postgres, Redis, eventually, last_line, run};
-
-/// Everything that `stint serve` needs except a database.
-fn settings<'a>(allocators: &'a str, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
-    let common = [
-        ("STINT_CLUSTER__ALLOCATORS", allocators),
-        ("STINT_CLUSTER_SECRET", crate::support::SECRET),
-        ("STINT_CODE_KEY", "000102030405060708090a0b0c0d0e0f"),
-        ("STINT_HTTP__LISTEN", "127.0.0.1:0"),
-        ("STINT_ADMIN__LISTEN", "127.0.0.1:0"),
-    ];
-    // If a variable is given twice, the last value applies.
-    let given = |name: &str| more.iter().any(|(other, _)| *other == name);
-    common.into_iter().filter(|(name, _)| !given(name)).chain(more.iter().copied()).collect()
-}
-
-async fn refused(allocators: &str, more: &[(&str, &str)]) -> String {
-    last_line(&run(&["serve"], &settings(allocators, more)).await, 1)
-}
+use crate::support::refusals::{refused, settings};
+use crate::support::{Cluster, Postgres, Redis, eventually, last_line, run};
 
 #[tokio::test]
 async fn a_database_or_redis_that_rejects_the_node_prints_one_error_line_and_exits_with_1() {
@@ -181,24 +164,4 @@ async fn migrating_twice_works_and_the_error_for_an_unreachable_server_names_it(
     primary.crash();
     let away = last_line(&run(&["migrate"], &[("DATABASE_URL", &url)]).await, 1);
     assert!(away.contains(&format!("127.0.0.1:{}", primary.port())), "{away}");
-}
-
-/// Since version 1.21, PgBouncer can keep prepared statements in transaction mode, but only if it is configured to.
-/// Here, it isn't.
-#[tokio::test]
-async fn pgbouncer_works_in_session_mode_and_is_refused_in_other_modes() {
-    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
-    let pooler = PgBouncer::start(&fleet.primary, "session").await;
-    let node = fleet.serve(1, &[("DATABASE_URL", &pooler.url("stint"))]).await;
-    ready(&node).await;
-    let code = create(&node.client(), "https://example.com/pooled").await;
-    assert_eq!(followed(&node.client(), &code).await, "https://example.com/pooled");
-    let listed = node.client().get("/api/v1/links").await;
-    assert_eq!(listed.json()["links"][0]["code"], code.as_str(), "{}", listed.text());
-    for mode in ["transaction", "statement"] {
-        let pooler = PgBouncer::start(&fleet.primary, mode).await;
-        let url = pooler.url("stint");
-        let line = refused(&fleet.allocators.allocators(), &[("DATABASE_URL", &url)]).await;
-        assert!(line.contains("pool_mode = session"), "{mode}: {line}");
-    }
 }

@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::Site;
 use crate::short_domains::hosts::add_host;
-use crate::short_domains::{link, put_logo, register, visit};
 use crate::support::Program;
 use crate::support::fleet::ready;
+use crate::support::growing::Site;
+use crate::support::short_domains::{link, put_logo, register, visit};
 
 #[tokio::test]
 async fn domains_move_with_their_names_and_keep_older_nodes_out() {

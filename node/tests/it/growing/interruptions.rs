@@ -7,8 +7,8 @@ use sqlx::{Connection as _, PgConnection};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Child;
 
-use super::Site;
 use crate::support::fleet::{ready, reports};
+use crate::support::growing::Site;
 use crate::support::{DEADLINE, draw, last_line, run};
 
 impl Site {

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use sqlx::Connection as _;
 
-use super::{Site, created};
 use crate::support::fleet::ready;
+use crate::support::growing::{Site, created};
 use crate::support::{Client, Cluster, Program};
 
 /// IDs that are too high for JavaScript may be strings.

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{Site, created};
 use crate::support::fleet::ready;
+use crate::support::growing::{Site, created};
 use crate::support::postgres::shared;
 use crate::support::{Cluster, Program, free_address, last_line, run};
 

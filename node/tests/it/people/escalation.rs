@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{is_open, says};
-use crate::support::people::{PASSWORD, token};
+use super::says;
+use crate::support::people::{PASSWORD, is_open, token};
 use crate::support::{Browser, Client, TestNode};
 
 const TAKEN_OVER: &str = "the inviter’s choice";

@@ -2,33 +2,9 @@
 
 use serde_json::json;
 
-use super::{audited, is_open, says};
-use crate::support::people::{between, secret};
-use crate::support::{Browser, Client, Response, TestNode};
-
-/// The names beside the boxes of a person's page, and the values of these.
-pub(crate) fn boxes(page: &Response) -> Vec<(String, String)> {
-    let one = |rest: &str| {
-        let name = rest.split_once("<bdi>").unwrap().1.split('<').next().unwrap();
-        (name.to_owned(), rest.split('"').next().unwrap().to_owned())
-    };
-    page.text().split("type=\"checkbox\" name=\"end\" value=\"").skip(1).map(one).collect()
-}
-
-/// Makes an API key on the page. Returns its secret.
-pub(crate) async fn make_key(browser: &mut Browser, name: &str, scope: &str) -> String {
-    secret(&browser.submit_and_follow("/ui/keys", &[("name", name), ("scope", scope)]).await)
-}
-
-/// Shares the statistics of a tag. Returns the path at which everybody sees them.
-pub(super) async fn share(browser: &mut Browser, tag: &str) -> String {
-    let page = browser.submit_and_follow("/ui/shared", &[("do", "share"), ("tag", tag)]).await;
-    format!("/ui/shared/{}", between(&page, "/ui/shared/", '"'))
-}
-
-pub(super) async fn works(client: &Client, key: &str) -> bool {
-    client.with_key(Some(key)).get("/api/v1/links").await.status == 200
-}
+use super::says;
+use crate::support::people::{audited, boxes, is_open, make_key, share, works};
+use crate::support::{Browser, Client, TestNode};
 
 /// An operator, who works for another team, removes somebody with all but one of their keys.
 pub(super) async fn end_what_is_ticked(client: &Client, key: &str) {

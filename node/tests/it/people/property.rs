@@ -7,9 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use super::is_open;
-use super::teams::number_of;
-use crate::support::people::{PASSWORD, token};
+use crate::support::people::{PASSWORD, is_open, number_of, token};
 use crate::support::{Browser, TestNode};
 
 const TEAMS: [&str; 2] = ["shop", "press"];

@@ -2,18 +2,9 @@
 
 use serde_json::json;
 
-use super::leavers::make_key;
-use super::{audited, creates, is_open, says};
-use crate::support::people::between;
+use super::{creates, says};
+use crate::support::people::{audited, between, is_open, make_key, number_of};
 use crate::support::{Browser, Client, TestNode};
-
-/// The number of the team with this name.
-pub(crate) async fn number_of(operator: &Browser, name: &str) -> String {
-    let page = operator.open("/ui/teams").await;
-    let (before, _) =
-        page.text().split_once(&format!("\" dir=\"auto\">{name}</a>")).unwrap_or_else(|| panic!("{page:?}"));
-    before.rsplit('/').next().unwrap().to_owned()
-}
 
 pub(super) async fn rename_and_remove(client: &Client, key: &str) {
     let mut inside = Browser::in_new_team(client, key, "old").await;

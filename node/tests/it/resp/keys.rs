@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::{create, expect, start};
+use super::expect;
 use crate::support::RespClient;
+use crate::support::resp::{create, start};
 
 #[tokio::test]
 async fn the_keys_in_the_docs_have_their_namespaces_and_the_error_names_a_missing_one() {

@@ -1,6 +1,6 @@
 //! Sends the same bytes to Stint and to a real Redis, and compares the answers.
 
-use super::start;
+use crate::support::resp::start;
 use crate::support::{Redis, RespClient};
 
 /// Inline commands. Each line has one answer.

@@ -3,7 +3,8 @@
 
 use serde_json::json;
 
-use super::{create, expect, start};
+use super::expect;
+use crate::support::resp::{create, start};
 use crate::support::{RespClient, TestNode};
 
 /// An error that the client ignores. Some clients give up at other codes, such as `NOAUTH`.

@@ -3,7 +3,8 @@
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::{create, expect, start};
+use super::expect;
+use crate::support::resp::{create, start};
 use crate::support::{RespClient, eventually};
 
 /// Sends `MULTI` and `count` times a command. Returns the last answer.

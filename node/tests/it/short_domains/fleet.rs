@@ -5,9 +5,10 @@ use futures_util::future::{Either, select};
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
 
+use super::everywhere;
 use super::hosts::add_host;
-use super::{GO, SHOP, everywhere, link, path_of, register, visit};
 use crate::support::fleet::{Fleet, database_through, ready};
+use crate::support::short_domains::{GO, SHOP, link, path_of, register, visit};
 use crate::support::{TcpProxy, eventually};
 
 const MIN_VERSION: &str = "SELECT value FROM settings WHERE name = 'schema_min_version'";

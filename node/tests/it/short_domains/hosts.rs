@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{GO, LINKS, SHOP, link, path_of, register, visit};
 use crate::support::fleet::Fleet;
+use crate::support::short_domains::{GO, LINKS, SHOP, link, path_of, register, visit};
 use crate::support::{Client, Response, TestNode, eventually};
 
 const WWW: &str = "www.go.example";

@@ -4,8 +4,8 @@ use axum::body::Body;
 use axum::http::Method;
 use serde_json::json;
 
-use super::{GO, LINKS, SHOP, link, register, visit};
 use crate::support::TestNode;
+use crate::support::short_domains::{GO, LINKS, SHOP, link, register, visit};
 
 const WORDS: [&str; 4] = ["docs", "admin", "health", "login"];
 

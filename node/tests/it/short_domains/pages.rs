@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{GO, LOGO, SHOP, link, path_of, put_logo, register, visit};
-use crate::support::{Chromium, Program, TestNode};
+use crate::support::TestNode;
+use crate::support::short_domains::{GO, LOGO, SHOP, link, path_of, put_logo, register, visit};
 
 #[tokio::test]
 async fn visitors_see_the_name_and_logo_of_their_domain_and_are_sent_to_its_own_targets() {
@@ -63,58 +63,4 @@ async fn visitors_see_the_name_and_logo_of_their_domain_and_are_sent_to_its_own_
         assert_eq!(open(GO, path).await.header("location"), format!("https://sho.rt/s{path}"));
     }
     assert!(open("other.example", "/login").await.text().contains("First Site"));
-}
-
-#[tokio::test]
-async fn an_operator_adds_changes_and_removes_a_domain_in_the_browser() {
-    let dir = tempfile::tempdir().unwrap();
-    let program = Program::start(&dir.path().join("data")).await;
-    let admin = program.client();
-    admin.of_owner("marketing", &["links:write"]).await;
-    let logo = dir.path().join("logo.svg");
-    std::fs::write(&logo, LOGO).unwrap();
-    let browser = Chromium::start(&program.base).await;
-    let tick = async |label: &str| {
-        let input = browser.find(&format!("//label[contains(., '{label}')]/input")).await;
-        browser.run("arguments[0].click()", &[input]).await;
-    };
-    browser.open("/login").await;
-    browser.sign_in(&program.key).await;
-    browser.sees("Domains").await;
-    browser.open("/ui/domains").await;
-    browser.fill("Domain", "http://Go.example:8080").await;
-    browser.fill("Name", "Our links").await;
-    browser.fill("From unknown codes", "https://go.example/missing").await;
-    tick("Only these teams").await;
-    tick("marketing").await;
-    browser.press("Add the domain").await;
-    browser.sees("could be sent in a circle").await;
-    browser.fill("From unknown codes", "example.com/unknown").await;
-    browser.choose("Logo", &logo).await;
-    browser.press("Add the domain").await;
-    browser.sees("Saved").await;
-    let stored = async || admin.get("/api/v1/short-domains").await.json()["domains"].take();
-    let mut settings = json!({
-        "scheme": "http", "port": 8080, "name": "Our links", "teams": [2], "closed": false,
-        "home_url": null, "unknown_url": "https://example.com/unknown", "expired_url": null,
-    });
-    let added = stored().await;
-    assert_eq!((&added[0]["settings"], &added[0]["has_logo"]), (&settings, &json!(true)));
-
-    browser.open("/ui/domains").await;
-    browser.fill("Domain", GO).await;
-    browser.press("Add the domain").await;
-    browser.sees("in the list already").await;
-    browser.open("/ui/domains/go.example").await;
-    tick("Close it").await;
-    browser.press("Save").await;
-    browser.sees("Saved").await;
-    settings["closed"] = json!(true);
-    let changed = stored().await;
-    assert_eq!((&changed[0]["settings"], &changed[0]["has_logo"]), (&settings, &json!(true)));
-    browser.run("document.querySelector('main details').open = true", &[]).await;
-    browser.press("Remove the domain").await;
-    browser.sees("The domain is removed").await;
-    assert_eq!(stored().await, json!([]));
-    assert_eq!(browser.end(&["/ui/domains"]).await, [""; 0]);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::{NAMES, api_path, next_below, other_case, owners, two_nodes};
-use crate::short_domains::register;
+use crate::support::short_domains::register;
 use crate::support::{Client, Response, TestNode, in_parallel};
 
 /// The first domain, and the hosts that become further ones.

@@ -1,0 +1,246 @@
+//! The clients in `idgen/clients`. Each follows the same rules, and together they never get an ID twice while nodes and
+//! allocators fail.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::sync::OnceCell;
+
+use crate::support::{Cluster, DEADLINE, TestNode, create_orders, eventually, in_parallel};
+
+const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
+pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
+
+/// What draws at the same time: a language and a command for 400 IDs.
+const DRAWING: [(&str, &str); 6] = [
+    ("python", "next 400"),
+    ("python", "fork 200"),
+    ("javascript", "next 400"),
+    ("java", "next 400"),
+    ("go", "next 400"),
+    ("rust", "next 400"),
+];
+
+/// The directory with a test program for each language. They are built once. If a language isn't installed, this fails
+/// and names it.
+pub(crate) async fn programs() -> &'static Path {
+    static BUILT: OnceCell<PathBuf> = OnceCell::const_new();
+    let build = || async {
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("id-clients");
+        std::fs::create_dir_all(&dir).expect("the build directory can be written");
+        let output = Command::new(format!("{TESTS}/build")).arg(&dir).output().await.expect("bash is installed");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        dir
+    };
+    BUILT.get_or_init(build).await
+}
+
+/// A running test program. `idgen/clients/test/program.py` explains its commands.
+pub(crate) struct TestClient {
+    stdin: ChildStdin,
+    stdout: Lines<BufReader<ChildStdout>>,
+    /// Killed when it is dropped.
+    _program: Child,
+}
+
+impl TestClient {
+    pub(crate) async fn start(language: &str) -> Self {
+        let mut command = Command::new(programs().await.join(language));
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+        let mut program = command.spawn().expect("it was built");
+        let stdin = program.stdin.take().expect("stdin is a pipe");
+        let stdout = BufReader::new(program.stdout.take().expect("stdout is a pipe")).lines();
+        Self { stdin, stdout, _program: program }
+    }
+
+    pub(crate) async fn ask(&mut self, command: &str) -> String {
+        self.stdin.write_all(format!("{command}\n").as_bytes()).await.expect("it reads");
+        let line = tokio::time::timeout(DEADLINE, self.stdout.next_line()).await.expect("it answers");
+        line.expect("stdout is text").expect("it runs")
+    }
+
+    /// Opens a client that reserves as few IDs as possible, so that it sends many requests. A server has a second to
+    /// answer.
+    async fn open(&mut self, servers: &str, key: &str, namespace: &str) {
+        assert_eq!(self.ask(&format!("open {servers} {key} {namespace} 0 1 20")).await, "ok");
+    }
+}
+
+#[tokio::test]
+async fn every_client_follows_the_same_rules() {
+    let programs = programs().await;
+    in_parallel(LANGUAGES.len(), ["Python", "JavaScript", "Java", "Go", "Rust"], |language| async move {
+        let mut rules = Command::new("python3");
+        let output = rules.arg(format!("{TESTS}/rules.py")).arg(programs).arg(language).output().await;
+        let output = output.expect("Python is installed");
+        assert!(output.status.success(), "{language}: {}", String::from_utf8_lossy(&output.stderr));
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn every_client_says_why_stint_refuses() {
+    let node = TestNode::start().await;
+    let made = node.client().post("/api/v1/namespaces", &json!({ "name": "small", "quota": 1 })).await;
+    assert_eq!(made.status, 201, "{made:?}");
+    let (server, key) = (format!("http://{}", node.node.address), node.key.as_str());
+    let refusals = [
+        ("a-wrong-key", "small", "refused 401 unauthorized"),
+        (key, "links", "refused 403 forbidden"),
+        (key, "missing", "refused 404 namespace-not-found"),
+        (key, "small", "refused 409 quota-reached"),
+        (key, "Upper", "refused 422 invalid-field"),
+    ];
+    in_parallel(LANGUAGES.len(), LANGUAGES, |language| {
+        let server = &server;
+        async move {
+            let mut client = TestClient::start(language).await;
+            for (key, namespace, expected) in refusals {
+                client.open(server, key, namespace).await;
+                assert_eq!(client.ask("next 4").await, expected, "{language}");
+            }
+        }
+    })
+    .await;
+}
+
+fn numbers(answer: &str) -> Vec<u64> {
+    answer.split(' ').map(|id| id.parse().unwrap_or_else(|_| panic!("no IDs: {answer:.200}"))).collect()
+}
+
+/// Lets all clients draw `count` IDs each at the same time. Returns them in ascending order.
+async fn all_draw(node: &TestNode, namespace: &str, count: usize) -> Vec<u64> {
+    let open = &format!("open http://{} {} {namespace} 60 20 20", node.node.address, node.key);
+    let drawn = in_parallel(LANGUAGES.len(), LANGUAGES, |language| async move {
+        let mut client = TestClient::start(language).await;
+        assert_eq!(client.ask(open).await, "ok");
+        numbers(&client.ask(&format!("next {count}")).await)
+    });
+    let mut ids = drawn.await.concat();
+    ids.sort_unstable();
+    ids
+}
+
+/// Checks that each client gets this answer instead of an ID.
+async fn all_are_refused(node: &TestNode, namespace: &str, expected: &str) {
+    let server = &format!("http://{}", node.node.address);
+    in_parallel(LANGUAGES.len(), LANGUAGES, |language| async move {
+        let mut client = TestClient::start(language).await;
+        client.open(server, node.key.as_str(), namespace).await;
+        assert_eq!(client.ask("runs 1").await, expected, "{language}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn clients_waste_no_periodic_number_and_say_when_the_period_is_full() {
+    programs().await;
+    let node = TestNode::start().await;
+    let invoices = json!({ "name": "invoices", "kind": "periodic", "period": "year", "digits": 2 });
+    let made = node.client().post("/api/v1/namespaces", &invoices).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let ids = all_draw(&node, "invoices", 16).await;
+    let year = ids[0] / 100;
+    assert_eq!(ids, (1..=80).map(|counter| year * 100 + counter).collect::<Vec<_>>());
+
+    let rest = node.client().post("/api/v1/ids", &json!({ "namespace": "invoices", "count": 19 })).await;
+    assert_eq!(rest.status, 200, "{rest:?}");
+    all_are_refused(&node, "invoices", "refused 409 period-full").await;
+}
+
+#[tokio::test]
+async fn clients_get_distinct_scrambled_ids_and_leave_most_of_a_small_namespace() {
+    let node = TestNode::start().await;
+    let tickets = json!({ "name": "tickets", "kind": "scrambled", "digits": 6 });
+    let made = node.client().post("/api/v1/namespaces", &tickets).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let mut ids = all_draw(&node, "tickets", 8_000).await;
+    ids.dedup();
+    assert_eq!(ids.len(), 40_000);
+    assert!(ids.iter().all(|id| (100_000..1_000_000).contains(id)));
+
+    // Without their limit, the five clients would have reserved 555,500 IDs.
+    for _ in 0..4 {
+        let request = json!({ "namespace": "tickets", "count": 100_000 });
+        assert_eq!(node.client().post("/api/v1/ids", &request).await.status, 200);
+    }
+}
+
+#[tokio::test]
+async fn clients_begin_a_namespace_of_a_pattern_and_say_when_it_is_full() {
+    let node = TestNode::start().await;
+    let made = node.client().post("/api/v1/patterns", &json!({ "pattern": "shop.*", "max_namespaces": 1 })).await;
+    assert_eq!(made.status, 201, "{made:?}");
+
+    let mut ids = all_draw(&node, "shop.first", 400).await;
+    ids.dedup();
+    assert_eq!(ids.len(), 2_000);
+    all_are_refused(&node, "shop.second", "refused 409 pattern-full").await;
+}
+
+/// Draws until `stop` is set, and returns all IDs. Any error fails the test.
+async fn draw(drawing: (&str, &str), servers: &str, key: &str, rounds: &AtomicU64, stop: &AtomicBool) -> Vec<u64> {
+    let (language, command) = drawing;
+    let mut client = TestClient::start(language).await;
+    client.open(servers, key, "orders").await;
+    let mut all = Vec::new();
+    while !stop.load(Ordering::Relaxed) {
+        let answer = client.ask(command).await;
+        let ids: Vec<u64> = answer.split(' ').map_while(|id| id.parse().ok()).collect();
+        assert_eq!(ids.len(), 400, "{language} answered {answer:.200}");
+        all.extend(ids);
+        rounds.fetch_add(1, Ordering::Relaxed);
+    }
+    all
+}
+
+/// Waits until each client has drawn three more times.
+pub(crate) async fn all_draw_more(rounds: &[AtomicU64]) {
+    let goals: Vec<u64> = rounds.iter().map(|rounds| rounds.load(Ordering::Relaxed) + 3).collect();
+    eventually("each client draws more IDs", || async {
+        rounds.iter().zip(&goals).all(|(rounds, goal)| rounds.load(Ordering::Relaxed) >= *goal)
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn clients_get_distinct_ids_without_errors_while_nodes_and_allocators_are_killed_and_paused() {
+    programs().await;
+    let mut cluster = Cluster::start_three().await;
+    let [first, second, third] =
+        [cluster.serve(1, &[]).await, cluster.serve(2, &[]).await, cluster.serve(3, &[]).await];
+    create_orders(&first.client()).await;
+    let servers = format!("{},{},{}", first.base, second.base, third.base);
+    let key = first.key.clone();
+    let (rounds, stop) = (<[AtomicU64; DRAWING.len()]>::default(), AtomicBool::new(false));
+
+    let drawing = in_parallel(DRAWING.len(), DRAWING.into_iter().zip(&rounds), |(drawing, rounds)| {
+        draw(drawing, &servers, &key, rounds, &stop)
+    });
+    let faults = async {
+        all_draw_more(&rounds).await;
+        first.kill().await;
+        all_draw_more(&rounds).await;
+        second.signal("STOP").await;
+        all_draw_more(&rounds).await;
+        let leader = cluster.wait_for_leader().await;
+        cluster.take(leader).kill().await;
+        all_draw_more(&rounds).await;
+        second.signal("CONT").await;
+        third.kill().await;
+        all_draw_more(&rounds).await;
+        stop.store(true, Ordering::Relaxed);
+    };
+    let mut ids = futures_util::future::join(drawing, faults).await.0.concat();
+
+    let count = ids.len();
+    ids.sort_unstable();
+    ids.dedup();
+    assert_eq!(ids.len(), count, "IDs were issued twice");
+}

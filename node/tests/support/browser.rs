@@ -1,0 +1,95 @@
+//! A browser that runs no scripts. It keeps the cookie of its session, and submits forms as people do.
+
+use axum::body::Body;
+use axum::http::Method;
+use html_escape::decode_html_entities;
+use serde_json::json;
+use url::form_urlencoded::Serializer;
+
+use super::{Client, Response, open};
+
+/// What a browser accepts when it opens a page.
+const PAGES: (&str, &str) = ("accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8");
+
+/// A browser for one server.
+#[derive(Clone, Debug)]
+pub(crate) struct Browser {
+    client: Client,
+    /// The session, as browsers send it. Empty before the first sign-in.
+    pub(crate) cookie: String,
+}
+
+impl Browser {
+    /// A browser in which nobody has signed in.
+    pub(crate) fn new(client: &Client) -> Self {
+        Self { client: client.with_key(None), cookie: String::new() }
+    }
+
+    /// A browser in which somebody has signed in with this key.
+    pub(crate) async fn signed_in(client: &Client, key: &str) -> Self {
+        let mut browser = Self::new(client);
+        let answer = browser.submit("/login", &[("key", key)]).await;
+        assert_eq!(answer.status, 303, "{answer:?}");
+        browser
+    }
+
+    /// A browser of the team `shop`, and a client with the same key.
+    pub(crate) async fn of_shop(admin: &Client) -> (Self, Client) {
+        let key = json!({ "name": "shop", "owner": "shop", "scopes": ["links:read", "links:write"] });
+        let key = admin.post("/api/v1/keys", &key).await.json()["key"].as_str().expect("a key").to_owned();
+        (Self::signed_in(admin, &key).await, admin.with_key(Some(&key)))
+    }
+
+    /// Another browser for the same server, in which nobody has signed in.
+    pub(crate) fn another(&self) -> Self {
+        Self::new(&self.client)
+    }
+
+    /// This browser, if a load balancer sends its requests to another node.
+    pub(crate) fn on(&self, client: &Client) -> Self {
+        Self { cookie: self.cookie.clone(), ..Self::new(client) }
+    }
+
+    /// Opens a page.
+    pub(crate) async fn open(&self, path: &str) -> Response {
+        self.client.get_with(path, &[PAGES, ("cookie", self.cookie.as_str())]).await
+    }
+
+    /// Submits a form of one of the server's pages.
+    pub(crate) async fn submit(&mut self, path: &str, fields: &[(&str, &str)]) -> Response {
+        let page = self.open("/").await;
+        let token = page.text().split("name=\"csrf\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
+        let fields = [fields, &[("csrf", token.unwrap_or_default())]].concat();
+        let answer = self.send(path, &[("sec-fetch-site", "same-origin")], &fields).await;
+        if let Some((cookie, _)) = answer.header("set-cookie").split_once(';')
+            && cookie.starts_with("stint_session=")
+        {
+            cookie.clone_into(&mut self.cookie);
+        }
+        answer
+    }
+
+    /// Submits a form, and opens the page to which it leads, with the note for that page.
+    pub(crate) async fn submit_and_follow(&mut self, path: &str, fields: &[(&str, &str)]) -> Response {
+        let answer = self.submit(path, fields).await;
+        assert_eq!(answer.status, 303, "{answer:?}");
+        let cookies = format!("{}; {}", self.cookie, answer.header("set-cookie").split(';').next().unwrap_or_default());
+        let page = answer.header("location").split('#').next().unwrap_or_default();
+        self.client.get_with(page, &[PAGES, ("cookie", cookies.as_str())]).await
+    }
+
+    /// Submits a form with exactly these fields, and with headers that say where it comes from.
+    pub(crate) async fn send(&self, path: &str, headers: &[(&str, &str)], fields: &[(&str, &str)]) -> Response {
+        let form = Serializer::new(String::new()).extend_pairs(fields).finish();
+        let common = [PAGES, ("content-type", "application/x-www-form-urlencoded"), ("cookie", self.cookie.as_str())];
+        let headers = [&common[..], headers].concat();
+        self.client.send(self.client.request(Method::POST, path, &headers, Body::from(form))).await
+    }
+}
+
+/// The values of all attributes in a page that contain a URL.
+pub(crate) fn addresses(page: &Response) -> Vec<String> {
+    let values = |attribute| page.text().split(attribute).skip(1).filter_map(|rest| rest.split('"').next());
+    let values = [" href=\"", " src=\"", " action=\""].into_iter().flat_map(values);
+    values.map(|value| decode_html_entities(value).into_owned()).collect()
+}

@@ -1,0 +1,64 @@
+//! Allocators with mutual TLS, and the authority that issues their certificates.
+
+use std::path::PathBuf;
+
+use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
+
+use super::{Cluster, Program};
+
+/// A certificate authority.
+pub(crate) struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    pem: String,
+}
+
+/// A node's environment variables, with the paths of its files.
+pub(crate) type Settings = Vec<(String, String)>;
+
+impl Authority {
+    pub(crate) fn new() -> Self {
+        let mut params = CertificateParams::new(Vec::new()).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let key = KeyPair::generate().unwrap();
+        let pem = params.self_signed(&key).unwrap().pem();
+        Self { issuer: Issuer::new(params, key), pem }
+    }
+
+    /// Creates a certificate for this name, and writes it with its key and the trusted authority to files.
+    pub(crate) fn certify(
+        &self,
+        trusted: &Self,
+        cluster: &Cluster,
+        file: &str,
+        name: &str,
+        last_year: i32,
+    ) -> Settings {
+        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+        params.not_before = date_time_ymd(2000, 1, 1);
+        params.not_after = date_time_ymd(last_year, 12, 31);
+        // Strict parsers refuse an extension with such a large number, but rustls accepts it.
+        params.custom_extensions = vec![rcgen::CustomExtension::from_oid_content(&[2, 25, u64::MAX], vec![5, 0])];
+        let key = KeyPair::generate().unwrap();
+        let certificate = params.signed_by(&key, &self.issuer).unwrap().pem();
+        let files = [("CERT", certificate), ("KEY", key.serialize_pem()), ("CA", trusted.pem.clone())];
+        let write = |(what, pem): (&str, String)| {
+            let path: PathBuf = cluster.dir.path().join(format!("{file}.{what}.pem"));
+            std::fs::write(&path, pem).unwrap();
+            (format!("STINT_CLUSTER__TLS__{what}"), path.to_str().unwrap().to_owned())
+        };
+        files.map(write).to_vec()
+    }
+}
+
+/// A cluster that uses TLS, and its authority.
+pub(crate) async fn secured() -> (Cluster, Authority) {
+    let (authority, mut cluster) = (Authority::new(), Cluster::of(3));
+    let settings = authority.certify(&authority, &cluster, "nodes", "127.0.0.1", 2100);
+    cluster.environment.extend(settings);
+    (cluster.start_all().await, authority)
+}
+
+pub(crate) async fn serve(cluster: &Cluster, number: u64, settings: &Settings) -> Program {
+    let settings: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    cluster.serve(number, &settings).await
+}
