@@ -2,10 +2,14 @@
 
 from client import Client
 from namespace import Namespace
-from steps import ROOT, Json, documents, expect
+from steps import ROOT, Json, documents, eventually, expect
 
 
 def check_monitoring(space: Namespace, client: Client) -> None:
+    if not space.cluster.has_monitoring:
+        # The chart installs this Service only with the ServiceMonitor.
+        space.apply(rendered(space, "Service", "stint-admin"))
+        eventually("the nodes behind stint-admin", lambda: targets(space, "stint-admin", "admin"))
     monitor = specification(space, "ServiceMonitor")
     selector = [f"{name}={value}" for name, value in monitor["selector"]["matchLabels"].items()]
     selector += [exists["key"] for exists in monitor["selector"]["matchExpressions"]]
@@ -27,8 +31,12 @@ def specification(space: Namespace, kind: str) -> Json:
     """An object of the Prometheus Operator as the cluster has stored it, or as it is rendered if the cluster can't."""
     if space.cluster.has_monitoring:
         return space.get(f"{kind}/stint")["spec"]
+    return rendered(space, kind, "stint")["spec"]
+
+
+def rendered(space: Namespace, kind: str, name: str) -> Json:
     text = space.helm("template", "--set=monitoring.serviceMonitor.enabled=true,monitoring.rules.enabled=true")
-    return next(found["spec"] for found in documents(text) if found["kind"] == kind)
+    return next(found for found in documents(text) if found["kind"] == kind and found["metadata"]["name"] == name)
 
 
 def targets(space: Namespace, service: str, port_name: str) -> list[tuple[str, int]]:
