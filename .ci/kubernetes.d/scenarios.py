@@ -161,7 +161,8 @@ def manifests(space: Namespace, client: Client) -> None:
     client.incr(key, "stint-redis")
 
     space.delete("pvc,pods -l app!=client")
-    wait_for_log(space, "allocator-1", RESTORE)
+    # The first allocator that reaches both others refuses and exits. They then wait for it.
+    wait_for_log(space, "-l app=allocator", RESTORE)
     expect_no_new_namespace(client, ADMIN_KEY, direct=True)
 
 
@@ -180,7 +181,10 @@ def restore(space: Namespace, apply: Callable[[], object]) -> None:
     apply()
     eventually("all nodes to stop", lambda: not space.pods("serve"))
     space.kubectl("delete configmap stint-group")
+    # A kubelet keeps its copy of an immutable ConfigMap as long as one of its pods uses it.
+    space.kubectl("scale statefulset/stint-allocator --replicas=0")
     space.delete(f"pvc,pods {RELEASE},app.kubernetes.io/component=allocator")
+    space.kubectl("scale statefulset/stint-allocator --replicas=3")
     space.values["nodes"] |= {"replicas": 1, "repairIds": True}
     apply()
 
@@ -229,8 +233,8 @@ def expect_first_ids(client: Client, key: str) -> None:
     expect(ids == [1, 2, 3], f"the first IDs are {ids}")
 
 
-def wait_for_log(space: Namespace, pod: str, text: str) -> None:
-    eventually(f"{text!r} in the log of {pod}", lambda: text in space.kubectl(f"logs {pod}"))
+def wait_for_log(space: Namespace, pods: str, text: str) -> None:
+    eventually(f"{text!r} in the log of {pods}", lambda: text in space.kubectl(f"logs {pods} --tail=-1"))
 
 
 def create_link(client: Client, **fields: str) -> Json:
