@@ -1,7 +1,6 @@
 # The checks that each change must pass: `make verify` with real servers, the README's two commands on Ubuntu and
-# Fedora, a short load test, advisories for
-# dependencies, the files that Compose, Prometheus and GitHub read, the Helm chart on kind, and the smoke test, which
-# breaks a fleet on purpose.
+# Fedora, a short load test, advisories for dependencies, the files that Compose, Prometheus and GitHub read, the Helm
+# chart on kind, and the smoke test, which breaks a fleet on purpose.
 #
 # The time limits allow for a private repository's runners, which have two cores, and for an empty cache. There,
 # .github/compile can take 45 minutes for Stint alone.

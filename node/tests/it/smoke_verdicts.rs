@@ -1,4 +1,4 @@
-//! How `compose/smoke` judges what its clients have seen. CI repeats it after any failure but exit code 3.
+//! How `compose/smoke` judges what its clients have seen.
 
 use crate::support::{TestNode, shell};
 
