@@ -8,6 +8,7 @@ use axum::http::header;
 use axum::http::uri::PathAndQuery;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use stint_api::http::hosts;
 use stint_api::http::html::message;
 use stint_api::http::state::Api;
@@ -18,7 +19,8 @@ pub(crate) async fn divert(State(api): State<Arc<Api>>, request: Request, next: 
     if request.uri().path() == "/" && request.method().is_safe() {
         return message::front_page(&api, &domain);
     }
-    let page = request.uri().path_and_query().map_or("/", PathAndQuery::as_str);
+    // Some clients send other scripts unencoded, but a header must be ASCII.
+    let page = utf8_percent_encode(request.uri().path_and_query().map_or("/", PathAndQuery::as_str), CONTROLS);
     let elsewhere = Redirect::to(&format!("{}{page}", api.settings.public_url));
     ([(header::CACHE_CONTROL, "no-store")], elsewhere).into_response()
 }

@@ -96,7 +96,7 @@ impl Client {
             request = request.header("authorization", format!("Bearer {key}"));
         }
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         request.body(body).expect("the test's request is well-formed")
     }

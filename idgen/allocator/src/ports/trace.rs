@@ -172,7 +172,7 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert(TRACEPARENT, HeaderValue::from_static(SAMPLED));
         for state in states {
-            headers.append(TRACESTATE, state.parse().unwrap());
+            headers.append(TRACESTATE, HeaderValue::from_bytes(state.as_bytes()).unwrap());
         }
         let mut sent = HeaderMap::new();
         TraceContext::of_headers(&headers).expect("there is a traceparent").put_into(&mut sent);

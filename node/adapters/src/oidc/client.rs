@@ -56,7 +56,7 @@ impl ProviderClient {
         let tls = match ca {
             Some(file) => trusting(read_authorities(file)?),
             None if is_local => trusting(RootCertStore::empty()),
-            None => HttpsConnectorBuilder::new().with_native_roots()?,
+            None => HttpsConnectorBuilder::new().with_provider_and_native_roots(stint_process::tls::provider())?,
         };
         // Sign-ins are rare, and a code can't be sent again if an idle connection turns out to be closed.
         let http = Client::builder(TokioExecutor::new())

@@ -299,7 +299,7 @@ fn connector(is_encrypted: bool) -> io::Result<HttpsConnector<HttpConnector>> {
     http.set_nodelay(true);
     let tls = HttpsConnectorBuilder::new();
     let tls = if is_encrypted {
-        tls.with_native_roots()?
+        tls.with_provider_and_native_roots(stint_process::tls::provider())?
     } else {
         // Commands also run in containers without certificates.
         tls.with_tls_config(stint_process::tls::client(RootCertStore::empty()))

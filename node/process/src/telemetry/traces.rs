@@ -157,7 +157,7 @@ struct Collector {
 impl Collector {
     fn new() -> Result<Self, TracesError> {
         let https = HttpsConnectorBuilder::new()
-            .with_native_roots()
+            .with_provider_and_native_roots(crate::tls::provider())
             .map_err(|error| TracesError(error.into()))?
             .https_or_http()
             .enable_http1()

@@ -62,5 +62,6 @@ async fn visitors_see_the_name_and_logo_of_their_domain_and_are_sent_to_its_own_
     for path in ["/login?next=%2F", "/ui/links", "/ui/report?link=x"] {
         assert_eq!(open(GO, path).await.header("location"), format!("https://sho.rt/s{path}"));
     }
+    assert_eq!(open(GO, "/ui/links?q=ü").await.header("location"), "https://sho.rt/s/ui/links?q=%C3%BC");
     assert!(open("other.example", "/login").await.text().contains("First Site"));
 }
