@@ -4,13 +4,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// The directory of Postgres' programs: `STINT_TEST_POSTGRES`, the one in the `PATH`, or the newest one that a package
-/// has installed outside it.
+/// has installed outside it. This looks for a rare program: some systems link the usual ones into the `PATH`.
 pub fn postgres() -> PathBuf {
     let chosen = std::env::var_os("STINT_TEST_POSTGRES").map(PathBuf::from);
-    let in_path = || path().into_iter().find(|bin| bin.join("initdb").exists());
+    let in_path = || path().into_iter().find(|bin| bin.join("pg_resetwal").exists());
     let packaged = || {
         let versions = ["/usr/lib/postgresql", "/usr"].into_iter().flat_map(std::fs::read_dir).flatten().flatten();
-        versions.map(|version| version.path().join("bin")).filter(|bin| bin.join("initdb").exists()).max()
+        versions.map(|version| version.path().join("bin")).filter(|bin| bin.join("pg_resetwal").exists()).max()
     };
     chosen.or_else(in_path).or_else(packaged).expect("PostgreSQL is installed: `make tools`")
 }
