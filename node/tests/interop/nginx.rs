@@ -4,7 +4,7 @@ use serde_json::json;
 use stint_testbed::nginx::Nginx;
 use url::Url;
 
-use crate::support::{Browser, Client, TestNode, addresses, free_address, open};
+use crate::support::{Browser, Client, TestNode, addresses, free_address};
 
 #[tokio::test]
 async fn behind_a_proxy_that_strips_a_prefix_every_address_leads_to_the_node() {

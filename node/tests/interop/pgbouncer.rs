@@ -8,7 +8,7 @@ use crate::support::connecting::{assert_says, both_refuse, migrate, serve, stint
 use crate::support::fleet::{Fleet, FleetOptions, create, followed, ready};
 use crate::support::growing::Site;
 use crate::support::postgres::shared;
-use crate::support::refusals::{refused, settings};
+use crate::support::refusals::refused;
 use crate::support::{Postgres, Program, eventually, last_line, shell};
 
 const LOCKS: &str = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'";

@@ -6,7 +6,6 @@ mod kinds;
 mod refusals;
 
 use serde_json::{Value, json};
-use sqlx::Connection as _;
 
 use crate::support::fleet::ready;
 use crate::support::growing::{Site, created, said};

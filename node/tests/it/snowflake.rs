@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, Stamped, State};
-use stint_model::ports::clock::SystemClock;
+use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{
     Allocator, AuditStream, ClusterStatus, CoordinationError, MemberChange, MemberError,
 };

@@ -29,7 +29,7 @@ async fn zones_that_the_system_lacks_work_in_forms_statistics_namespaces_and_imp
     let file = dir.path().join("links.csv");
     std::fs::write(&file, "alias,url,expires_at\nfair,https://example.com/fair,2040-07-01 09:00\n").unwrap();
     let environment = [system, ("STINT_SERVER", &program.base), ("STINT_KEY", &program.key)];
-    let output = run(&["import", file.to_str().unwrap(), "--time-zone", "Asia/Saigon"], &environment).await;
+    let output = run(&["links", "import", file.to_str().unwrap(), "--time-zone", "Asia/Saigon"], &environment).await;
     assert_eq!(client.get("/api/v1/links/fair").await.json()["expires_at"], "2040-07-01T02:00:00.000Z", "{output:?}");
 }
 

@@ -6,7 +6,7 @@ use html_escape::decode_html_entities;
 use serde_json::json;
 use url::form_urlencoded::Serializer;
 
-use super::{Client, Response, open};
+use super::{Client, Response};
 
 /// What a browser accepts when it opens a page.
 const PAGES: (&str, &str) = ("accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8");

@@ -1,6 +1,5 @@
 //! Runs `stint migrate` and `stint serve` with a database's URL.
 
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Output;
 
 use tokio::time::timeout;

@@ -1,9 +1,5 @@
 //! Files as other shorteners export them.
 
-use std::fmt::Write as _;
-
-use base64::Engine as _;
-
 /// An export of Bitly, with a name that Stint reserves, and a name that the file has twice.
 pub(crate) const BITLY: &str = "Bitlink,Custom Link,Long URL,Title,Created,Clicks,Campaign\n\
     https://bit.ly/3xAb1Cd,https://bit.ly/menu,https://example.com/menu,<b>Menu</b>,2023-03-01T10:00:00Z,1520,spring\n\

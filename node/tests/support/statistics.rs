@@ -1,6 +1,5 @@
 //! Waits until clicks are counted.
 
-use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 
 use super::{Client, eventually};

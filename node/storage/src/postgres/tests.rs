@@ -125,5 +125,6 @@ async fn a_cancelled_request_leaves_no_transaction_open() {
         let began_earlier = sqlx::raw_sql("SELECT WHERE transaction_timestamp() <> statement_timestamp()");
         !began_earlier.fetch_all(&store.servers.primary().unwrap().pool).await.unwrap().is_empty()
     };
-    no_transaction_stays_open(&store, &PgClickStore::new(Arc::clone(&store.servers)), has_open_transaction).await;
+    no_transaction_stays_open(&store, &clicks::PgClickStore::new(Arc::clone(&store.servers)), has_open_transaction)
+        .await;
 }

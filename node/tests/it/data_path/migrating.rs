@@ -1,7 +1,5 @@
 //! `stint migrate` finds the primary.
 
-use sqlx::Connection as _;
-
 use crate::support::connecting::{assert_says, migrate, stint};
 use crate::support::fleet::database_url;
 use crate::support::{Postgres, last_line};
