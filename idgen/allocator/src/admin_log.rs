@@ -2,42 +2,82 @@
 //!
 //! Operators can send such commands without a node, so the audit log in the database can't have all of them.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stint_idgen::allocator::{Command, PoolAction};
-use tokio::io::AsyncWriteExt as _;
+use tokio::sync::watch;
 
 use crate::ports::clock::Clock;
 
 /// How long a command waits for the disk. It may be the command that removes a member whose disk hangs.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The file.
+/// The most bytes that wait for a disk that hangs.
+const MAX_WAITING: usize = 1 << 20;
+
+/// The file. All lines that wait share one write.
 #[derive(Debug)]
 pub(crate) struct AdminLog {
-    pub(crate) file: Option<PathBuf>,
-    pub(crate) clock: Arc<dyn Clock>,
+    file: Option<PathBuf>,
+    clock: Arc<dyn Clock>,
+    /// The next write. `None` while no thread is writing.
+    next: Arc<Mutex<Option<Batch>>>,
+}
+
+#[derive(Debug, Default)]
+struct Batch {
+    lines: String,
+    written: watch::Sender<Option<Result<(), String>>>,
 }
 
 impl AdminLog {
+    pub(crate) fn new(file: Option<PathBuf>, clock: Arc<dyn Clock>) -> Self {
+        Self { file, clock, next: Arc::default() }
+    }
+
     /// Records a command. `outcome` is `requested` before it runs. If the file can't be written, the line is logged.
     pub(crate) async fn record(&self, command: &(impl Serialize + Sync), outcome: &str) {
         let Some(file) = &self.file else { return };
         let mut line = json!({ "at_ms": self.clock.unix_ms(), "command": command, "outcome": outcome });
         hide_keys(&mut line);
-        let append = async {
-            let mut file = tokio::fs::File::options().create(true).append(true).open(file).await?;
-            file.write_all(format!("{line}\n").as_bytes()).await?;
-            file.flush().await?;
-            file.sync_data().await
-        };
-        if let Err(error) = tokio::time::timeout(WRITE_TIMEOUT, append).await.unwrap_or_else(|late| Err(late.into())) {
+        let append = async { self.enqueue(file, &line)?.wait_for(Option::is_some).await.ok()?.clone() };
+        let written = tokio::time::timeout(WRITE_TIMEOUT, append).await.ok().flatten();
+        if let Err(error) = written.unwrap_or_else(|| Err("the disk is slow".to_owned())) {
             tracing::warn!(%error, file = %file.display(), %line, "this command may be missing from the audit log");
         }
+    }
+
+    /// Adds a line to the next write, unless too many are waiting.
+    fn enqueue(&self, file: &Path, line: &Value) -> Option<watch::Receiver<Option<Result<(), String>>>> {
+        let mut next = self.next.lock();
+        if next.is_none() {
+            let (file, next) = (file.to_owned(), Arc::clone(&self.next));
+            tokio::task::spawn_blocking(move || write_batches(&file, &next));
+        }
+        let batch = Some(next.get_or_insert_default()).filter(|batch| batch.lines.len() < MAX_WAITING)?;
+        batch.lines.extend([&line.to_string(), "\n"]);
+        Some(batch.written.subscribe())
+    }
+}
+
+/// Writes until no line waits.
+fn write_batches(file: &Path, next: &Mutex<Option<Batch>>) {
+    let take = || {
+        let mut next = next.lock();
+        next.take_if(|batch| batch.lines.is_empty());
+        next.as_mut().map(std::mem::take)
+    };
+    while let Some(Batch { lines, written }) = take() {
+        let opened = File::options().create(true).append(true).open(file);
+        let appended = opened.and_then(|mut file| file.write_all(lines.as_bytes()).and_then(|()| file.sync_data()));
+        written.send_replace(Some(appended.map_err(|error| error.to_string())));
     }
 }
 
@@ -61,6 +101,7 @@ pub(crate) fn is_administrative(command: &Command) -> bool {
         | Command::UpdateNamespace { name, .. }
         | Command::RaiseFloor { namespace: name, .. } => !name.is_links(),
         Command::CreateShapedNamespace { .. }
+        | Command::Create { .. }
         | Command::Pattern { .. }
         | Command::Repair
         | Command::Pause { .. }

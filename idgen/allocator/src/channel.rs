@@ -15,7 +15,8 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::rpc::{REFUSED, Refusal, RefusalKind};
@@ -110,18 +111,27 @@ pub(crate) struct Channel {
     address: Arc<str>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
-    open: Arc<Mutex<Option<SendRequest<Full<Bytes>>>>>,
+    last_dial: Arc<Mutex<Option<DialOutcome>>>,
 }
+
+type Sender = SendRequest<Full<Bytes>>;
+/// Has `None` while the connection is being opened.
+type DialOutcome = watch::Receiver<Option<Result<Sender, CallError>>>;
 
 impl Channel {
     /// A channel to `address`. It doesn't connect yet.
     pub(crate) fn new(address: &str, dialer: Arc<dyn Dial>, connections: Connections) -> Self {
-        Self { address: address.into(), dialer, connections, open: Arc::default() }
+        Self { address: address.into(), dialer, connections, last_dial: Arc::default() }
     }
 
     /// The address of the server.
     pub(crate) fn address(&self) -> &str {
         &self.address
+    }
+
+    /// Waits for the first lookup of the server's name. For callers that don't try again.
+    pub(crate) async fn prepare(&self) {
+        self.dialer.prepare(&self.address).await;
     }
 
     /// Sends a call, and waits for its answer for at most `within`.
@@ -141,17 +151,36 @@ impl Channel {
     }
 
     /// The open connection, or a new one. Callers that arrive while it is being opened wait for it.
-    async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, CallError> {
-        let mut open = self.open.lock().await;
-        if let Some(open) = open.as_ref().filter(|open| !open.is_closed()) {
-            return Ok(open.clone());
+    async fn connect(&self) -> Result<Sender, CallError> {
+        let mut dial = self.current_dial();
+        let outcome = dial.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
+        outcome.unwrap_or_else(|| Err(self.not_dialled(io::Error::other("this process is stopping"))))
+    }
+
+    /// Dials in a task, so that a caller with a short deadline doesn't make the next one start over.
+    fn current_dial(&self) -> DialOutcome {
+        let mut last = self.last_dial.lock();
+        let is_usable = |dial: &&DialOutcome| match &*dial.borrow() {
+            None => dial.has_changed().is_ok(),
+            Some(outcome) => outcome.as_ref().is_ok_and(|sender| !sender.is_closed()),
+        };
+        if let Some(dial) = last.as_ref().filter(is_usable) {
+            return dial.clone();
         }
+        let (outcome, dial) = watch::channel(None);
+        let channel = self.clone();
+        self.connections.spawn(async move { drop(outcome.send(Some(channel.dial().await))) });
+        last.insert(dial).clone()
+    }
+
+    async fn dial(&self) -> Result<Sender, CallError> {
+        let round_trip = self.connections.round_trip;
         let mut http = Builder::new(TokioExecutor::new());
         http.timer(TokioTimer::new())
             .keep_alive_interval(PING_AFTER)
-            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_timeout(round_trip.scale(PING_TIMEOUT))
             .reset_stream_duration(ANSWERS_IGNORED_FOR);
-        let dialled = timeout(DIAL_TIMEOUT, async {
+        let dialled = timeout(round_trip.scale(DIAL_TIMEOUT), async {
             let stream = self.dialer.dial(&self.address).await?;
             http.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)
         });
@@ -161,7 +190,7 @@ impl Channel {
             // The calls on this connection receive its error.
             let _ = connection.await;
         });
-        Ok(open.insert(sender).clone())
+        Ok(sender)
     }
 
     fn request(&self, path: &'static str, headers: HeaderMap, body: Bytes) -> Result<Request<Full<Bytes>>, CallError> {
@@ -186,6 +215,10 @@ impl Channel {
         match (head.status, word.and_then(RefusalKind::of)) {
             (StatusCode::OK, None) => Ok(Response::from_parts(head, body)),
             (_, Some(kind)) => {
+                if matches!(kind, RefusalKind::Target | RefusalKind::Cluster) {
+                    // The name may have led to an outdated address, which now belongs to another allocator.
+                    self.last_dial.lock().take();
+                }
                 let refusal = Refusal::new(kind, String::from_utf8_lossy(&body).trim_end());
                 Err(CallError::Refused { address: self.address.to_string(), refusal })
             }

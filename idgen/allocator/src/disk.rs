@@ -13,6 +13,9 @@ use sha2::{Digest, Sha256};
 use super::state_machine::SnapshotStore;
 use super::types::{Member, NodeId};
 
+/// A disk counts as hung once a write has waited for this long.
+pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(1);
+
 /// A member's data.
 #[derive(Debug)]
 pub struct Storage<L> {
@@ -55,6 +58,11 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// How long the current write has been waiting for the disk.
     fn waiting(&self) -> Duration;
 
+    /// How long the last write took, or how long the current one has been waiting if that is longer.
+    fn write_time(&self) -> Duration {
+        self.waiting()
+    }
+
     /// How many log entries were written since the log was opened.
     fn entries_written(&self) -> u64;
 
@@ -77,6 +85,14 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// # Errors
     /// If it can't be written.
     async fn mark_as_original(&self) -> io::Result<()>;
+
+    /// Replaces the mark of the original, so that earlier backups no longer have it. A copy stays a copy.
+    ///
+    /// # Errors
+    /// If it can't be written.
+    async fn renew_original(&self) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Marks the data as a copy from the next start on, because it lacks entries. Returns once this is on disk.
     ///

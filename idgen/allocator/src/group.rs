@@ -3,6 +3,7 @@
 //! Guarantees: a command is answered only after it was committed and applied. Every command carries the stamp of the
 //! term in which it is appended.
 
+mod hand_over;
 mod leader;
 mod members;
 mod proposer;
@@ -13,6 +14,7 @@ mod rollback;
 mod stamps;
 mod status;
 mod survey;
+mod upkeep;
 mod versions;
 mod watch;
 
@@ -22,7 +24,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -37,12 +39,14 @@ use tokio::time::Instant;
 
 use self::proposer::Proposer;
 pub(crate) use self::rollback::OtherHistory;
+pub use self::status::Calendar;
 use self::survey::Survey;
 use super::audit;
 pub use super::disk::Storage;
 use super::disk::{Cluster, Identity, MemberDisk};
+use super::elections::Elections;
 use super::log_store::StoreError;
-use super::network::Peers;
+use super::network::{Peers, RaftNetwork};
 pub use super::options::GroupOptions;
 use super::rpc::{CHANGE_TIMEOUT, Standing, path};
 use super::state_machine::{Raft, StateMachine};
@@ -56,6 +60,7 @@ use crate::ports::coordination::{
 };
 use crate::ports::entropy::random_128;
 use crate::ports::error_chain::Chain;
+use crate::trial::NO_CHANGE;
 
 /// How long stopping may take. After that, the process should exit anyway.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,9 +70,6 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause before [`Group::wait_for_first_commit`] retries a failed command.
 const COMMIT_RETRY_INTERVAL: Duration = Duration::from_millis(200);
-
-/// A command that changes nothing, because timelines only increase.
-const NO_CHANGE: Command = Command::RaiseTimeline { timeline: 0 };
 
 /// Why a member can't be opened.
 #[derive(Debug, thiserror::Error)]
@@ -95,6 +97,8 @@ pub struct Group {
     disk: Arc<dyn MemberDisk>,
     state: StateMachine,
     peers: Peers,
+    elections: Arc<Elections>,
+    calendar: OnceLock<Calendar>,
     proposer: Arc<Proposer>,
     clock: Arc<dyn Clock>,
     pub(crate) admin_log: AdminLog,
@@ -108,6 +112,8 @@ pub struct Group {
     distrusted: Notify,
     /// Held while the data is marked as the original or as a copy.
     marking: tokio::sync::Mutex<()>,
+    /// The leader if it doesn't answer this member, and for how many rounds.
+    missed_answers: Mutex<(Option<NodeId>, u32)>,
     /// The members that lack entries: the last one that each has, and since when.
     behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
     /// The time of the latest lost entry whose IDs this process has skipped. Held during such a skip.
@@ -173,11 +179,13 @@ impl Group {
         let cluster = identity.cluster.clone().expect("the caller has checked that the data belongs to a cluster");
         let state = StateMachine::restore(snapshots).map_err(OpenError::Snapshot)?;
         let had_log = log.get_log_state().await.map_err(consensus)?.last_log_id.is_some();
-        let config = options.raft_config().map_err(consensus)?;
+        let config = options.raft_config(peers.round_trip()).map_err(consensus)?;
         // Whether this member may lead is decided below.
         let config = Arc::new(openraft::Config { enable_elect: false, ..config });
         let seed = u64::from_be_bytes(random_128(&*options.entropy)[..8].try_into().expect("eight bytes"));
-        let raft = Raft::new(identity.node_id, config, peers.clone(), log, state.clone());
+        let elections = Arc::new(Elections::new(state.clone(), Arc::clone(&disk), peers.round_trip()));
+        let network = RaftNetwork { to: peers.clone(), elections: Arc::clone(&elections) };
+        let raft = Raft::new(identity.node_id, config, network, log, state.clone());
         let raft = SeededRuntime::scope(seed, raft).await.map_err(consensus)?;
         let members = raft.with_raft_state(|state| state.membership_state.effective().nodes().count()).await;
         let has_others = members.map_err(consensus)? > 1;
@@ -194,15 +202,18 @@ impl Group {
             disk,
             state,
             peers,
+            elections,
+            calendar: OnceLock::new(),
             proposer,
             clock: Arc::clone(&options.clock),
-            admin_log: AdminLog { file: options.admin_log, clock: options.clock },
+            admin_log: AdminLog::new(options.admin_log, options.clock),
             leader_heard: Mutex::new(None),
             last_status: tokio::sync::Mutex::default(),
             survey,
             standing: Mutex::default(),
             distrusted: Notify::new(),
             marking: tokio::sync::Mutex::default(),
+            missed_answers: Mutex::default(),
             behind: Mutex::default(),
             skipped_to_ms: tokio::sync::Mutex::default(),
         };
@@ -260,6 +271,7 @@ impl Group {
             }
             self.proposer.close().await;
             self.disk.close().await;
+            self.renew_original().await;
         };
         if tokio::time::timeout(STOP_TIMEOUT, stop).await.is_err() {
             let waited_ms = self.disk.waiting().as_millis();
@@ -351,6 +363,11 @@ impl Group {
         self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
     }
 
+    /// A timeout for the round trip between the members.
+    pub(crate) fn scaled(&self, timeout: Duration) -> Duration {
+        self.peers.round_trip().scale(timeout)
+    }
+
     /// The identity of the data.
     pub const fn identity(&self) -> &Identity {
         &self.identity
@@ -381,6 +398,10 @@ impl Allocator for Group {
 
     async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
         Ok(self.listing(listed, self.condition_of_members()))
+    }
+
+    async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        crate::trial::tested_status(self, listed).await
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {

@@ -19,6 +19,7 @@ mod bootstrap;
 mod channel;
 mod codec;
 pub mod disk;
+mod elections;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod group;
@@ -36,6 +37,7 @@ pub mod state_machine;
 mod timeline;
 mod trail;
 pub mod transport;
+mod trial;
 pub mod types;
 
 #[cfg(test)]

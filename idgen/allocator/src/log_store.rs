@@ -75,6 +75,7 @@ impl LogStore {
             disk: Mutex::new(Some(Arc::clone(&disk))),
             health: Health::new(options),
             dir: dir.map(Path::to_owned),
+            marking: Arc::default(),
             is_copy: found.is_copy,
             writer_ended: Mutex::new(Some(on_end)),
         });
@@ -82,6 +83,17 @@ impl LogStore {
         let log = Self { shared, queue };
         let (snapshots, disk) = (Arc::new(log.clone()), Arc::new(log.clone()));
         Ok(Storage { log, snapshots, disk, identity: found.identity })
+    }
+
+    /// Changes the file `original`. The lock is held until the change ends, even if the caller gives up.
+    async fn change_mark(&self, change: fn(&Path) -> io::Result<()>) -> io::Result<()> {
+        let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
+        let marking = Arc::clone(&self.shared.marking).lock_owned().await;
+        tokio::task::spawn_blocking(move || {
+            let _marking = marking;
+            change(&dir)
+        })
+        .await?
     }
 
     /// Puts a write into the queue, once there is room. At the same moment, `update` changes what readers see.
@@ -121,6 +133,10 @@ impl MemberDisk for LogStore {
         self.shared.health.waiting()
     }
 
+    fn write_time(&self) -> Duration {
+        self.waiting().max(self.shared.health.last_duration())
+    }
+
     fn entries_written(&self) -> u64 {
         self.shared.health.entries()
     }
@@ -134,13 +150,15 @@ impl MemberDisk for LogStore {
     }
 
     async fn mark_as_original(&self) -> io::Result<()> {
-        let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
-        tokio::task::spawn_blocking(move || original::mark_as_original(&dir)).await?
+        self.change_mark(original::mark_as_original).await
+    }
+
+    async fn renew_original(&self) -> io::Result<()> {
+        self.change_mark(original::renew).await
     }
 
     async fn mark_as_copy(&self) -> io::Result<()> {
-        let Some(dir) = self.shared.dir.clone() else { return Ok(()) };
-        tokio::task::spawn_blocking(move || original::mark_as_copy(&dir)).await?
+        self.change_mark(original::mark_as_copy).await
     }
 
     async fn close(&self) {

@@ -138,6 +138,8 @@ impl AllocatorMember {
             bootstrapping,
             has_pools: true,
             free_bytes: self.group().and_then(|group| group.free_bytes()),
+            write_time: self.group().map(|group| group.write_time()).unwrap_or_default(),
+            cannot_call: self.group().and_then(|group| group.cannot_call()),
             entry_version: Some(ENTRY_VERSION),
             clock_ms: Some(self.options.group.clock.unix_ms()),
             standing: self.group().map(|group| group.standing()).unwrap_or_default(),
@@ -279,15 +281,15 @@ impl<L: RaftLogStorage<TypeConfig> + Debug> MemberTask<L> {
             // If the leader has given up, it will ask again.
             let _ = done.send(Ok(()));
         }
-        let first_commit = async {
-            group.wait_for_first_commit().await;
+        let chores = async {
+            tokio::join!(group.wait_for_first_commit(), group.keep_up(), group.hand_over_when_sick());
             std::future::pending().await
         };
         let why = tokio::select! {
             biased;
             why = group.failed() => why,
             why = group.watch_members() => why,
-            never = first_commit => never,
+            never = chores => never,
         };
         Err(MemberFailure::Stopped(why))
     }

@@ -22,15 +22,17 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use super::channel::{CallError, Channel};
+use super::elections::Elections;
 use super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::rpc::{CONFIRMED, Caller, Hello, Incarnation, JoinRequest, path, put};
 use super::trail::Position;
-use super::transport::{Connection, Connections, Dial};
-use super::types::{LogId, Member, NodeId, Snapshot, TypeConfig};
+use super::transport::{Connection, Connections, Dial, RoundTrip};
+use super::types::{LogId, Member, NodeId, Snapshot, TypeConfig, Vote};
 use crate::ports::coordination::ClusterStatus;
 
-/// How long a follower may take to write entries to its disk. This is less than the shortest election timeout.
-const APPEND_TIMEOUT: Duration = Duration::from_millis(140);
+/// How long one of Raft's calls may take. openraft accepts late answers, and sending a call again makes no disk faster.
+/// A member that is dead or cut off is noticed much earlier, by the connection's pings.
+const RAFT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a node may take to say who it is, or to send the status.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an empty node may take to join.
@@ -64,6 +66,13 @@ pub(crate) struct Peer {
     headers: HeaderMap,
 }
 
+/// The network for openraft: [`Peers`], or one [`Peer`].
+#[derive(Debug)]
+pub(crate) struct RaftNetwork<T> {
+    pub(crate) to: T,
+    pub(crate) elections: Arc<Elections>,
+}
+
 /// The network of a group of one.
 #[derive(Debug)]
 struct NoNetwork;
@@ -87,6 +96,10 @@ impl Peers {
         Self(Arc::new(Shared { dialer, connections, caller, channels, refusals, confirmed: Mutex::default() }))
     }
 
+    pub(crate) fn round_trip(&self) -> RoundTrip {
+        self.0.connections.round_trip
+    }
+
     /// The connection to a member.
     pub(crate) fn peer(&self, node_id: NodeId, member: &Member) -> Peer {
         let target = Incarnation { node_id, incarnation: member.incarnation.clone() };
@@ -97,6 +110,7 @@ impl Peers {
     /// Asks the node at `address` for its identity. The request names no sender, so that members also answer nodes that
     /// they would refuse otherwise.
     pub(crate) async fn hello(&self, address: &str) -> Result<Hello, CallError> {
+        self.channel(address).prepare().await;
         self.hello_at(address, None).await
     }
 
@@ -119,7 +133,10 @@ impl Peers {
         caller: &Caller,
         body: Bytes,
     ) -> Result<A, CallError> {
-        let answer = self.channel(address).call(path, caller.headers(None), body, QUESTION_TIMEOUT).await?;
+        let answer = self
+            .channel(address)
+            .call(path, caller.headers(None), body, self.round_trip().scale(QUESTION_TIMEOUT))
+            .await?;
         serde_json::from_slice(answer.body())
             .map_err(|error| CallError::Answer { address: address.to_owned(), problem: error.to_string() })
     }
@@ -196,50 +213,53 @@ impl Peer {
     }
 }
 
-impl RaftNetworkFactory<TypeConfig> for Peers {
-    type Network = Peer;
+impl RaftNetworkFactory<TypeConfig> for RaftNetwork<Peers> {
+    type Network = RaftNetwork<Peer>;
 
-    async fn new_client(&mut self, target: NodeId, member: &Member) -> Peer {
-        self.peer(target, member)
+    async fn new_client(&mut self, target: NodeId, member: &Member) -> Self::Network {
+        RaftNetwork { to: self.to.peer(target, member), elections: Arc::clone(&self.elections) }
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Peer {
+impl RaftNetworkV2<TypeConfig> for RaftNetwork<Peer> {
     type SnapshotData = Vec<u8>;
 
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-        // A heartbeat doesn't wait for the disk.
-        let deadline = if request.entries.is_empty() { option.hard_ttl() } else { APPEND_TIMEOUT };
         let mut headers = HeaderMap::new();
-        if self.has_confirmed(&request) {
+        if self.to.has_confirmed(&request) {
             put(&mut headers, CONFIRMED, "1");
         }
-        let appended: Appended = decoded(self.call_with(path::APPEND, headers, request.encode(), deadline).await)?;
+        let appended: Appended =
+            decoded(self.to.call_with(path::APPEND, headers, request.encode(), RAFT_TIMEOUT).await)?;
         let result = appended.result_of(&request);
         let result = result.ok_or_else(|| NetworkError::from_string("the answer doesn't fit the request"))?;
-        self.note_result(request.vote.leader_id.term, &result);
+        self.to.note_result(request.vote.leader_id.term, &result);
         Ok(result)
     }
 
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.raft(path::VOTE, &Candidacy::from(request), option.soft_ttl()).await
+        self.to.raft(path::VOTE, &Candidacy::from(request), RAFT_TIMEOUT).await
     }
 
     // openraft's default grants every pre-vote, so a node that is cut off could raise the term.
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.raft(path::PRE_VOTE, &Candidacy::from(request), option.soft_ttl()).await
+        let term = request.vote.leader_id.term.saturating_sub(1);
+        if !self.elections.may_stand(term) {
+            return Ok(VoteResponse::new(Vote::new(0, 0), None, false));
+        }
+        self.to.raft(path::PRE_VOTE, &Candidacy::from(request), RAFT_TIMEOUT).await
     }
 
     async fn full_snapshot(
@@ -252,17 +272,18 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let request = SnapshotRequest { vote, snapshot };
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            answer = self.raft(path::SNAPSHOT, &request, option.soft_ttl()) => Ok(answer?),
+            answer = self.to.raft(path::SNAPSHOT, &request, option.soft_ttl()) => Ok(answer?),
         }
     }
 
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
+        self.elections.await_successor(request.from_leader().leader_id.term);
         // openraft only logs the answer.
-        let answer = self.call(path::TRANSFER, request.encode(), option.soft_ttl()).await;
+        let answer = self.to.call(path::TRANSFER, request.encode(), RAFT_TIMEOUT).await;
         answer.map(|_| Ok(())).map_err(|error| rpc_error(&error))
     }
 }

@@ -9,10 +9,10 @@ use openraft::{Config, ConfigError, SnapshotPolicy};
 use crate::metrics::MemberMetrics;
 use crate::ports::clock::Clock;
 use crate::ports::entropy::Entropy;
+use crate::transport::RoundTrip;
 
-/// How long sending and installing a snapshot may take. Snapshots have some twenty megabytes at most. The limit also
-/// applies to a connection that no longer answers.
-const INSTALL_TIMEOUT_MS: u64 = 5_000;
+/// How long sending and installing a snapshot may take. Snapshots have some twenty megabytes at most.
+const INSTALL_TIMEOUT_MS: u64 = 60_000;
 
 /// The options of a member.
 #[derive(Clone, Debug)]
@@ -52,16 +52,17 @@ impl GroupOptions {
     }
 
     /// The options for openraft.
-    pub(crate) fn raft_config(&self) -> Result<Config, ConfigError> {
+    pub(crate) fn raft_config(&self, round_trip: RoundTrip) -> Result<Config, ConfigError> {
+        let scaled = |ms| u64::try_from(round_trip.scale(Duration::from_millis(ms)).as_millis()).unwrap_or(ms);
         let config = Config {
             cluster_name: "stint".to_owned(),
-            heartbeat_interval: 50,
+            heartbeat_interval: scaled(50),
             // A leader that has failed is replaced after its lease (the longest timeout) and one more timeout.
-            election_timeout_min: 150,
-            election_timeout_max: 250,
+            election_timeout_min: scaled(150),
+            election_timeout_max: scaled(250),
             enable_pre_vote: Some(true),
             // Twice the longest election timeout: with five voters a leader that lost its quorum must notice it.
-            quorum_loss_probe_interval: Some(500),
+            quorum_loss_probe_interval: Some(2 * scaled(250)),
             // A restarted leader must be elected again, so that each leadership has its own term with its own stamps.
             enable_leader_restore: Some(false),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),

@@ -5,6 +5,8 @@
 //! with a cluster, the client accepts no other cluster. It tells the group the last entry that it has seen, so that the
 //! group notices a rollback.
 
+mod attempts;
+mod error;
 mod roster;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -19,8 +21,11 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, PoolLease, Reply, WorkerPools};
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
+use self::attempts::ATTEMPT_TIMEOUT;
+use self::error::{NoAnswer, RemoteError};
 use self::roster::Roster;
 use super::audit;
 use super::channel::{CallError, Channel};
@@ -30,15 +35,13 @@ use super::rpc::{
     VOTERS, path,
 };
 use super::trail::Position;
-use super::transport::{Connections, Dial};
+use super::transport::{Connections, Dial, RoundTrip};
 use crate::ports::coordination::{
     Allocator, AuditStream, Availability, ClusterStatus, Condition, CoordinationError, GroupExport, Listed,
     MemberChange, MemberError, NamespaceReport, namespace_in_status,
 };
 use crate::ports::error_chain::Chain;
 
-/// How long to wait for one member before asking another.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long to look for a member that answers a question about the group's state.
 const STATUS_PATIENCE: Duration = Duration::from_millis(1_500);
 /// How long to look for a member that can change the members.
@@ -52,8 +55,6 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(25);
 /// How long after its start a node waits for the allocators without a warning. They often start at the same time.
 const START_PATIENCE: Duration = Duration::from_secs(10);
-/// The calls that older members don't know. Such a member is asked in another way, instead of asking the next one.
-const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
 
 /// How to reach the allocators.
 #[derive(Clone, Debug)]
@@ -79,48 +80,12 @@ pub struct RemoteAllocator {
     /// The highest timeline in any answer.
     timeline: AtomicU64,
     patience: Duration,
+    round_trip: RoundTrip,
+    /// Set once the name of an allocator was looked up.
+    prepared: OnceCell<()>,
     /// The result of the last check by [`RemoteAllocator::watch`].
     availability: Mutex<Result<(), String>>,
     is_rejected: AtomicBool,
-}
-
-/// What went wrong with a call.
-#[derive(Debug, thiserror::Error)]
-enum RemoteError {
-    /// The most informative error of all attempts.
-    #[error("no allocator answered")]
-    Call(#[from] CallError),
-    #[error("no allocators are configured (cluster.allocators)")]
-    NotConfigured,
-    #[error("the allocators belong to cluster {found}, not to {expected}: check cluster.allocators and cluster.id")]
-    OtherCluster { found: String, expected: String },
-    #[error("the answer can't be read: {0}")]
-    Answer(String),
-}
-
-impl RemoteError {
-    fn is_rejection(&self) -> bool {
-        match self {
-            Self::OtherCluster { .. } => true,
-            // rustls reports a certificate that it doesn't accept as invalid data.
-            Self::Call(CallError::Dial { source, .. }) => source.kind() == std::io::ErrorKind::InvalidData,
-            Self::Call(error) => error.refusal().is_some_and(RefusalKind::is_about_identity),
-            Self::NotConfigured | Self::Answer(_) => false,
-        }
-    }
-}
-
-/// Why a call has no answer, and whether one of the attempts may have had an effect.
-struct NoAnswer {
-    error: RemoteError,
-    may_have_worked: bool,
-}
-
-impl From<NoAnswer> for CoordinationError {
-    fn from(NoAnswer { error, may_have_worked }: NoAnswer) -> Self {
-        let source = Box::new(error);
-        if may_have_worked { Self::OutcomeUnknown { source } } else { Self::Unavailable { source } }
-    }
 }
 
 impl RemoteAllocator {
@@ -137,6 +102,8 @@ impl RemoteAllocator {
             cluster_id,
             timeline: AtomicU64::new(0),
             patience: options.patience,
+            prepared: OnceCell::new(),
+            round_trip: connections.round_trip,
             availability: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
             is_rejected: AtomicBool::new(false),
         }
@@ -164,7 +131,7 @@ impl RemoteAllocator {
                 _ => {}
             }
             *self.availability.lock() = availability;
-            sleep(WATCH_INTERVAL).await;
+            tokio::join!(sleep(WATCH_INTERVAL), self.retry_avoided());
         }
     }
 
@@ -174,7 +141,7 @@ impl RemoteAllocator {
     /// Why they have none, or don't answer.
     pub async fn ask_for_leader(&self) -> Result<(), String> {
         let asked = async {
-            let answer = self.ask(path::LEADER, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await;
+            let answer = self.ask(path::LEADER, Bytes::new(), self.status_patience()).await;
             self.is_rejected.store(answer.as_ref().is_err_and(|none| none.error.is_rejection()), Ordering::Relaxed);
             let answer = answer?;
             decode_record::<Option<u64>>(&answer).map_err(unreadable)
@@ -189,54 +156,20 @@ impl RemoteAllocator {
         }
     }
 
-    /// The answer to one of [`NEWER_CALLS`]. `None` if the member's version doesn't know the call.
+    /// The answer to a newer call. `None` if the member's version doesn't know the call.
     async fn ask_if_known<T: DeserializeOwned>(
         &self,
         path: &'static str,
         question: Bytes,
     ) -> Result<Option<T>, CoordinationError> {
-        match self.ask(path, question, self.patience.min(STATUS_PATIENCE)).await {
+        match self.ask(path, question, self.status_patience()).await {
             Err(NoAnswer { error: RemoteError::Call(CallError::NoSuchCall { .. }), .. }) => Ok(None),
             answer => serde_json::from_slice(&answer?).map(Some).map_err(unreadable),
         }
     }
 
-    /// Calls one member after the other until one answers, or for `patience`.
-    async fn ask(&self, path: &'static str, body: Bytes, patience: Duration) -> Result<Bytes, NoAnswer> {
-        let began = Instant::now();
-        let (mut best_error, mut may_have_worked) = (None, false);
-        loop {
-            let mut all_misconfigured = true;
-            let channels = self.roster.lock().by_preference();
-            for channel in channels {
-                let (mut headers, seen) = (self.headers(), *self.seen.lock());
-                Position::put_into(seen, &mut headers);
-                let error = match channel.call(path, headers, body.clone(), ATTEMPT_TIMEOUT).await {
-                    Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
-                        return Err(NoAnswer { error: error.into(), may_have_worked });
-                    }
-                    Ok(answer) => {
-                        return self
-                            .accept(&channel, seen, answer)
-                            .map_err(|error| NoAnswer { error, may_have_worked });
-                    }
-                    Err(error) => error,
-                };
-                tracing::debug!(error = %Chain(&error), "asking another allocator");
-                // The other calls only ask questions.
-                may_have_worked |= path == path::SUBMIT && !error.is_without_effect();
-                all_misconfigured &= error.refusal().is_some_and(RefusalKind::is_about_identity);
-                best_error = Some(more_informative(best_error, error));
-                if began.elapsed() >= patience {
-                    break;
-                }
-            }
-            if all_misconfigured || began.elapsed() >= patience {
-                let error = best_error.map_or(RemoteError::NotConfigured, RemoteError::Call);
-                return Err(NoAnswer { error, may_have_worked });
-            }
-            sleep(PAUSE).await;
-        }
+    fn status_patience(&self) -> Duration {
+        self.patience.min(self.round_trip.scale(STATUS_PATIENCE))
     }
 
     fn headers(&self) -> HeaderMap {
@@ -286,7 +219,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn status(&self) -> Result<ClusterStatus, CoordinationError> {
-        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        let answer = self.ask(path::STATUS, Bytes::new(), self.status_patience()).await?;
         serde_json::from_slice(&answer).map_err(unreadable)
     }
 
@@ -295,9 +228,13 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn status_with(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
-        let answer = self.ask(path::STATUS, json(listed), self.patience.min(STATUS_PATIENCE)).await?;
+        let answer = self.ask(path::STATUS, json(listed), self.status_patience()).await?;
         let StatusExtras { condition, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
         Ok((serde_json::from_slice(&answer).map_err(unreadable)?, condition))
+    }
+
+    async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        crate::trial::tested_status(self, listed).await
     }
 
     async fn namespace(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, CoordinationError> {
@@ -320,12 +257,14 @@ impl Allocator for RemoteAllocator {
         let asked = export.members.iter().map(|address| async move {
             let channel = self.roster.lock().channel(address);
             let headers = Caller { secret: self.secret.clone(), ..Caller::default() }.headers(None);
-            let runs = match channel.call(path::HELLO, headers, Bytes::new(), STATUS_PATIENCE).await {
-                Ok(answer) => serde_json::from_slice::<Hello>(answer.body())
-                    .is_ok_and(|hello| hello.cluster_id.as_ref() == Some(&export.cluster_id)),
-                // An allocator with another secret doesn't say which group it belongs to.
-                Err(error) => error.refusal().is_some(),
-            };
+            channel.prepare().await;
+            let runs =
+                match channel.call(path::HELLO, headers, Bytes::new(), self.round_trip.scale(STATUS_PATIENCE)).await {
+                    Ok(answer) => serde_json::from_slice::<Hello>(answer.body())
+                        .is_ok_and(|hello| hello.cluster_id.as_ref() == Some(&export.cluster_id)),
+                    // An allocator with another secret doesn't say which group it belongs to.
+                    Err(error) => error.refusal().is_some(),
+                };
             runs.then(|| address.clone())
         });
         join_all(asked).await.into_iter().flatten().collect()
@@ -336,13 +275,13 @@ impl Allocator for RemoteAllocator {
             return Ok(pools);
         }
         // Older members have the pools only in their status, which also lists all namespaces.
-        let answer = self.ask(path::STATUS, Bytes::new(), self.patience.min(STATUS_PATIENCE)).await?;
+        let answer = self.ask(path::STATUS, Bytes::new(), self.status_patience()).await?;
         let StatusExtras { worker_pools, .. } = serde_json::from_slice(&answer).map_err(unreadable)?;
         Ok(worker_pools.unwrap_or_default())
     }
 
     async fn pool_leases(&self, pool: &NamespaceName) -> Result<Option<Vec<PoolLease>>, CoordinationError> {
-        let answer = self.ask(path::LEASES, encoded(pool), self.patience.min(STATUS_PATIENCE)).await?;
+        let answer = self.ask(path::LEASES, encoded(pool), self.status_patience()).await?;
         serde_json::from_slice(&answer).map_err(unreadable)
     }
 
@@ -409,22 +348,6 @@ impl Availability for RemoteAllocator {
 
     fn is_rejected(&self) -> bool {
         self.is_rejected.load(Ordering::Relaxed)
-    }
-}
-
-/// The more informative of two errors; the later one if both are equal.
-fn more_informative(known: Option<CallError>, error: CallError) -> CallError {
-    known.filter(|known| detail(known) > detail(&error)).unwrap_or(error)
-}
-
-/// How informative an error is. Errors that an operator must fix rank highest, then answers of running members.
-fn detail(error: &CallError) -> u8 {
-    match error {
-        CallError::Silent { .. } => 0,
-        CallError::Dial { .. } | CallError::Broken { .. } => 1,
-        CallError::Refused { refusal, .. } if refusal.kind == RefusalKind::Empty => 1,
-        CallError::Refused { refusal, .. } if refusal.kind.is_about_identity() => 3,
-        CallError::Refused { .. } | CallError::NoSuchCall { .. } | CallError::Answer { .. } => 2,
     }
 }
 

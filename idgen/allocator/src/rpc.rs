@@ -15,7 +15,9 @@ use super::types::{Member, NodeId};
 use crate::ports::coordination::Condition;
 
 pub use caller::ClusterSecret;
-pub(crate) use caller::{CLUSTER, CONFIRMED, Caller, Incarnation, LEADER, SENDER, TARGET, TIMELINE, VOTERS, put};
+pub(crate) use caller::{
+    CLUSTER, CONFIRMED, Caller, Incarnation, LEADER, LEADERLESS, SENDER, TARGET, TIMELINE, VOTERS, put,
+};
 pub(crate) use refusal::{REFUSED, Refusal, RefusalKind};
 
 /// The paths of all calls.
@@ -67,6 +69,11 @@ pub(crate) struct Hello {
     pub(crate) clock_ms: Option<u64>,
     /// The free space on its disk. Older versions don't say.
     pub(crate) free_bytes: Option<u64>,
+    /// How long a write to its disk takes. Older versions don't say.
+    #[serde(default)]
+    pub(crate) write_time: Duration,
+    /// Its leader, if it can't connect to it.
+    pub(crate) cannot_call: Option<NodeId>,
     #[serde(default)]
     pub(crate) standing: Standing,
     /// Its last applied entry.

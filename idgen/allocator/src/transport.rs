@@ -1,11 +1,13 @@
 //! Connections between nodes. Traits open and accept them, so that a simulated network can replace TCP.
 
+pub mod names;
 mod tls;
 
 use std::fmt::Debug;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -30,6 +32,9 @@ pub trait Dial: Debug + Send + Sync + 'static {
     /// # Errors
     /// Any network error, for example if the name doesn't resolve or nothing listens on the port.
     async fn dial(&self, address: &str) -> io::Result<Connection>;
+
+    /// Looks up the name in `address`, which can take longer the first time than a connection may.
+    async fn prepare(&self, _address: &str) {}
 }
 
 /// Accepts connections.
@@ -49,9 +54,14 @@ pub struct TcpDialer;
 #[async_trait]
 impl Dial for TcpDialer {
     async fn dial(&self, address: &str) -> io::Result<Connection> {
-        let stream = TcpStream::connect(address).await?;
+        let stream = TcpStream::connect(&*names::resolve_address(address).await?).await?;
         stream.set_nodelay(true)?;
         Ok(Box::new(stream))
+    }
+
+    async fn prepare(&self, address: &str) {
+        // `dial` reports the error.
+        let _ = names::resolve_address(address).await;
     }
 }
 
@@ -69,9 +79,29 @@ impl Listen for TcpListener {
 pub struct Connections {
     tracker: TaskTracker,
     stop: CancellationToken,
+    pub(crate) round_trip: RoundTrip,
+}
+
+/// The longest usual round trip between the processes of a cluster.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RoundTrip(Duration);
+
+impl RoundTrip {
+    /// The round trip for which the timeouts in this crate are written.
+    const NEARBY: Duration = Duration::from_millis(50);
+
+    /// Stretches a timeout for a longer round trip. It never gets shorter.
+    pub(crate) fn scale(self, timeout: Duration) -> Duration {
+        timeout.mul_f64(self.0.div_duration_f64(Self::NEARBY).max(1.0))
+    }
 }
 
 impl Connections {
+    /// Connections between distant machines. Above 50 ms, the timeouts of members and clients grow with the round trip.
+    pub fn with_round_trip(round_trip: Duration) -> Self {
+        Self { round_trip: RoundTrip(round_trip), ..Self::default() }
+    }
+
     /// Runs `serving` until it ends or all connections are closed.
     #[expect(clippy::disallowed_methods, reason = "a connection may end at any time, and is tracked here")]
     pub(super) fn spawn(&self, serving: impl Future<Output = ()> + Send + 'static) {

@@ -15,7 +15,7 @@ mod state;
 mod wire;
 
 pub use audit::{AuditEvent, AuditRecord, Auditor};
-pub use command::{Command, ENTRY_VERSION, HolderId, Loss, PatternAction, PoolAction, Stamped};
+pub use command::{Command, Creation, ENTRY_VERSION, HolderId, Loss, PatternAction, PoolAction, Stamped};
 pub use export::{Export, ImportStep};
 pub use name::{NamespaceName, NamespaceNameError};
 pub use namespace::NamespaceSpec;

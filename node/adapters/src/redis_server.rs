@@ -8,6 +8,7 @@ mod address;
 mod connection;
 mod key_space;
 mod refusals;
+mod resolver;
 mod startup_check;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::address::Address;
 use self::refusals::RefusalLog;
+use self::resolver::lookup_time;
 
 /// The pause after a failed attempt to connect. It doubles after each further failure.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
@@ -207,8 +209,12 @@ impl RedisServer {
     /// [`RedisError`], if Redis can't be reached.
     pub(crate) async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
         let Shared { address, timeouts, .. } = &*self.shared;
-        let opening = async { address.client().await?.get_async_pubsub().await };
-        within(timeouts.connect, opening).await.inspect_err(|_| address.try_another())
+        let opening = async {
+            let client = within(timeouts.connect, address.client()).await?;
+            // This kind of connection can't use our resolver, so it gets time for its own lookup.
+            within(timeouts.connect + 2 * lookup_time(&client).await, client.get_async_pubsub()).await
+        };
+        opening.await.inspect_err(|_| address.try_another())
     }
 
     /// A new connection for commands that block for up to `longest`, which only the caller uses.

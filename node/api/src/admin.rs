@@ -36,6 +36,7 @@ pub fn router(admin: Admin) -> Router {
         .route("/metrics", get(metrics))
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
+        .route("/readyz/ids", get(readyz_for_ids))
         .route("/log-level", get(log_level).put(set_log_level))
         .with_state(admin)
 }
@@ -72,14 +73,23 @@ async fn livez() -> &'static str {
     "ok\n"
 }
 
+async fn readyz(State(admin): State<Admin>) -> (StatusCode, String) {
+    readiness(&admin, admin.health.report())
+}
+
+/// The same, but reserved IDs aren't enough: ordered, periodic and Snowflake IDs must work too.
+async fn readyz_for_ids(State(admin): State<Admin>) -> (StatusCode, String) {
+    readiness(&admin, admin.health.report().into_iter().map(Check::for_all_ids).collect())
+}
+
 /// Returns 200 if the node takes requests, with a line for each thing worth knowing. Otherwise returns 503, with a line
 /// for each problem.
-async fn readyz(State(admin): State<Admin>) -> (StatusCode, String) {
+fn readiness(admin: &Admin, report: Vec<Check>) -> (StatusCode, String) {
     let (mut problems, mut notes) = (String::new(), String::new());
     if admin.readiness.is_stopping() {
         problems += "stopping\n";
     }
-    for Check { name, condition } in admin.health.report() {
+    for Check { name, condition } in report {
         match condition {
             Condition::Healthy => {}
             Condition::Degraded(lines) => notes.extend(lines.iter().map(|line| format!("{name}: {line}\n"))),

@@ -10,6 +10,7 @@ mod doctor;
 mod domains;
 mod error;
 mod export;
+mod floors;
 mod healthcheck;
 mod http;
 mod ids;
@@ -97,6 +98,11 @@ impl Connection {
 }
 
 impl Console<'_> {
+    /// Whether a person sees a question and can answer it.
+    fn can_ask(&self) -> bool {
+        self.progress && std::io::IsTerminal::is_terminal(&std::io::stdin())
+    }
+
     fn print(&mut self, line: impl Display) -> anyhow::Result<()> {
         self.print_lines([line])
     }

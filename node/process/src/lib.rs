@@ -11,3 +11,5 @@ pub mod metrics;
 pub mod shares;
 pub mod telemetry;
 pub mod tls;
+
+pub use stint_allocator::transport::names;

@@ -187,8 +187,9 @@ impl Overview {
     pub async fn with_status_of(mut self, allocator: &dyn Allocator, now_ms: u64) -> Self {
         self.asked_at_ms = now_ms;
         if self.contact.is_some() {
-            let (status, pools) = tokio::join!(allocator.status_with(&Listed::Refusing), allocator.worker_pools());
+            let (status, pools) = tokio::join!(allocator.tested_status(&Listed::Refusing), allocator.worker_pools());
             if let Ok((status, condition)) = status {
+                self.contact = condition.commit_error.clone().map(Contact::Lost).or(self.contact);
                 (self.allocators, self.condition) = (Some(status), condition);
             }
             self.pools = pools.map(|all| all.pools).unwrap_or_default();

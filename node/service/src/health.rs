@@ -79,6 +79,17 @@ impl Health {
 }
 
 impl Check {
+    /// This check for a node that must issue IDs of every kind, for which it needs the allocators and its worker ID.
+    #[must_use]
+    pub fn for_all_ids(self) -> Self {
+        match (self.name, &self.condition) {
+            ("allocator" | "snowflake", Condition::Degraded(lines)) => {
+                Self { condition: Condition::Failed(lines.join("; ")), ..self }
+            }
+            _ => self,
+        }
+    }
+
     /// Whether the node can't work because of this component.
     pub const fn has_failed(&self) -> bool {
         matches!(self.condition, Condition::Failed(_))

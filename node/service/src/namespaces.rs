@@ -9,7 +9,7 @@ use std::time::Duration;
 
 pub use kinds::{Kind, Rest};
 pub use settings::{BadSetting, INT53_LIMIT, NamespaceChange, NamespaceSettings};
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Shape};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Shape};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
@@ -98,13 +98,11 @@ impl ManageNamespaces {
             Some(Shape::Periodic(periodic)) => format!("`{name}`, periodic with {} digits", periodic.digits),
             Some(Shape::Scrambled { digits }) => format!("`{name}`, scrambled with {digits} digits"),
         };
-        let creating = async {
-            match shape.clone() {
-                Some(shape) => self.issuer.create_shaped_namespace(name, shape, spec).await,
-                None if settings.ordered => self.issuer.create_ordered_namespace(name, spec).await,
-                None => self.issuer.create_namespace(name, spec).await,
-            }
+        let creation = match shape.clone() {
+            Some(shape) => Creation::Shaped { name, shape, key: None, quota: spec.quota, max_block: spec.max_block },
+            None => Creation::Counter { name, spec, ordered: settings.ordered },
         };
+        let creating = self.issuer.create_namespace(creation, settings.never_existed);
         let (spec, is_new) = self.audit.record_for_allocators(by, "namespace.create", details, creating).await?;
         Ok(Created { spec, shape, ordered: settings.ordered || settings.kind == Kind::Periodic, is_new })
     }

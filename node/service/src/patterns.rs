@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stint_idgen::allocator::{Command, NamespaceName, PatternAction, PatternStatus, Refusal, Reply};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply};
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::{Allocator, Listed};
 use stint_model::ports::id_source::{IdError, submit};
@@ -52,9 +52,9 @@ impl ManagePatterns {
     ) -> Result<(PatternStatus, bool), NamespaceError> {
         let prefix = prefix_of(pattern).ok_or(BadSetting::Pattern)?;
         let (spec, max_namespaces) = (settings.spec()?, max_namespaces.unwrap_or(DEFAULT_MAX_NAMESPACES));
-        let action = PatternAction::Create { spec, ordered: settings.ordered, max_namespaces };
+        let creation = Creation::Pattern { prefix: prefix.clone(), spec, ordered: settings.ordered, max_namespaces };
         let details = format!("at most {max_namespaces} namespaces, starting at {}", spec.start);
-        self.apply(by, &prefix, ("pattern.create", details), action).await
+        self.apply(by, &prefix, ("pattern.create", details), creation.request(settings.never_existed)).await
     }
 
     /// Changes a pattern, and returns it.
@@ -67,10 +67,12 @@ impl ManagePatterns {
         let found = self.allocator.pattern_of(prefix).await?.filter(|found| found.prefix == *prefix);
         let mut pattern = found.ok_or_else(|| IdError::Refused(Refusal::UnknownPattern(prefix.clone())))?;
         let (_, counter) = NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec)?;
+        let command = |action| Command::Pattern { prefix: prefix.clone(), action };
         // The floor comes last, because it can't be undone.
         if let Some(most) = max_namespaces {
             let action = PatternAction::SetMaxNamespaces(most);
-            (pattern, _) = self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), action).await?;
+            (pattern, _) =
+                self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), command(action)).await?;
         }
         if let Some((id, counter)) = floor.zip(counter) {
             let (name, action) = if resume {
@@ -78,7 +80,7 @@ impl ManagePatterns {
             } else {
                 ("pattern.floor", PatternAction::RaiseFloor(counter))
             };
-            (pattern, _) = self.apply(by, prefix, (name, id.to_string()), action).await?;
+            (pattern, _) = self.apply(by, prefix, (name, id.to_string()), command(action)).await?;
         }
         Ok(pattern)
     }
@@ -93,9 +95,9 @@ impl ManagePatterns {
         by: &Permit<Administer>,
         prefix: &NamespaceName,
         (name, details): (&str, String),
-        action: PatternAction,
+        command: Command,
     ) -> Result<(PatternStatus, bool), NamespaceError> {
-        let submitting = submit(&*self.allocator, Command::Pattern { prefix: prefix.clone(), action });
+        let submitting = submit(&*self.allocator, command);
         match self.audit.record_for_allocators(by, name, format!("`{prefix}*`: {details}"), submitting).await? {
             Reply::Pattern { status, created } => Ok((status, created)),
             reply => unreachable!("unexpected reply to a change of a pattern: {reply:?}"),

@@ -15,6 +15,7 @@ use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, Mem
 use stint_allocator::server::RpcServer;
 use stint_allocator::transport::Connections;
 use stint_api::http::server::{self, bind};
+use stint_model::domain::periods::period_at;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::spawn::Spawn;
 use stint_process::config::Config;
@@ -87,7 +88,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let dir = DataDir::open(&config.cluster.data_dir)?;
     let registry = Registry::new()?;
     report_certificate_expiry(tls.as_ref(), &registry);
-    let connections = Connections::default();
+    let connections = Connections::with_round_trip(config.cluster.round_trip.get());
     let mut group = GroupOptions::new(Arc::clone(&runtime.clock), Arc::clone(&runtime.entropy));
     let raft_metrics = member_metrics(&registry);
     group.metrics = Some(raft_metrics.clone());
@@ -106,7 +107,11 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let (measured, pools) = (Arc::clone(&member), pool_metrics(&registry));
     background.start_endless("pool metrics", async move { measured.joined().await.report_pools(&pools).await });
     let (measured, gauges) = (Arc::clone(&member), condition_metrics(&registry));
-    background.start_endless("clock metrics", async move { measured.joined().await.report_condition(&gauges).await });
+    background.start_endless("clock metrics", async move {
+        let group = measured.joined().await;
+        group.use_calendar(period_at);
+        group.report_condition(&gauges).await;
+    });
     let (admin_address, front) = match bound {
         Bound::Admin(admin_listener) => {
             let mut frontend = Frontend::new(config);

@@ -30,7 +30,7 @@ pub(super) fn client_with(cluster: &ClusterConfig, tls: Option<Tls>) -> Arc<Remo
         cluster_id: cluster.id.clone(),
         patience: PATIENCE,
     };
-    Arc::new(RemoteAllocator::new(options, &dialer(tls), &Connections::default()))
+    Arc::new(RemoteAllocator::new(options, &dialer(tls), &Connections::with_round_trip(cluster.round_trip.get())))
 }
 
 /// The configured secret, in the form that calls contain.

@@ -13,6 +13,7 @@ use stint_allocator::metrics::MemberMetrics;
 use stint_api::http;
 use stint_idgen::CodeKey;
 use stint_model::domain::access::ApiKeyHash;
+use stint_model::domain::periods::period_at;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::link_store::FenceStore;
@@ -240,6 +241,9 @@ fn start_housekeeping(
     let failures = registry.task_failures("idempotency-cleanup");
     let cleanup = tasks::forget_idempotency_keys(Arc::clone(store) as _, Arc::clone(&runtime.clock), failures, stop);
     background.start("idempotency cleanup", cleanup);
+    group.use_calendar(period_at);
+    let kept = Arc::clone(group);
+    background.start_endless("allocator upkeep", async move { kept.keep_up().await });
     let measured = Arc::clone(group);
     background.start_endless("raft metrics", async move { measured.report(&raft_metrics).await });
     let (measured, pools) = (Arc::clone(group), pool_metrics(registry));

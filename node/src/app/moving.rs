@@ -141,8 +141,9 @@ impl Move<'_> {
         let mut notes = Vec::new();
         if let Some(allocators) = &fleet.allocators {
             fleet.database.begin_step().await?;
-            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators).await?);
-            notes.extend(patterns::transfer(&copy.patterns, &**allocators).await?);
+            let as_new = namespaces::can_create_as_new(&**allocators).await;
+            notes.extend(namespaces::transfer(&copy.namespaces, &**allocators, as_new).await?);
+            notes.extend(patterns::transfer(&copy.patterns, &**allocators, as_new).await?);
             notes.extend(pools::transfer(&copy.pools, &**allocators, &*self.entropy).await?);
             fleet.database.commit().await?;
             (self.say)("moved the namespaces and the pools of worker IDs");

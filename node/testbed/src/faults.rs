@@ -8,6 +8,10 @@ use tokio::process::Command;
 pub const CLOCK_JUMPS: &str = "CLOCK_JUMPS";
 /// While this file exists, no write reaches the disk.
 pub const DISK_HANGS: &str = "DISK_HANGS";
+/// While this file exists, each fsync takes 200 ms.
+pub const DISK_IS_SLOW: &str = "DISK_IS_SLOW";
+/// While this file exists, looking up a name takes 3 s.
+pub const NAMES_ARE_SLOW: &str = "NAMES_ARE_SLOW";
 
 /// The environment variables for a process whose faults follow the files in `dir`.
 pub async fn environment(dir: &Path) -> Vec<(String, String)> {
@@ -15,6 +19,6 @@ pub async fn environment(dir: &Path) -> Vec<(String, String)> {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/faults.c");
     let compiled = Command::new("cc").args(["-shared", "-fPIC", "-o", &file("faults.so"), source]).status().await;
     assert!(compiled.expect("a C compiler is installed: `make tools`").success());
-    let files = [("LD_PRELOAD", "faults.so"), (CLOCK_JUMPS, CLOCK_JUMPS), (DISK_HANGS, DISK_HANGS)];
-    files.map(|(variable, name)| (variable.to_owned(), file(name))).into()
+    let faults = [CLOCK_JUMPS, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW].map(|fault| (fault.to_owned(), file(fault)));
+    faults.into_iter().chain([("LD_PRELOAD".to_owned(), file("faults.so"))]).collect()
 }

@@ -10,6 +10,7 @@ mod members;
 mod older_data;
 mod rpc;
 mod settings;
+mod sickness;
 mod tls;
 
 use std::collections::HashSet;

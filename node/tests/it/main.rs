@@ -62,6 +62,7 @@ mod real_urls;
 mod releases;
 mod reports;
 mod resp;
+mod restored_in_place;
 mod restoring;
 mod roles;
 mod search;

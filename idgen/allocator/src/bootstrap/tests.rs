@@ -28,6 +28,8 @@ fn empty(node_id: NodeId) -> Hello {
         cluster_id: None,
         founders: None,
         bootstrapping,
+        write_time: std::time::Duration::ZERO,
+        cannot_call: None,
         free_bytes: None,
         has_pools: true,
         entry_version: None,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, Response};
 use openraft::async_runtime::WatchReceiver;
+use openraft::raft::VoteRequest;
 use openraft::{Instant as _, RaftMetrics};
 use tokio::time::{Instant, sleep};
 
@@ -17,8 +18,7 @@ use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use crate::trail::Position;
 
-/// After this time without contact to a leader, there is none. It is the time of twenty heartbeats, and longer than any
-/// election.
+/// After this time without contact to a leader, there is none. It is the time of twenty heartbeats.
 pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check whether something has changed.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -102,7 +102,19 @@ impl Group {
         } else {
             self.leader_heard.lock().map(|heard| heard.elapsed())
         };
-        metrics.running_state.is_ok() && (is_alone || silence.is_some_and(|silence| silence < CONTACT_TIMEOUT))
+        metrics.running_state.is_ok()
+            && (is_alone || silence.is_some_and(|silence| silence < self.scaled(CONTACT_TIMEOUT)))
+    }
+
+    /// Takes note of a request for this member's vote. Of two candidates, the one with the longer log goes first next
+    /// time, or else the one with the higher number.
+    pub(crate) fn note_candidate(&self, request: &VoteRequest<TypeConfig>) {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let rival = request.vote.leader_id;
+        if (request.last_log_id.map(|id| id.index), rival.voted_for) > (metrics.last_log_index, metrics.id) {
+            self.elections.give_way(rival.term);
+        }
     }
 
     /// Records that the leader of this term has contacted this member.

@@ -15,6 +15,8 @@ use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use super::leader::POLL_INTERVAL;
 use super::quorum::refused;
+use crate::disk::STALLED_AFTER;
+use crate::elections::WRITES_PER_ELECTION;
 use crate::ports::coordination::{Allocator, CoordinationError, MemberChange, MemberError};
 use crate::ports::error_chain::Chain;
 
@@ -145,7 +147,8 @@ impl Group {
         let to = self.successor(to).await?;
         self.raft.trigger().transfer_leader(to).await.map_err(|_| self.no_leader())?;
         let began = Instant::now();
-        while began.elapsed() < TRANSFER_TIMEOUT {
+        let within = self.scaled(TRANSFER_TIMEOUT) + self.write_time().min(STALLED_AFTER) * WRITES_PER_ELECTION;
+        while began.elapsed() < within {
             let leader = self.raft.metrics().borrow_watched().current_leader;
             match leader {
                 Some(leader) if leader == to => return Ok(()),
@@ -155,7 +158,7 @@ impl Group {
                 _ => sleep(POLL_INTERVAL).await,
             }
         }
-        Err(refused(format!("node {to} did not take over within {} s", TRANSFER_TIMEOUT.as_secs())))
+        Err(refused(format!("node {to} did not take over within {} s", within.as_secs())))
     }
 
     /// Records permanently which data directory each number was given to, so that no number is given twice.

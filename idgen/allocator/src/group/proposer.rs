@@ -10,6 +10,8 @@
 //! members were down, the leader skips the IDs that may be missing from their data. It proposes no command that
 //! would grant more IDs than a restore skips.
 
+mod failure;
+
 use std::collections::VecDeque;
 use std::mem;
 use std::panic::AssertUnwindSafe;
@@ -28,64 +30,21 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 
-use super::super::disk::MemberDisk;
+use self::failure::{Failure, ProposalError};
+use super::super::disk::{MemberDisk, STALLED_AFTER};
 use super::super::options::GroupOptions;
 use super::super::rpc::MAX_REQUEST;
 use super::super::state_machine::{Raft, StateMachine};
-use super::super::types::{CommittedLeaderId, MAX_COMMANDS, NodeId, Proposal, TypeConfig};
+use super::super::types::{CommittedLeaderId, MAX_COMMANDS, Proposal};
 use super::stamps::Stamps;
 use super::survey::Survey;
 use crate::metrics::MemberMetrics;
 use crate::ports::clock::Clock;
-use crate::ports::coordination::{Condition, CoordinationError};
+use crate::ports::coordination::Condition;
 
 /// The most bytes of commands in an entry. This is the size of the largest single command, so the size limits of
 /// messages also hold for entries with many commands.
 const MAX_BYTES: usize = MAX_REQUEST;
-
-/// How long a single write may take before new commands are refused without being proposed.
-const STALLED_AFTER: Duration = Duration::from_secs(1);
-
-/// What went wrong with a command.
-#[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum ProposalError {
-    #[error("no reply within {} ms", .0.as_millis())]
-    Deadline(Duration),
-    #[error("this member doesn't lead; the leader is {leader:?}")]
-    NotLeading { leader: Option<NodeId> },
-    #[error("writing the log failed: {0}")]
-    Disk(String),
-    #[error("the disk has not answered for {} ms", .0.as_millis())]
-    Stalled(Duration),
-    #[error("too few members have said what their clocks show")]
-    NoTime,
-    #[error("this member has stopped")]
-    Stopped,
-    #[error("the entry was discarded when the leader changed")]
-    Discarded,
-    #[error("the result of the entry was lost")]
-    NoReply,
-    #[error("Raft refused the entry")]
-    Refused(#[source] ClientWriteError<TypeConfig>),
-}
-
-/// Why a command has no reply.
-#[derive(Clone, Debug)]
-pub(super) enum Failure {
-    /// The command was not appended, and never will be.
-    NotAppended(ProposalError),
-    /// It is unknown whether the command was appended.
-    Unknown(ProposalError),
-}
-
-impl From<Failure> for CoordinationError {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::NotAppended(error) => Self::Unavailable { source: Box::new(error) },
-            Failure::Unknown(error) => Self::OutcomeUnknown { source: Box::new(error) },
-        }
-    }
-}
 
 /// Writes commands to the log in batches.
 #[derive(Debug)]
@@ -109,6 +68,8 @@ pub(super) struct Proposer {
     /// Whether the last command was not committed in time. Without a quorum all commands fail, but only the first
     /// failure is logged.
     is_late: AtomicBool,
+    /// Whether the last entry was not committed in time, even if its callers had given up before.
+    is_overdue: AtomicBool,
     /// Whether the disk did not answer when the last command arrived.
     is_stalled: AtomicBool,
     pub(super) stamps: Stamps,
@@ -179,6 +140,7 @@ impl Proposer {
             metrics: options.metrics.clone(),
             submit_timeout: options.submit_timeout,
             is_late: AtomicBool::new(false),
+            is_overdue: AtomicBool::new(false),
             is_stalled: AtomicBool::new(false),
             stamps: Stamps::new(Arc::clone(&options.clock)),
             pace: Mutex::new(None),
@@ -211,6 +173,14 @@ impl Proposer {
         // Logs the reason if the disk caused this.
         let _ = self.check_disk();
         Err(if waits { Failure::NotAppended(error) } else { Failure::Unknown(error) })
+    }
+
+    /// Whether a write or an entry has been waiting for longer than any command may.
+    pub(super) fn is_stuck(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let is_uncommitted = metrics.last_log_index > metrics.last_applied.map(|id| id.index);
+        self.disk.waiting() > self.submit_timeout || (is_uncommitted && self.is_overdue.load(Ordering::Relaxed))
     }
 
     /// Fails immediately if the disk doesn't answer, because the command could only wait for it.
@@ -259,7 +229,9 @@ impl Proposer {
                 taken.into_iter().map(|waiting| (waiting.command, waiting.answer)).unzip();
             // If this panics, later commands must not wait for it.
             let committing = AssertUnwindSafe(self.commit(commands)).catch_unwind();
-            let committed = match timeout(self.submit_timeout, committing).await {
+            let committed = timeout(self.submit_timeout, committing).await;
+            self.is_overdue.store(committed.is_err(), Ordering::Relaxed);
+            let committed = match committed {
                 Ok(committed) => committed.unwrap_or(Err(Failure::Unknown(ProposalError::NoReply))),
                 Err(_) => Err(Failure::Unknown(ProposalError::Deadline(self.submit_timeout))),
             };
@@ -289,10 +261,25 @@ impl Proposer {
             self.append(self.stamp(false)?, vec![Command::SkipAhead { restored: false }]).await?;
         }
         let (term, at_ms) = self.stamp(commands.contains(&Command::ResetTime))?;
+        self.guard_creations(&mut commands);
         let held_back = self.hold_back(term, &mut commands);
         let replies = if commands.is_empty() { Vec::new() } else { self.append((term, at_ms), commands).await? };
         let mut replies = replies.into_iter();
         Ok(held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next())).collect())
+    }
+
+    /// Writes creations as [`Command::Create`] where that can make a difference, and in their older form otherwise. So
+    /// nodes of all versions get the protection after a loss, and older members can read the log during an upgrade.
+    fn guard_creations(&self, commands: &mut [Command]) {
+        let mut follows_loss = false;
+        for command in commands {
+            follows_loss |= matches!(command, Command::Recover(_) | Command::Restore | Command::Repair);
+            let Some((creation, never_existed)) = command.creation() else { continue };
+            follows_loss |= self.state.read(|replica| replica.state.restored_at_ms()) > 0;
+            let guarded = Command::Create { creation: creation.clone(), never_existed };
+            let is_readable = !self.survey.knows_older_than(guarded.entry_version());
+            *command = if follows_loss && is_readable { guarded } else { creation.into() };
+        }
     }
 
     /// Removes the commands that would grant more IDs than a restore skips. Returns the reply to each command that was

@@ -68,7 +68,7 @@ impl Group {
             if is_led && has_majority(after, &answering) {
                 return Ok(());
             }
-            if asked.elapsed() >= CONTACT_TIMEOUT {
+            if asked.elapsed() >= self.scaled(CONTACT_TIMEOUT) {
                 // If this leader has no majority, another member may know one that has.
                 return Err(if is_led { refused(no_majority(after, &answering)) } else { self.no_leader() });
             }
@@ -93,7 +93,7 @@ impl Group {
             let best = lags.min();
             match best {
                 Some((lag, voter)) if lag <= MAX_LAG => return Ok(voter),
-                _ if asked.elapsed() < CONTACT_TIMEOUT => sleep(POLL_INTERVAL).await,
+                _ if asked.elapsed() < self.scaled(CONTACT_TIMEOUT) => sleep(POLL_INTERVAL).await,
                 Some((lag, voter)) => {
                     return Err(refused(format!(
                         "node {voter} is {lag} entries behind, so node {own} remains the leader: try again when \
@@ -125,7 +125,7 @@ impl Group {
     }
 }
 
-fn has_majority(voters: &BTreeSet<NodeId>, answering: &BTreeSet<NodeId>) -> bool {
+pub(super) fn has_majority(voters: &BTreeSet<NodeId>, answering: &BTreeSet<NodeId>) -> bool {
     voters.intersection(answering).count() > voters.len() / 2
 }
 

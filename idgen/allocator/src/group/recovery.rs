@@ -129,8 +129,8 @@ impl Group {
     async fn leaders_log(&self, answers: &Answers) -> Option<LogEnd> {
         let (node_id, member) = self.find_leader(answers).await?;
         let leader = self.peers.peer(node_id, &member);
-        leader.call(path::SUBMIT, NO_CHANGE.encode(), LEADER_TIMEOUT).await.ok()?;
-        let status = leader.call(path::STATUS, Vec::new(), LEADER_TIMEOUT).await.ok()?;
+        leader.call(path::SUBMIT, NO_CHANGE.encode(), self.proposer.submit_timeout).await.ok()?;
+        let status = leader.call(path::STATUS, Vec::new(), self.scaled(LEADER_TIMEOUT)).await.ok()?;
         let ClusterStatus { leader, term, last_applied_index, .. } = serde_json::from_slice(&status).ok()?;
         (leader == Some(node_id)).then_some(LogEnd { term, last: Some((term, last_applied_index?)) })
     }

@@ -73,7 +73,11 @@ impl Group {
         loop {
             ticks.tick().await;
             let condition = self.condition_of_members();
-            let now_paused = self.state.read(|replica| replica.state.paused().clone());
+            let now_ms = self.now_ms();
+            let now_paused: BTreeSet<_> = self.state.read(|replica| {
+                let state = &replica.state;
+                state.paused().iter().filter(|name| self.is_paused(state, name, now_ms)).cloned().collect()
+            });
             let offset_ms = condition.clock_offsets_ms.get(&self.identity.node_id);
             metrics.clock_offset.set(offset_ms.map_or(f64::NAN, |ms| *ms as f64 / 1e3));
             metrics.time_ahead.set(condition.time_ahead_ms as f64 / 1e3);

@@ -1,14 +1,20 @@
 //! The timestamps of the entries that this member proposes. They follow the clocks of the majority.
+//!
+//! A brief jump of the clocks moves them by a few seconds at most. Once a majority has agreed on its new time for
+//! [`STEADY_FOR`], they follow it, as those of the next leader would.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_idgen::allocator::Stamper;
+use stint_idgen::allocator::{MAX_DRIFT, Stamper};
 
 use super::survey::MajorityTime;
 use crate::ports::clock::Clock;
 use crate::ports::coordination::Condition;
+
+const STEADY_FOR: Duration = Duration::from_secs(30);
 
 /// Creates timestamps.
 #[derive(Debug)]
@@ -16,13 +22,34 @@ pub(super) struct Stamps {
     clock: Arc<dyn Clock>,
     /// The last term in which this member led, and its stamper.
     current: Mutex<Option<(u64, Stamper)>>,
+    /// The majority's time and the monotonic time, when the clocks began to agree without a jump.
+    steady_since: Mutex<Option<(u64, Duration)>>,
     refused: AtomicU64,
     was_ahead: AtomicBool,
 }
 
 impl Stamps {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, current: Mutex::new(None), refused: AtomicU64::new(0), was_ahead: AtomicBool::new(false) }
+        Self {
+            clock,
+            current: Mutex::new(None),
+            steady_since: Mutex::new(None),
+            refused: AtomicU64::new(0),
+            was_ahead: AtomicBool::new(false),
+        }
+    }
+
+    /// Takes note of the majority's time. Returns whether it has been steady for long enough to follow it anywhere.
+    pub(super) fn observe(&self, time: Option<MajorityTime>) -> bool {
+        let (now, mut steady) = (self.clock.monotonic(), self.steady_since.lock());
+        *steady = time.filter(|time| time.is_agreed).map(|time| {
+            let has_not_jumped = |&(first_ms, since): &(u64, Duration)| {
+                let expected = Duration::from_millis(first_ms) + now.saturating_sub(since);
+                expected.abs_diff(Duration::from_millis(time.unix_ms)) <= MAX_DRIFT
+            };
+            steady.filter(has_not_jumped).unwrap_or((time.unix_ms, now))
+        });
+        steady.is_some_and(|(_, since)| now >= since + STEADY_FOR)
     }
 
     /// The next timestamp of `term`. `last_ms` is the state's clock.
@@ -32,13 +59,21 @@ impl Stamps {
         // A stamper never gets far ahead of its first time, so it must not begin with one that may be far behind.
         let is_kept = known.is_some() || time.is_agreed;
         let mut stamper = known.unwrap_or_else(|| Stamper::new(last_ms));
-        let at_ms = stamper.stamp(time.unix_ms, self.clock.monotonic());
+        let mut at_ms = stamper.stamp(time.unix_ms, self.clock.monotonic());
+        if self.observe(Some(time)) && at_ms < time.unix_ms {
+            tracing::warn!(by_ms = time.unix_ms - at_ms, "most clocks were set ahead: the group's time follows them");
+            stamper = Stamper::new(at_ms);
+            at_ms = stamper.stamp(time.unix_ms, self.clock.monotonic());
+        }
         *current = is_kept.then_some((term, stamper));
 
         let is_ahead = at_ms < time.unix_ms || self.clock.unix_ms() > at_ms + Condition::CLOCK_TOLERANCE_MS;
         self.refused.fetch_add(is_ahead.into(), Ordering::Relaxed);
         if !self.was_ahead.swap(is_ahead, Ordering::Relaxed) && is_ahead {
-            tracing::error!(at_ms, "the wall clock jumped ahead: timestamps don't follow it");
+            tracing::error!(
+                at_ms,
+                "the wall clock jumped ahead: timestamps don't follow it until most clocks have agreed for 30 s"
+            );
         }
         at_ms
     }
@@ -51,5 +86,34 @@ impl Stamps {
     /// How many timestamps didn't follow a wall clock that was ahead.
     pub(super) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::TestClock;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_time_on_which_a_majority_has_agreed_for_30_s_is_followed() {
+        let clock = TestClock::new();
+        let stamps = Stamps::new(Arc::clone(&clock) as _);
+        // For `seconds`, the majority's time is ahead. Returns how far the last timestamp is ahead, in seconds.
+        let ahead = async |by_s: u64, is_agreed, seconds| {
+            let mut at_ms = 0;
+            for _ in 0..seconds {
+                tokio::time::advance(Duration::from_secs(1)).await;
+                clock.advance_wall(1_000);
+                at_ms = stamps.next(1, MajorityTime { unix_ms: clock.unix_ms() + by_s * 1_000, is_agreed }, 0);
+            }
+            (at_ms - clock.unix_ms()) / 1_000
+        };
+        assert_eq!(ahead(0, true, 60).await, 0);
+        assert_eq!(ahead(600, true, 29).await, 5);
+        assert_eq!(ahead(0, true, 9).await, 0);
+        assert_eq!(ahead(600, false, 60).await, 5);
+        assert_eq!(ahead(300, true, 20).await, 5);
+        assert_eq!(ahead(600, true, 30).await, 5);
+        assert_eq!(ahead(600, true, 1).await, 600);
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use openraft::RaftMetrics;
 use openraft::async_runtime::WatchReceiver;
 use serde::Serialize;
-use stint_idgen::allocator::{NamespaceName, PatternStatus, WorkerPools};
+use stint_idgen::allocator::{NamespaceName, PatternStatus, Period, Periodic, State, WorkerPools};
 use tokio::time::{Instant, sleep_until};
 
 use super::super::codec::decode_record;
@@ -28,6 +28,9 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of processes that the status lists.
 const LISTED_HOLDERS: usize = 100;
 
+/// Finds the period of a periodic namespace that contains a Unix millisecond.
+pub type Calendar = fn(&Periodic, u64) -> Option<Period>;
+
 /// The answer to a request for the status.
 #[derive(Serialize)]
 struct Answer {
@@ -41,7 +44,7 @@ impl Group {
     /// The current leader. Another member that leads confirms this, because only the leader knows whether a majority
     /// follows it. The leader also checks what the node has `seen`, and says how far its log is.
     pub(crate) async fn confirmed_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
-        if let Some(Ok(answer)) = self.ask_leader(path::LEADER, seen, Vec::new(), LEADER_TIMEOUT).await
+        if let Some(Ok(answer)) = self.ask_leader(path::LEADER, seen, Vec::new(), self.scaled(LEADER_TIMEOUT)).await
             && let Ok(leader) = decode_record(answer.body())
         {
             return (leader, Position::of_headers(answer.headers()));
@@ -52,18 +55,39 @@ impl Group {
     /// The same without asking another member.
     pub(crate) async fn own_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
         let has_caught_up = self.catch_up_with(seen).await.is_ok();
-        (self.leader(), self.position().filter(|_| has_caught_up))
+        (self.working_leader(), self.position().filter(|_| has_caught_up))
+    }
+
+    /// The leader, unless it is this member and commits nothing.
+    pub(crate) fn working_leader(&self) -> Option<NodeId> {
+        self.leader().filter(|leader| *leader != self.identity.node_id || !self.proposer.is_stuck())
+    }
+
+    /// Lets reports leave out the pauses that a new period has ended. The state knows no time zones, so it ends such a
+    /// pause only with the next request.
+    pub fn use_calendar(&self, calendar: Calendar) {
+        self.calendar.get_or_init(|| calendar);
+    }
+
+    /// Whether a request for IDs of this namespace would be refused as paused at `now_ms`.
+    pub(super) fn is_paused(&self, state: &State, name: &NamespaceName, now_ms: u64) -> bool {
+        let period = || self.calendar.get()?(state.shape(name)?.periodic()?, now_ms.max(state.clock_ms()));
+        state.is_paused(name) && !period().is_some_and(|period| state.period_ends_pause(name, period))
     }
 
     /// The answer to a question, if another member leads and gives one. Only the leader knows how far the others are,
     /// and a member that was removed doesn't learn of later changes.
     pub(crate) async fn leaders_answer(&self, path: &'static str, question: &[u8]) -> Option<Bytes> {
-        Some(self.ask_leader(path, None, question.to_vec(), LEADER_TIMEOUT).await?.ok()?.into_body())
+        Some(self.ask_leader(path, None, question.to_vec(), self.scaled(LEADER_TIMEOUT)).await?.ok()?.into_body())
     }
 
     /// One namespace, as this member knows it.
     pub(crate) fn namespace_report(&self, name: &NamespaceName) -> Option<NamespaceReport> {
-        self.state.read(|replica| NamespaceReport::of(&replica.state, name))
+        let now_ms = self.now_ms();
+        self.state.read(|replica| {
+            let paused = self.is_paused(&replica.state, name, now_ms);
+            Some(NamespaceReport { paused, ..NamespaceReport::of(&replica.state, name)? })
+        })
     }
 
     /// The pattern that covers a name, as this member knows it.
@@ -103,6 +127,7 @@ impl Group {
     /// The status with these namespaces, as this member knows it. What is special about them is added to `condition`.
     pub(super) fn listing(&self, listed: &Listed, mut condition: Condition) -> (ClusterStatus, Condition) {
         let metrics = self.raft.metrics().borrow_watched().clone();
+        let contact_timeout = self.scaled(CONTACT_TIMEOUT);
         let mut status = ClusterStatus {
             cluster_id: self.cluster.id.to_string(),
             node_id: self.identity.node_id,
@@ -110,11 +135,12 @@ impl Group {
             term: metrics.current_term,
             last_log_index: metrics.last_log_index,
             voters: metrics.membership_config.voter_ids().collect(),
-            members: members(&metrics, |member| self.counts(member)),
+            members: members(&metrics, contact_timeout, |member| self.counts(member)),
             audit_violations: self.state.audit().violations(),
-            activity: Activity { silence_ms: silence_ms(&metrics), ..Activity::default() },
+            activity: Activity { silence_ms: silence_ms(&metrics, contact_timeout), ..Activity::default() },
             ..ClusterStatus::default()
         };
+        let now_ms = self.calendar.get().map_or(0, |_| self.now_ms());
         self.state.read(|replica| {
             let state = &replica.state;
             status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
@@ -128,7 +154,7 @@ impl Group {
             for NamespaceStatus { name, .. } in &status.namespaces {
                 status.activity.granted.extend(state.recent_grants(name).map(|recent| (name.clone(), recent)));
                 condition.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
-                condition.paused.extend(state.paused().get(name).cloned());
+                condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
             }
         });
         (status, condition)
@@ -146,32 +172,37 @@ impl Availability for Group {
         self.check_may_elect(self.identity.node_id, None).map_err(|refusal| refusal.message)?;
         match self.disk.failure() {
             Some(failure) => Err(format!("the allocator has stopped: {failure}; fix this, then restart Stint")),
-            None => self.leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
+            None if self.disk.waiting() > self.proposer.submit_timeout => {
+                Err("the allocator's disk doesn't answer".to_owned())
+            }
+            None => self.working_leader().map(drop).ok_or_else(|| "the allocator has no leader: no new IDs".to_owned()),
         }
     }
 }
 
 /// For each member that doesn't answer the leader, the time since its last answer.
-fn silence_ms(metrics: &RaftMetrics<TypeConfig>) -> BTreeMap<NodeId, u64> {
+fn silence_ms(metrics: &RaftMetrics<TypeConfig>, timeout: Duration) -> BTreeMap<NodeId, u64> {
     let silent = |(&node_id, _): (&NodeId, &Member)| {
-        let silence = silence(metrics, node_id).filter(|silence| *silence >= CONTACT_TIMEOUT)?;
+        let silence = silence(metrics, node_id).filter(|silence| *silence >= timeout)?;
         (node_id != metrics.id).then(|| (node_id, u64::try_from(silence.as_millis()).unwrap_or(u64::MAX)))
     };
     metrics.membership_config.nodes().filter_map(silent).collect()
 }
 
 /// The members, and how far the leader believes each to be.
-fn members(metrics: &RaftMetrics<TypeConfig>, counts: impl Fn(NodeId) -> bool) -> Vec<MemberStatus> {
+fn members(metrics: &RaftMetrics<TypeConfig>, timeout: Duration, counts: impl Fn(NodeId) -> bool) -> Vec<MemberStatus> {
     let membership = &metrics.membership_config;
     let voters: BTreeSet<_> = membership.voter_ids().collect();
+    let on_disk = |node_id| metrics.replication.as_ref()?.get(&node_id)?.as_ref().map(|id| id.index);
     let matched = |node_id| {
         if node_id == metrics.id {
-            return metrics.last_log_index;
+            // A leader knows how far its own disk is.
+            return if metrics.replication.is_some() { on_disk(node_id) } else { metrics.last_log_index };
         }
         // Without new writes, a failed member would look up to date. So the index is unknown if the member doesn't
         // answer, or doesn't count.
-        silence(metrics, node_id).filter(|silence| *silence < CONTACT_TIMEOUT && counts(node_id))?;
-        metrics.replication.as_ref()?.get(&node_id)?.as_ref().map(|id| id.index)
+        silence(metrics, node_id).filter(|silence| *silence < timeout && counts(node_id))?;
+        on_disk(node_id)
     };
     let status = |(&node_id, member): (&NodeId, &Member)| MemberStatus {
         node_id,

@@ -69,16 +69,16 @@ impl Survey {
 
     async fn ask_one(&self, node_id: NodeId, member: &Member) -> (NodeId, Option<Hello>) {
         let asked = self.clock.monotonic();
+        let within = self.peers.round_trip().scale(ANSWER_TIMEOUT);
         let own = self.state.trail().last();
-        let mut hello =
-            timeout(ANSWER_TIMEOUT, self.peers.hello_at(&member.address, own)).await.ok().and_then(Result::ok);
+        let mut hello = timeout(within, self.peers.hello_at(&member.address, own)).await.ok().and_then(Result::ok);
         if let Some(Hello { position: Some(theirs), has_other_history, .. }) = &mut hello {
             // Only the member that is further can compare the two.
             *has_other_history |= self.state.trail().contradicts(*theirs);
         }
         let arrived = self.clock.monotonic();
         // If this process was stopped meanwhile, the answer can be older than the timeout.
-        let hello = hello.filter(|hello| hello.incarnation == member.incarnation && arrived <= asked + ANSWER_TIMEOUT);
+        let hello = hello.filter(|hello| hello.incarnation == member.incarnation && arrived <= asked + within);
         self.last.lock().extend(hello.clone().map(|hello| (node_id, (hello, arrived))));
         (node_id, hello)
     }
@@ -104,11 +104,15 @@ impl Survey {
         self.last.lock().get(&node_id)?.0.free_bytes
     }
 
-    /// The members that have answered just now.
-    pub(super) fn running(&self) -> Vec<NodeId> {
-        let now = self.clock.monotonic();
-        let last = self.last.lock();
-        last.iter().filter(|(_, (_, arrived))| now < *arrived + CURRENT_FOR).map(|(&node_id, _)| node_id).collect()
+    /// The answers of the members that have answered just now.
+    pub(super) fn current(&self) -> Vec<Hello> {
+        let (now, limit) = (self.clock.monotonic(), self.peers.round_trip().scale(CURRENT_FOR));
+        self.last
+            .lock()
+            .values()
+            .filter(|(_, arrived)| now < *arrived + limit)
+            .map(|(hello, _)| hello.clone())
+            .collect()
     }
 
     /// What a member's wall clock shows now. One of an older version counts as having this member's time.

@@ -13,7 +13,9 @@ const POOLS: u8 = 6;
 impl Group {
     /// The refusal of `command`, if a member may be unable to read it.
     pub(super) async fn unreadable_for_a_member(&self, command: &Command) -> Option<Refusal> {
-        let version = command.entry_version();
+        // The proposer falls back on the older form of a creation.
+        let older_form = command.creation().map(|(creation, _)| Command::from(creation));
+        let version = older_form.as_ref().unwrap_or(command).entry_version();
         if version < POOLS || version <= self.state.read(|replica| replica.state.used_entry_version()) {
             return None;
         }

@@ -6,6 +6,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, timeout};
 
 use super::Group;
+use super::survey::Answers;
 use crate::ports::coordination::Condition;
 use crate::rpc::Standing;
 use crate::types::NodeId;
@@ -16,6 +17,8 @@ const CALM_INTERVAL: Duration = Duration::from_secs(1);
 const ALERT_INTERVAL: Duration = Duration::from_millis(200);
 /// A member that lacks entries and confirms none for this long can't stand in for another one.
 const STUCK_AFTER: Duration = Duration::from_secs(2);
+/// After so many rounds without an answer of the leader, this member can't call it.
+const MAX_MISSED_ANSWERS: u32 = 3;
 
 impl Group {
     /// Watches the members. Returns only if this one must stop, with the reason.
@@ -29,9 +32,20 @@ impl Group {
                 return format!("writing to the data directory failed: {error}");
             }
             self.note_progress();
+            self.note_missed_answer(&answers);
             let mut standings = answers.values().flatten().map(|hello| hello.standing).chain([self.standing()]);
             let is_calm = standings.all(|standing| standing == Standing::Whole) && self.leader().is_some();
             let _ = timeout(if is_calm { CALM_INTERVAL } else { ALERT_INTERVAL }, self.distrusted.notified()).await;
+        }
+    }
+
+    fn note_missed_answer(&self, answers: &Answers) {
+        let leader = self.other_leader().map(|(leader, _)| leader);
+        let silent = leader.filter(|leader| matches!(answers.get(leader), Some(None)));
+        let (leader, missed) = &mut *self.missed_answers.lock();
+        *missed = if std::mem::replace(leader, silent) == silent { missed.saturating_add(1) } else { 1 };
+        if let Some(leader) = silent.filter(|_| *missed == MAX_MISSED_ANSWERS) {
+            tracing::warn!(leader, "the leader doesn't answer this member's calls");
         }
     }
 
@@ -49,7 +63,7 @@ impl Group {
     pub(super) fn stuck_for(&self, member: NodeId) -> Option<Duration> {
         let (last, since) = self.behind.lock().get(&member).copied()?;
         let matched = *self.raft.metrics().borrow_watched().replication.as_ref()?.get(&member)?;
-        Some(since.elapsed()).filter(|waited| matched == last && *waited >= STUCK_AFTER)
+        Some(since.elapsed()).filter(|waited| matched == last && *waited >= self.scaled(STUCK_AFTER))
     }
 
     /// Whether a member can stand in for another one, provided that it answers.
@@ -62,6 +76,17 @@ impl Group {
         self.disk.free_bytes()
     }
 
+    /// How long a write to this member's disk takes.
+    pub(crate) fn write_time(&self) -> Duration {
+        self.disk.write_time()
+    }
+
+    /// The last known leader, if it doesn't answer this member's calls. Its heartbeats may still arrive.
+    pub(crate) fn cannot_call(&self) -> Option<NodeId> {
+        let (leader, missed) = *self.missed_answers.lock();
+        leader.filter(|_| missed >= MAX_MISSED_ANSWERS)
+    }
+
     /// The members' clocks, disks and logs, as this member knows them. It leaves out namespaces and patterns.
     pub(super) fn condition_of_members(&self) -> Condition {
         let own = self.identity.node_id;
@@ -70,7 +95,7 @@ impl Group {
         let agreed = self.survey.time().filter(|time| time.is_agreed);
         let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
         let mut condition = Condition { time_ahead_ms, ..Condition::default() };
-        for member in self.survey.running().into_iter().chain([own]) {
+        for member in self.survey.current().into_iter().map(|hello| hello.node_id).chain([own]) {
             let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));
             let free = if member == own { self.free_bytes() } else { self.survey.free_bytes(member) };

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use metrics::Histogram;
+use parking_lot::Mutex;
 
 use super::super::options::GroupOptions;
 use crate::ports::clock::Clock;
@@ -16,6 +17,7 @@ pub(super) struct Health {
     failed: OnceLock<String>,
     /// When the current transaction began, in milliseconds of the monotonic clock plus one; 0 if there is none.
     writing_since: AtomicU64,
+    last_duration: Mutex<Duration>,
     entries: AtomicU64,
     /// The duration of each transaction.
     durations: Option<Histogram>,
@@ -25,7 +27,14 @@ impl Health {
     pub(super) fn new(options: &GroupOptions) -> Self {
         let durations = options.metrics.as_ref().map(|metrics| metrics.fsync_duration.clone());
         let (writing_since, entries) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { clock: Arc::clone(&options.clock), failed: OnceLock::new(), writing_since, entries, durations }
+        Self {
+            clock: Arc::clone(&options.clock),
+            failed: OnceLock::new(),
+            writing_since,
+            last_duration: Mutex::default(),
+            entries,
+            durations,
+        }
     }
 
     /// Why writing has failed permanently, if it has.
@@ -47,6 +56,11 @@ impl Health {
         }
     }
 
+    /// How long the last transaction took.
+    pub(super) fn last_duration(&self) -> Duration {
+        *self.last_duration.lock()
+    }
+
     /// How many log entries were written.
     pub(super) fn entries(&self) -> u64 {
         self.entries.load(Ordering::Relaxed)
@@ -57,9 +71,11 @@ impl Health {
         let began = self.clock.monotonic();
         self.writing_since.store(u64::try_from(began.as_millis()).unwrap_or(u64::MAX - 1) + 1, Ordering::Relaxed);
         let result = transaction();
+        let took = self.clock.monotonic().saturating_sub(began);
+        *self.last_duration.lock() = took;
         self.writing_since.store(0, Ordering::Relaxed);
         if let Some(durations) = &self.durations {
-            durations.record(self.clock.monotonic().saturating_sub(began));
+            durations.record(took);
         }
         self.entries.fetch_add(entries, Ordering::Relaxed);
         result

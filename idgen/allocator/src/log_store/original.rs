@@ -1,14 +1,15 @@
 //! Distinguishes a data directory from a copy of it, such as a restored backup.
 //!
 //! The directory has a file that contains the file's own creation time. Programs that copy files can't set that time,
-//! so in a copy the two times differ. The file is created again at each start, so that a backup that overwrites the
-//! directory is detected too. A snapshot of a whole volume or machine can't be distinguished from the original.
+//! so in a copy the two times differ. The file is created again at each start and stop, and after writes. So a backup
+//! that overwrites the directory is detected too. A snapshot of a whole volume or machine can't be distinguished from
+//! the original.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 const FILE: &str = "original";
 const UNFINISHED: &str = "original.new";
@@ -31,6 +32,11 @@ pub(super) fn mark_as_copy(dir: &Path) -> io::Result<()> {
     }
 }
 
+/// Creates the file again if `dir` is the original. After a crash, it has either the old file or the new one.
+pub(super) fn renew(dir: &Path) -> io::Result<()> {
+    if is_copy(dir)? || fs::metadata(dir.join(FILE))?.created().is_err() { Ok(()) } else { mark_as_original(dir) }
+}
+
 /// Marks `dir` as the original, even if it was a copy.
 pub(super) fn mark_as_original(dir: &Path) -> io::Result<()> {
     let unfinished = dir.join(UNFINISHED);
@@ -46,6 +52,10 @@ pub(super) fn mark_as_original(dir: &Path) -> io::Result<()> {
         );
     }
     file.write_all(creation_time(&file.metadata()?).as_bytes())?;
+    // rsync doesn't restore a file that has the same size and was modified in the same second.
+    if let Ok(previous) = fs::metadata(dir.join(FILE)).and_then(|previous| previous.modified()) {
+        file.set_modified(file.metadata()?.modified()?.max(previous + Duration::from_secs(1)))?;
+    }
     file.sync_all()?;
     fs::rename(&unfinished, dir.join(FILE))?;
     // The rename is on disk only once the directory is. Without the file, the next start would skip far ahead.
@@ -78,9 +88,13 @@ mod tests {
         assert!(is_copy(&backup).unwrap() && !is_copy(&dir).unwrap());
         fs::rename(&dir, &moved).unwrap();
         assert!(!is_copy(&moved).unwrap());
-        // The next start creates the file again, so an older backup is detected even if it overwrites the directory.
-        mark_as_original(&moved).unwrap();
+        // Once the file is renewed, an older backup is detected even if it overwrites the directory.
+        renew(&moved).unwrap();
+        assert!(!is_copy(&moved).unwrap());
+        let second = |dir: &Path| std::os::unix::fs::MetadataExt::mtime(&fs::metadata(dir.join(FILE)).unwrap());
+        assert_ne!(second(&moved), second(&backup));
         copy("-aT", &backup, &moved);
+        renew(&moved).unwrap();
         assert!(is_copy(&moved).unwrap());
         mark_as_original(&moved).unwrap();
         assert!(!is_copy(&moved).unwrap());

@@ -79,6 +79,18 @@ async fn a_command_that_waits_for_a_silent_leader_is_committed_by_the_next_one()
     cluster.stop().await;
 }
 
+#[tokio::test]
+async fn a_client_doesnt_keep_trying_a_leader_that_only_the_others_can_reach() {
+    let cluster = TestCluster::found(3).await;
+    let holder = cluster.holder_cut_off_from(cluster.leader().await);
+    holder.submit(create_links()).await.unwrap();
+    // An attempt at the leader is given up only after 500 ms.
+    let submit = async || tokio::time::timeout(Duration::from_millis(450), holder.submit(create_links())).await.ok();
+    holder.submit(create_links()).await.unwrap();
+    eventually("a command that doesn't wait for the leader", submit).await.unwrap();
+    cluster.stop().await;
+}
+
 /// The follower passes the change on before it can notice that the leader is silent.
 #[tokio::test]
 async fn a_silent_leader_holds_up_no_change_of_members() {

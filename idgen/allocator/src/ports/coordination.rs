@@ -55,6 +55,14 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         self.status_and_condition().await
     }
 
+    /// The same after a trial commit. Only this shows a hung disk in a group that has nothing to write.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if no member responds.
+    async fn tested_status(&self, listed: &Listed) -> Result<(ClusterStatus, Condition), CoordinationError> {
+        self.status_with(listed).await
+    }
+
     /// One namespace, as known to the member that responds. `None` if there is no such namespace.
     ///
     /// # Errors
@@ -265,6 +273,9 @@ pub struct Condition {
     /// The patterns of namespaces, sorted by prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<PatternStatus>,
+    /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
+    #[serde(skip)]
+    pub commit_error: Option<String>,
 }
 
 impl Condition {

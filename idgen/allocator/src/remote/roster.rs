@@ -1,5 +1,6 @@
 //! The allocators that a client calls: the configured ones, and the other voters that the group has named.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::channel::Channel;
@@ -12,13 +13,22 @@ pub(super) struct Roster {
     channels: Vec<Channel>,
     configured: usize,
     preferred: usize,
+    /// The addresses at which the last attempt has cost time and failed.
+    avoided: BTreeSet<String>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
 }
 
 impl Roster {
     pub(super) fn new(addresses: &[String], dialer: Arc<dyn Dial>, connections: Connections) -> Self {
-        let mut roster = Self { channels: Vec::new(), configured: addresses.len(), preferred: 0, dialer, connections };
+        let mut roster = Self {
+            channels: Vec::new(),
+            configured: addresses.len(),
+            preferred: 0,
+            avoided: BTreeSet::new(),
+            dialer,
+            connections,
+        };
         roster.channels = addresses.iter().map(|address| roster.channel(address)).collect();
         roster
     }
@@ -29,7 +39,7 @@ impl Roster {
         self.find(address).map_or_else(new, |at| self.channels[at].clone())
     }
 
-    /// The preferred one, and then the configured ones before the others.
+    /// The preferred one, and then the configured ones before the others. Avoided ones come last.
     pub(super) fn by_preference(&self) -> Vec<Channel> {
         let mut channels = self.channels.clone();
         if self.preferred < self.configured {
@@ -37,7 +47,20 @@ impl Roster {
         } else if let Some(first) = channels.get_mut(..=self.preferred) {
             first.rotate_right(1);
         }
+        channels.sort_by_key(|channel| self.avoided.contains(channel.address()));
         channels
+    }
+
+    pub(super) fn set_avoided(&mut self, address: &str, is_avoided: bool) {
+        if is_avoided {
+            self.avoided.insert(address.to_owned());
+        } else {
+            self.avoided.remove(address);
+        }
+    }
+
+    pub(super) fn avoided(&self) -> Vec<Channel> {
+        self.channels.iter().filter(|channel| self.avoided.contains(channel.address())).cloned().collect()
     }
 
     /// The one that is asked first. There is one once a call was answered.
@@ -45,9 +68,10 @@ impl Roster {
         self.channels[self.preferred].clone()
     }
 
-    /// Prefers the leader if its address is configured, otherwise the member that has answered. The members may know
-    /// each other by names that this client can't reach.
+    /// Prefers the leader if its address is configured and not avoided, otherwise the member that has answered. The
+    /// members may know each other by names that this client can't reach.
     pub(super) fn prefer(&mut self, answering: &str, leader: Option<&str>) {
+        let leader = leader.filter(|leader| !self.avoided.contains(*leader));
         let leader = leader.and_then(|leader| self.find(leader)).filter(|at| *at < self.configured);
         self.preferred = leader.or_else(|| self.find(answering)).unwrap_or(0);
     }

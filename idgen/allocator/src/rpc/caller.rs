@@ -15,6 +15,8 @@ pub(crate) const SENDER: &str = "stint-sender";
 pub(crate) const TARGET: &str = "stint-target";
 /// In the answer to a command: the address of the leader, if it is another member.
 pub(crate) const LEADER: &str = "stint-leader";
+/// In the answer to a question: the member has no working leader, so another one may know better.
+pub(crate) const LEADERLESS: &str = "stint-leaderless";
 /// In the answer to a client: the highest timeline of the database that the member knows.
 pub(crate) const TIMELINE: &str = "stint-timeline";
 /// In the answer to a question for the leader: the addresses of the voters, separated by commas.

@@ -20,8 +20,8 @@ use super::super::group::Group;
 use super::super::member::AllocatorMember;
 use super::super::message::{Appended, Candidacy, Message, SnapshotRequest};
 use super::super::rpc::{
-    CLUSTER, CONFIRMED, JoinRequest, LEADER, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind, SENDER,
-    Standing, TARGET, TIMELINE, VOTERS, path, put,
+    CLUSTER, CONFIRMED, JoinRequest, LEADER, LEADERLESS, MAX_REQUEST, OriginRequest, REFUSED, Refusal, RefusalKind,
+    SENDER, Standing, TARGET, TIMELINE, VOTERS, path, put,
 };
 use super::super::state_machine::StateMachine;
 use super::super::types::TypeConfig;
@@ -113,22 +113,30 @@ async fn answer_if_allowed(
     };
     let mut response = Response::new(Full::new(answer));
     Position::put_into(position, response.headers_mut());
-    put(response.headers_mut(), CLUSTER, &group.cluster().id);
-    put(response.headers_mut(), TIMELINE, &group.known_timeline().to_string());
+    describe_group(group, path, response.headers_mut());
+    Ok(response)
+}
+
+/// Adds the headers from which a client learns about the group.
+fn describe_group(group: &Group, path: &str, headers: &mut HeaderMap) {
+    put(headers, CLUSTER, &group.cluster().id);
+    put(headers, TIMELINE, &group.known_timeline().to_string());
     // The next command can go to the leader directly.
     if path == path::SUBMIT
         && let Some((_, leader)) = group.other_leader()
         && let Ok(address) = HeaderValue::try_from(leader.address)
     {
-        response.headers_mut().insert(LEADER, address);
+        headers.insert(LEADER, address);
     }
     if path == path::LEADER
         && let Some(addresses) = group.current_addresses()
         && let Ok(addresses) = HeaderValue::try_from(addresses.join(","))
     {
-        response.headers_mut().insert(VOTERS, addresses);
+        headers.insert(VOTERS, addresses);
     }
-    Ok(response)
+    if path != path::SUBMIT && group.working_leader().is_none() {
+        put(headers, LEADERLESS, "1");
+    }
 }
 
 /// The largest body of a call, in bytes; `None` if there is no such call.
@@ -161,12 +169,16 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
         path::VOTE | path::PRE_VOTE => {
             let request = decoded::<Candidacy>(&body)?.request_to(raft.metrics().borrow_watched().vote);
             group.check_may_elect(request.vote.leader_id.voted_for, request.last_log_id)?;
-            encoded(if path == path::VOTE { raft.vote(request).await } else { raft.pre_vote(request).await })
+            if path == path::PRE_VOTE {
+                return encoded(raft.pre_vote(request).await);
+            }
+            group.note_candidate(&request);
+            encoded(raft.vote(request).await)
         }
         path::TRANSFER if group.standing() != Standing::Whole => Err(group.lacks_entries()),
-        path::TRANSFER => match raft.handle_transfer_leader(decoded(&body)?).await.map_err(stopped)? {
+        path::TRANSFER => match group.follow_hand_over(decoded(&body)?).await {
             Ok(()) => Ok(Bytes::new()),
-            Err(error) => Err(Refusal::new(RefusalKind::Unavailable, error.to_string())),
+            Err(why) => Err(Refusal::new(RefusalKind::Unavailable, why)),
         },
         path::SNAPSHOT => {
             let SnapshotRequest { vote, snapshot } = decoded(&body)?;
@@ -179,6 +191,7 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
             let request: AppendEntriesRequest<TypeConfig> = decoded(&body)?;
             // Freed early: the message may have megabytes, and writing it to disk takes time.
             drop(body);
+            group.check_can_call(request.vote.leader_id.voted_for)?;
             let term = request.vote.leader_id.term;
             let must_fit = headers.contains_key(CONFIRMED) && group.standing() == Standing::Whole;
             let appended = raft.append_entries(request).await.map(Appended::from);
@@ -202,7 +215,7 @@ async fn submit(
     body: &[u8],
 ) -> Result<(Bytes, Option<Position>), Refusal> {
     let command = Command::decode(body).map_err(Refusal::unreadable)?;
-    group.await_leader(COMMAND_PATIENCE).await;
+    group.await_leader(group.scaled(COMMAND_PATIENCE)).await;
     let (reply, position) = if was_passed_on {
         group.propose_after(seen, command).await?
     } else if is_administrative(&command) {

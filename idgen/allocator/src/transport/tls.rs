@@ -141,6 +141,10 @@ impl Dial for TlsDialer {
         let connection = self.inner.dial(address).await?;
         Ok(Box::new(self.tls.connector.connect(name, connection).await?))
     }
+
+    async fn prepare(&self, address: &str) {
+        self.inner.prepare(address).await;
+    }
 }
 
 fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, der::Error> {

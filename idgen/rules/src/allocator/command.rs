@@ -1,5 +1,6 @@
 //! The commands of the allocator, and their encoding.
 
+mod creation;
 mod pattern;
 mod pool;
 mod v1;
@@ -12,16 +13,17 @@ use super::{GrantId, ImportStep, LeaseId, NamespaceName, NamespaceSpec, Period, 
 use crate::scramble::ScrambleKey;
 use crate::snowflake::{Epoch, WorkerId};
 
+pub use creation::Creation;
 pub use pattern::PatternAction;
 pub use pool::PoolAction;
 pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-pub const ENTRY_VERSION: u8 = 8;
+pub const ENTRY_VERSION: u8 = 9;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 7;
+const COMMAND_VERSION: u8 = 8;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -250,6 +252,14 @@ pub enum Command {
         /// Its name.
         name: NamespaceName,
     },
+    /// Creates a namespace or a pattern, which may have existed in a part of the log that is lost. If it has no room to
+    /// skip the IDs that it may have issued there, it begins paused.
+    Create {
+        /// What to create.
+        creation: Creation,
+        /// Whether its creator knows that it has issued no IDs, so that it needs no pause.
+        never_existed: bool,
+    },
 }
 
 /// Which part of the log is lost.
@@ -290,24 +300,25 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
+            Self::Create { .. } => 0,
             Self::CreateShapedNamespace { .. }
             | Self::GrantScrambled { .. }
             | Self::TakeScrambled { .. }
             | Self::TakeInPeriod { .. }
             | Self::Pattern { .. }
             | Self::BeginNamespace { .. }
-            | Self::Import(ImportStep { part: Part::More(_), .. }) => 0,
+            | Self::Import(ImportStep { part: Part::More(_), .. }) => 1,
             Self::Recover(_)
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::RaiseLimit { .. }
             | Self::ResetTime
-            | Self::Import(_) => 1,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 2,
-            Self::Restore | Self::Repair => 3,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 4,
-            Self::SkipAhead { .. } => 5,
-            _ => 6,
+            | Self::Import(_) => 2,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 3,
+            Self::Restore | Self::Repair => 4,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 5,
+            Self::SkipAhead { .. } => 6,
+            _ => 7,
         }
     }
 

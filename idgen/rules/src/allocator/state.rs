@@ -8,6 +8,7 @@
 //! other code here handles retries and statistics. The module `workers` has a similar invariant for worker leases.
 
 mod activity;
+mod creations;
 mod grants;
 mod holders;
 mod imports;
@@ -169,6 +170,7 @@ impl State {
             Command::TakeInPeriod { namespace, count, period } => self.take_in_period(namespace, *count, *period),
             Command::Pattern { prefix, action } => self.apply_to_pattern(prefix, *action),
             Command::BeginNamespace { name } => self.begin_namespace(name),
+            Command::Create { creation, never_existed } => self.create(creation, *never_existed),
         };
         outcome.unwrap_or_else(Reply::Refused)
     }

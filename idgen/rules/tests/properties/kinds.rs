@@ -273,6 +273,25 @@ fn commands_are_pinned() {
 }
 
 #[test]
+fn creations_are_pinned() {
+    let spec = NamespaceSpec { start: 1, limit: 9, max_block: 50, stride: 1, offset: 0, quota: None };
+    for (older, bytes) in [
+        (
+            Command::CreateOrderedNamespace { name: name("a"), spec },
+            &b"\x1d\x00\x01a\x01\x09\x32\x01\x00\x00\x01\x01"[..],
+        ),
+        (shaped("a", daily(), None), b"\x1d\x01\x01a\x00\x00\x03UTC\x02\x00\x00\x32\x01"),
+        (new_pattern("a.", 9), b"\x1d\x02\x02a.\x01\x09\x32\x01\x00\x00\x00\x02\x01"),
+    ] {
+        let (creation, _) = older.creation().unwrap();
+        assert_eq!(creation.clone().request(false), older);
+        let command = creation.request(true);
+        assert_eq!(command.encode(), [&b"\x08"[..], bytes].concat());
+        assert_eq!(Stamped { at_ms: 0, command }.encode(), [&b"\x09\x00"[..], bytes].concat());
+    }
+}
+
+#[test]
 fn a_snapshot_of_version_7_is_pinned() {
     let parts: [&[u8]; 9] = [
         // The version, the clock, the timeline and the last grant.

@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use holder::Holder;
 use parking_lot::RwLock;
 use pool::NamespacePool;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::scramble::ScrambleKey;
 use stint_idgen::{Key, Lane, Pool};
 use stint_model::ports::clock::Clock;
@@ -263,30 +263,13 @@ impl NamespaceSource for RaftIds {
 
     async fn create_namespace(
         &self,
-        name: NamespaceName,
-        spec: NamespaceSpec,
+        mut creation: Creation,
+        never_existed: bool,
     ) -> Result<(NamespaceSpec, bool), IdError> {
-        self.context.submit_namespace(Command::CreateNamespace { name, spec }).await
-    }
-
-    async fn create_ordered_namespace(
-        &self,
-        name: NamespaceName,
-        spec: NamespaceSpec,
-    ) -> Result<(NamespaceSpec, bool), IdError> {
-        self.context.submit_namespace(Command::CreateOrderedNamespace { name, spec }).await
-    }
-
-    async fn create_shaped_namespace(
-        &self,
-        name: NamespaceName,
-        shape: Shape,
-        spec: NamespaceSpec,
-    ) -> Result<(NamespaceSpec, bool), IdError> {
-        let key = matches!(shape, Shape::Scrambled { .. })
-            .then(|| ScrambleKey::from_bytes(random_128(&*self.context.entropy)));
-        let NamespaceSpec { quota, max_block, .. } = spec;
-        self.context.submit_namespace(Command::CreateShapedNamespace { name, shape, key, quota, max_block }).await
+        if let Creation::Shaped { shape: Shape::Scrambled { .. }, key, .. } = &mut creation {
+            *key = Some(ScrambleKey::from_bytes(random_128(&*self.context.entropy)));
+        }
+        self.context.submit_namespace(creation.request(never_existed)).await
     }
 
     async fn update_namespace(

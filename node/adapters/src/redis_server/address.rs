@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
 use redis::cluster::ClusterClientBuilder;
@@ -16,7 +17,10 @@ use redis::{
     TlsCertificates, Value,
 };
 use stint_process::config::RedisUrl;
+use stint_process::names;
 use tokio::time::timeout;
+
+use super::resolver::Resolver;
 
 /// How long one Sentinel may take to answer before the next one is asked.
 const SENTINEL_TIMEOUT: Duration = Duration::from_millis(200);
@@ -68,6 +72,11 @@ impl Address {
         Ok(Self { nodes: url.nodes.clone(), seeds, sentinel, login, has_tls: url.has_tls, roots })
     }
 
+    /// Waits for the first lookup of the servers in the URL, which can take longer than connecting may.
+    pub(super) async fn look_up(&self) {
+        join_all(self.nodes.iter().map(|(host, port)| names::resolve(host, *port))).await;
+    }
+
     pub(super) const fn names_several_servers(&self) -> bool {
         self.sentinel.is_none() && self.nodes.len() > 1
     }
@@ -91,7 +100,7 @@ impl Address {
     /// Begins a client of the cluster to which the server of `seed` belongs.
     pub(super) fn cluster_client(&self, seed: &Client) -> ClusterClientBuilder {
         let builder = ClusterClientBuilder::new([seed.get_connection_info().clone()]);
-        let builder = builder.tcp_settings(TcpSettings::default().set_nodelay(true));
+        let builder = builder.async_dns_resolver(Resolver).tcp_settings(TcpSettings::default().set_nodelay(true));
         self.certificates().into_iter().fold(builder, ClusterClientBuilder::certs)
     }
 
@@ -141,6 +150,7 @@ impl Address {
 
     async fn ask(&self, node: &(String, u16), sentinel: &Sentinel) -> Result<(String, u16), RedisError> {
         let config = AsyncConnectionConfig::new()
+            .set_dns_resolver(Resolver)
             .set_connection_timeout(Some(SENTINEL_TIMEOUT))
             .set_response_timeout(Some(SENTINEL_TIMEOUT));
         let client = self.client_of(node, &sentinel.login)?;

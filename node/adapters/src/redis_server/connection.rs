@@ -7,6 +7,7 @@ use redis::cluster_async::ClusterConnection;
 use redis::{AsyncConnectionConfig, Client, Cmd, ErrorKind, Pipeline, RedisError, RedisFuture, Value};
 
 use super::address::Address;
+use super::resolver::Resolver;
 use super::{Refusal, within};
 
 /// How often the cluster client follows a slot that has moved, or repeats a command.
@@ -57,8 +58,10 @@ impl Connection {
         connect: Duration,
         response: Duration,
     ) -> Result<(Client, Self), RedisError> {
-        let config =
-            AsyncConnectionConfig::new().set_connection_timeout(Some(connect)).set_response_timeout(Some(response));
+        let config = AsyncConnectionConfig::new()
+            .set_dns_resolver(Resolver)
+            .set_connection_timeout(Some(connect))
+            .set_response_timeout(Some(response));
         let client = address.client().await?;
         let mut server = client.get_multiplexed_async_connection_with_config(&config).await?;
         // Connecting succeeds even if the server wants a password or is paused. PING doesn't.

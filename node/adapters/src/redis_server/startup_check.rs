@@ -32,6 +32,7 @@ impl RedisServer {
     /// # Errors
     /// [`RedisRefused`], one line for the operator.
     pub async fn startup_check(&self) -> Result<StartupCheck, RedisRefused> {
+        self.shared.address.look_up().await;
         let looked = async {
             let mut connection = self.connection().await?;
             // INFO also shows the policy, and managed servers forbid CONFIG.

@@ -65,8 +65,8 @@ impl Advice {
             Finding::NoNewIds { links_last, error } => {
                 let last = links_last.filter(|last| !last.is_zero());
                 let end = last.map_or_else(String::new, |last| format!(" New links stop in {}.", headroom(last)));
-                let action =
-                    format!("Start them, or repair the network.{end} Don’t restart nodes: they would lose their IDs.");
+                let cure = "Start them, or repair their disks or the network.";
+                let action = format!("{cure}{end} Don’t restart nodes: they would lose their IDs.");
                 Self::new("allocators-down", "stintnoleader", "most allocators are down or out of reach", action)
                     .because(error)
             }
@@ -74,7 +74,7 @@ impl Advice {
                 "allocator-stopped",
                 DOCTOR,
                 "the embedded allocator has stopped",
-                "Check that its disk works and has free space, then restart Stint.",
+                "Check that its disk works and has free space. If this finding stays, restart Stint.",
             )
             .because(error),
             Finding::LeaseEnds => Self::new(
@@ -131,7 +131,7 @@ impl Advice {
                     "few-ids",
                     "stintidheadroomlow",
                     format!("on this node, the IDs for {what} run out {end}"),
-                    "Check whether a quota is reached. Don’t restart this node: it would lose the rest.",
+                    "Check for a pause or a reached quota. Don’t restart this node: it would lose the rest.",
                 )
             }
             Finding::AllocatorsDown { names, spare, links_last } => {
@@ -140,7 +140,8 @@ impl Advice {
                     (0, None) => "there are no new IDs".to_owned(),
                     _ => "nobody notices yet".to_owned(),
                 };
-                let action = format!("Start what is down, and leave the others alone. If another one fails, {next}.");
+                let cure = "Start what is down, or repair its disk or network, and leave the others alone.";
+                let action = format!("{cure} If another one fails, {next}.");
                 Self::new("allocator-down", "stintquorumatrisk", format!("{} down", allocators(names)), action)
             }
             Finding::AllocatorsBehind(names) => Self::new(

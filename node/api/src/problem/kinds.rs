@@ -51,9 +51,10 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
         Refusal::OtherPeriod { now_ms } => Problem::new(
             ProblemKind::Unavailable,
             format!(
-                "the allocators' time, {}, is in a period that has ended on this node; correct the clock that is wrong, \
-                 and restart the allocators if it was theirs",
-                UnixMs::from_clock(*now_ms)
+                "the allocators' time, about {}, is in another period than this node's clock; once all clocks are \
+                 right, wait for 30 s, or run `stint cluster reset-time` if that time is in the future",
+                // The log sums up equal errors.
+                UnixMs::from_clock(now_ms - now_ms % 60_000)
             ),
         ),
         Refusal::PeriodIsPast { .. } => with(

@@ -120,6 +120,9 @@ pub struct SettingsArgs {
     /// Let IDs rise in the order of the requests, on all nodes; each request then waits for the allocators
     #[arg(long)]
     pub ordered: bool,
+    /// It issued no IDs before a restore, so it needn't begin paused; not for scripts that run again after one
+    #[arg(long)]
+    pub never_existed: bool,
 }
 
 /// `stint namespaces counters`

@@ -8,6 +8,7 @@ mod tests;
 mod view;
 
 use serde_json::Value;
+use stint_model::ports::coordination::Listed;
 use stint_model::ports::coordination::{CoordinationError, MemberChange, MemberError};
 use stint_model::ports::id_source;
 use view::Cluster;
@@ -118,7 +119,7 @@ async fn status(json: bool, access: &GroupAccess, console: &mut Console<'_>) -> 
 async fn read_status(access: &GroupAccess) -> anyhow::Result<(Cluster, String)> {
     Ok(match access {
         GroupAccess::Allocators(allocators) => {
-            let cluster = Cluster::from(allocators.status_and_condition().await?);
+            let cluster = Cluster::from(allocators.tested_status(&Listed::All).await?);
             let shown = serde_json::to_string(&cluster)?;
             (cluster, shown)
         }

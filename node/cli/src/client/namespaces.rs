@@ -8,7 +8,7 @@ use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
 use super::table::{Align, Table};
-use super::{Connection, Console, counters};
+use super::{Connection, Console, counters, floors};
 use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs, SettingsArgs};
 
 const PATH: &str = "/api/v1/namespaces";
@@ -84,23 +84,22 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
     } else {
         console.note(format_args!("the namespace `{name}` already exists with these settings"));
     }
-    if kind.as_deref() == Some("periodic") {
-        // The namespace exists now, so the command succeeds even if this request fails.
-        let shown = client.json::<Record>(&Call::get(format!("{PATH}/{name}"))).await;
-        if shown.is_ok_and(|shown| shown.get("paused") == Some(&Value::Bool(true))) {
-            console.note(format_args!(
-                "note: it is paused, because it may have issued IDs before a restore. If it never did, run `stint \
-                 namespaces set {name} --resume --floor N` with the floor from `stint namespaces show {name}`. \
-                 Otherwise, see \"Resume a namespace\" in docs/running/backup.md"
-            ));
-        }
+    // The namespace exists now, so the command succeeds even if this request fails.
+    let shown = client.json::<Record>(&Call::get(format!("{PATH}/{name}"))).await;
+    if shown.is_ok_and(|shown| shown.get("paused") == Some(&Value::Bool(true))) {
+        console.note(format_args!(
+            "note: it is paused, because it may have issued IDs before a restore. If it never did, run `stint \
+             namespaces set {name} --resume --floor N` with the floor from `stint namespaces show {name}`. \
+             Otherwise, see \"Resume a namespace\" in docs/running/backup.md"
+        ));
     }
     if namespace.json { console.print(settings) } else { Ok(()) }
 }
 
 /// Adds the settings that were given to a request.
 pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Value {
-    let &SettingsArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered } = settings;
+    let &SettingsArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered, never_existed } =
+        settings;
     for (name, number) in [
         ("start", start),
         ("stride", stride),
@@ -114,6 +113,7 @@ pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Valu
     }
     request["int53"] = int53.then_some(true).into();
     request["ordered"] = ordered.then_some(true).into();
+    request["never_existed"] = never_existed.then_some(true).into();
     without_nulls(request)
 }
 
@@ -142,7 +142,11 @@ async fn set(args: &SetNamespaceArgs, client: &ApiClient, console: &mut Console<
     if args.no_quota || args.quota.is_some() {
         request["quota"] = args.quota.into();
     }
-    let namespace: Record = client.json(&Call::patch(format!("{PATH}/{}", args.namespace.name), &request)).await?;
+    let path = format!("{PATH}/{}", args.namespace.name);
+    if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
+        floors::confirm(&client.json(&Call::get(path.clone())).await?, floor, args.max, console)?;
+    }
+    let namespace: Record = client.json(&Call::patch(path, &request)).await?;
     if let (Some(wanted), Some(floor)) = (args.floor, namespace.get("floor").and_then(Value::as_u64)) {
         if floor.saturating_sub(wanted) >= namespace.get("stride").and_then(Value::as_u64).unwrap_or(1) {
             console.note("the floor was already higher, and never goes down");

@@ -7,7 +7,7 @@ use super::http::{BRIEF, Call};
 use super::namespaces::{text, with_settings, without_nulls};
 use super::record::Record;
 use super::table::{Align, Table};
-use super::{Connection, Console};
+use super::{Connection, Console, floors};
 use crate::args::PatternsCommand;
 
 const PATH: &str = "/api/v1/patterns";
@@ -30,6 +30,12 @@ pub(super) async fn run(
         }
         PatternsCommand::List(_) => client.json::<Patterns>(&Call::get(PATH)).await?.patterns,
         PatternsCommand::Set(args) => {
+            if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
+                let all = client.json::<Patterns>(&Call::get(PATH)).await?.patterns;
+                if let Some(pattern) = all.iter().find(|pattern| text(pattern, "pattern") == args.pattern) {
+                    floors::confirm(pattern, floor, None, console)?;
+                }
+            }
             let request = without_nulls(json!({
                 "max_namespaces": args.max_namespaces, "floor": args.floor, "resume": args.resume.then_some(true),
             }));
@@ -38,7 +44,7 @@ pub(super) async fn run(
     };
     for pattern in patterns.iter().filter(|pattern| pattern.get("paused") == Some(&Value::Bool(true))) {
         let pattern = text(pattern, "pattern");
-        console.note(format_args!("`{pattern}` is paused: see \"Resume a namespace\" in docs/running/backup.md"));
+        console.note(format_args!("`{pattern}` is paused: see \"Resume a pattern\" in docs/running/backup.md"));
     }
     if command.output().json { console.print_lines(&patterns) } else { console.print_lines(table(&patterns).lines()) }
 }

@@ -14,6 +14,11 @@ pub struct Periods {
     zone: TimeZone,
 }
 
+/// The period of a namespace that contains this Unix millisecond.
+pub fn period_at(periodic: &Periodic, unix_ms: u64) -> Option<Period> {
+    Periods::of(periodic)?.at(unix_ms)
+}
+
 impl Periods {
     /// `None` if this version doesn't know the time zone.
     pub fn of(periodic: &Periodic) -> Option<Self> {

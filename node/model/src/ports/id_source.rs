@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_idgen::{IdRange, Key};
 
 use super::coordination::{Allocator, CoordinationError};
@@ -126,27 +126,9 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// The name in metrics of a namespace that has issued IDs: its own, or the prefix of its pattern.
     fn label(&self, namespace: &NamespaceName) -> NamespaceName;
 
-    /// Creates a namespace. The flag tells whether it is new.
-    async fn create_namespace(
-        &self,
-        name: NamespaceName,
-        spec: NamespaceSpec,
-    ) -> Result<(NamespaceSpec, bool), IdError>;
-
-    /// The same for a namespace whose IDs rise in the order of the requests.
-    async fn create_ordered_namespace(
-        &self,
-        name: NamespaceName,
-        spec: NamespaceSpec,
-    ) -> Result<(NamespaceSpec, bool), IdError>;
-
-    /// The same for a periodic or scrambled namespace. Of `spec`, it takes the quota and the block size.
-    async fn create_shaped_namespace(
-        &self,
-        name: NamespaceName,
-        shape: Shape,
-        spec: NamespaceSpec,
-    ) -> Result<(NamespaceSpec, bool), IdError>;
+    /// Creates a namespace. A scrambled one gets a random key. The returned flag tells whether it is new.
+    async fn create_namespace(&self, creation: Creation, never_existed: bool)
+    -> Result<(NamespaceSpec, bool), IdError>;
 
     /// Changes the settings of a namespace that can be changed, and returns the new settings. After a quota is raised,
     /// IDs are available at once.

@@ -33,6 +33,8 @@ pub(super) struct NewNamespace {
     pub(super) int53: Option<String>,
     /// Whether IDs must rise in the order of the requests.
     pub(super) ordered: Option<String>,
+    /// Whether it needs no pause after a restore.
+    pub(super) never_existed: Option<String>,
     pub(super) digits: String,
     pub(super) period: String,
     pub(super) time_zone: String,
@@ -82,6 +84,7 @@ impl NewNamespace {
             quota: whole_number("quota", &self.quota)?,
             int53: self.int53.is_some(),
             ordered: self.ordered.is_some(),
+            never_existed: self.never_existed.is_some(),
             ..NamespaceSettings::default()
         })
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::secret::Secret;
 use super::text;
-use super::value::{BadValue, ListenAddress};
+use super::value::{BadValue, ListenAddress, Span};
 
 /// Section `cluster`.
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -39,6 +39,9 @@ pub struct ClusterConfig {
     /// The expected identity of the group, 32 hexadecimal digits.
     #[serde(with = "text::optional")]
     pub id: Option<String>,
+    /// The round trip for which the timeouts are scaled.
+    #[serde(with = "text::one")]
+    pub round_trip: Span,
     /// Mutual TLS.
     pub tls: TlsConfig,
 }

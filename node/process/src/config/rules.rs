@@ -31,11 +31,8 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("http.header_timeout", http.header_timeout.get().is_zero(), &"must not be zero");
     check("http.max_body_size", http.max_body_size.bytes() == 0, &"must not be zero");
     for wrong in http.cors_origins.iter().filter(|origin| *origin != "*" && !is_origin(origin)) {
-        check(
-            "http.cors_origins",
-            true,
-            &format_args!("contains {wrong:?}; write it as https://app.example.com, without a path"),
-        );
+        let advice = format!("contains {wrong:?}; write it as https://app.example.com, without a path");
+        check("http.cors_origins", true, &advice);
     }
     check("links.schemes", config.links.schemes.is_empty(), &"must not be empty");
     check("http.max_connections", http.max_connections == 0, &"must not be zero");
@@ -58,6 +55,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     check("resp.cert", resp.cert.is_none() && resp.key.is_some(), &"is missing: TLS needs `cert` and `key`");
     check("resp.key", resp.key.is_none() && resp.cert.is_some(), &"is missing: TLS needs `cert` and `key`");
     check("cluster.node_id", cluster.node_id == 0, &"must be at least 1");
+    check("cluster.round_trip", cluster.round_trip.get().as_millis() > 500, &"must be at most 500ms");
     check("cluster.data_dir", cluster.data_dir.as_os_str().is_empty(), &"must name a directory");
     for (index, peer) in cluster.peers.iter().enumerate() {
         let is_repeated = cluster.peers[..index].iter().any(|earlier| earlier.node_id == peer.node_id);

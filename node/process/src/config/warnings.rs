@@ -11,7 +11,8 @@ const ALLOCATOR_SETTINGS: &str = "cluster.listen cluster.peers cluster.serve_ids
 /// Settings that are only used with Postgres.
 const POSTGRES_SETTINGS: &str = "database.replica_urls database.pool_size";
 /// Settings for the communication between the nodes of a cluster.
-const CLUSTER_SETTINGS: &str = "cluster.allocators cluster.secret cluster.previous_secret cluster.id cluster.tls.cert cluster.tls.key cluster.tls.ca";
+const CLUSTER_SETTINGS: &str = "cluster.allocators cluster.secret cluster.previous_secret cluster.round_trip \
+     cluster.id cluster.tls.cert cluster.tls.key cluster.tls.ca";
 /// Settings that are only used by nodes with a data directory.
 const DATA_DIR_SETTINGS: &str = "cluster.node_id cluster.data_dir";
 /// Settings that are only used by nodes with a public port.

@@ -76,7 +76,9 @@ impl Overview {
             Works::Partly("paused namespaces fail")
         } else if self.paused_patterns().next().is_some() {
             Works::Partly("new namespaces of paused patterns fail")
-        } else if matches!(self.worker, Some(Err(_))) || self.time_ahead().is_some() {
+        } else if self.time_ahead().is_some() {
+            Works::Partly("Snowflake IDs fail, and periodic ones may")
+        } else if matches!(self.worker, Some(Err(_))) {
             Works::Partly("Snowflake IDs fail")
         } else {
             Works::Yes

@@ -5,7 +5,7 @@ use std::ops::{Range, RangeInclusive};
 use jiff::tz::TimeZone;
 use stint_idgen::allocator::{Periodic, Shape};
 use stint_idgen::scramble;
-use stint_model::domain::periods::Periods;
+use stint_model::domain::periods::period_at;
 use stint_model::domain::time_zone;
 use stint_model::ports::coordination::NamespaceReport;
 
@@ -110,7 +110,7 @@ impl NamespaceChange {
 }
 
 fn current_ids(periodic: &Periodic, now_ms: u64) -> Option<Range<u64>> {
-    Some(periodic.ids(Periods::of(periodic)?.at(now_ms)?.number))
+    Some(periodic.ids(period_at(periodic, now_ms)?.number))
 }
 
 /// What nodes can still receive of a namespace.

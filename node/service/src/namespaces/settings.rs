@@ -42,6 +42,8 @@ pub struct NamespaceSettings {
     pub max: Option<u64>,
     /// Whether IDs rise in the order of the requests.
     pub ordered: bool,
+    /// Whether the creator knows that it issued no IDs before a restore, so that it needs no pause.
+    pub never_existed: bool,
 }
 
 /// A change to a namespace. What is left out stays as it is.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, RecentGrants, Shape};
-use stint_model::domain::periods::Periods;
+use stint_model::domain::periods::period_at;
 use stint_model::ports::coordination::NamespaceReport;
 
 use super::Rest;
@@ -70,7 +70,7 @@ impl Supply {
 /// One past the last ID of the current period, if the namespace is periodic.
 fn end_of_period(report: &NamespaceReport, now_ms: u64) -> Option<u64> {
     let periodic = report.shape.as_ref()?.periodic()?;
-    Some(periodic.ids(Periods::of(periodic)?.at(now_ms)?.number).end)
+    Some(periodic.ids(period_at(periodic, now_ms)?.number).end)
 }
 
 fn clamp(number: u128) -> u64 {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use stint_adapters::ids::raft::links_spec;
-use stint_idgen::allocator::{Command, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_idgen::allocator::{Command, Creation, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStatus};
 
 use super::submit;
@@ -46,10 +46,21 @@ pub(super) async fn check_version(allocators: &dyn Allocator) -> anyhow::Result<
     }
 }
 
+/// Whether the allocators can be told that a namespace never existed there. Otherwise, a group that was once restored
+/// would pause the small ones.
+pub(super) async fn can_create_as_new(allocators: &dyn Allocator) -> bool {
+    let links = Creation::Counter { name: NamespaceName::links(), spec: links_spec(), ordered: false };
+    matches!(allocators.submit(links.request(true)).await, Ok(Reply::Namespace { .. }))
+}
+
 /// Moves the namespaces and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(source: &[NamespaceReport], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(
+    source: &[NamespaceReport],
+    allocators: &dyn Allocator,
+    as_new: bool,
+) -> anyhow::Result<Vec<String>> {
     for namespace in source {
-        submit(allocators, create(namespace)).await?;
+        submit(allocators, creation(namespace).request(as_new)).await?;
         if namespace.paused {
             submit(allocators, Command::Pause { namespace: namespace.status.name.clone() }).await?;
         }
@@ -82,19 +93,15 @@ pub(super) async fn transfer(source: &[NamespaceReport], allocators: &dyn Alloca
     Ok(notes)
 }
 
-fn create(source: &NamespaceReport) -> Command {
+fn creation(source: &NamespaceReport) -> Creation {
     let (namespace, name) = (&source.status, source.status.name.clone());
     if let Some(shape) = source.shape.clone() {
         let (key, max_block) = (source.key, namespace.spec.max_block);
-        return Command::CreateShapedNamespace { name, shape, key, quota: Some(0), max_block };
+        return Creation::Shaped { name, shape, key, quota: Some(0), max_block };
     }
     // Nodes create `links` at each start, with these settings. They get none of its keys while the database is closed.
     let spec = if name.is_links() { links_spec() } else { NamespaceSpec { quota: Some(0), ..namespace.spec } };
-    if namespace.ordered {
-        Command::CreateOrderedNamespace { name, spec }
-    } else {
-        Command::CreateNamespace { name, spec }
-    }
+    Creation::Counter { name, spec, ordered: namespace.ordered }
 }
 
 /// A namespace that exists already keeps its key. With another one, new counters would lead to IDs that were issued.

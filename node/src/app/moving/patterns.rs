@@ -4,17 +4,22 @@
 //! move after all namespaces. Each is created without room, and gets its real limit only after its floor and its pause.
 
 use anyhow::{bail, ensure};
-use stint_idgen::allocator::{Command, PatternAction, PatternStatus, Reply};
+use stint_idgen::allocator::{Command, Creation, PatternAction, PatternStatus, Reply};
 use stint_model::ports::coordination::Allocator;
 
 use super::submit;
 
 /// Moves the patterns and checks the result. Returns what the operator should know.
-pub(super) async fn transfer(source: &[PatternStatus], allocators: &dyn Allocator) -> anyhow::Result<Vec<String>> {
+pub(super) async fn transfer(
+    source: &[PatternStatus],
+    allocators: &dyn Allocator,
+    as_new: bool,
+) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
     for pattern in source {
         let PatternStatus { ref prefix, spec, ordered, floor, paused, max_namespaces, .. } = *pattern;
-        act(allocators, pattern, PatternAction::Create { spec, ordered, max_namespaces: 0 }).await?;
+        let creation = Creation::Pattern { prefix: prefix.clone(), spec, ordered, max_namespaces: 0 };
+        submit(allocators, creation.request(as_new)).await?;
         act(allocators, pattern, PatternAction::RaiseFloor(floor)).await?;
         if paused {
             act(allocators, pattern, PatternAction::Pause).await?;

@@ -16,7 +16,8 @@ use crate::support::{Cluster, in_parallel};
 pub(super) async fn start() -> Cluster {
     let mut cluster = Cluster::of(3);
     cluster.environment.extend(faults::environment(cluster.dir.path()).await);
-    cluster.start_with(3, &[("DISK_IS_SLOW".to_owned(), "1".to_owned())]).await;
+    // The fault lasts while its file exists, so this one never ends.
+    cluster.start_with(3, &[(faults::DISK_IS_SLOW.to_owned(), "/".to_owned())]).await;
     cluster.start_all().await
 }
 

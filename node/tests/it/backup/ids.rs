@@ -108,8 +108,8 @@ async fn a_namespace_that_is_younger_than_the_backup_continues_above_its_ids_whe
             assert!(*end <= ids.start, "`{name}` had reached {end}, and continues with {ids:?}");
             *end = ids.end;
         }
-        // A namespace without room for the skipped IDs is still usable.
-        create(&client, &json!({ "name": "small", "start": 100, "max": 999_999 })).await;
+        // A namespace without room for the skipped IDs is usable if it is known to be new.
+        create(&client, &json!({ "name": "small", "start": 100, "max": 999_999, "never_existed": true })).await;
         assert_eq!(draw(&client, "small", 5).await, 100..105);
         // The script may run after any number of restarts.
         dev = dev.restore("backup", &[]).await.restart("true", &[]).await;

@@ -108,7 +108,10 @@ async fn an_import_keeps_all_settings_and_refuses_what_could_repeat_ids() {
     for command in script {
         let again = run_client(&node, &command.split(' ').collect::<Vec<_>>()).await;
         assert!(again.status.success(), "{again:?}");
-        assert!(command.starts_with("pools") || last_line(&again, 0).contains("already exists"), "{again:?}");
+        assert!(
+            command.starts_with("pools") || String::from_utf8_lossy(&again.stderr).contains("already exists"),
+            "{again:?}"
+        );
     }
     let next = draw(&node.client(), 1).await[0];
     assert!(next > issued && next % 8 == 3, "{next}");

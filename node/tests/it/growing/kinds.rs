@@ -89,3 +89,21 @@ async fn a_pattern_needs_allocators_of_its_own_and_keeps_its_pause() {
     ready(&node).await;
     node.client().post("/api/v1/ids", &json!({ "namespace": "pins.new" })).await.problem(409, "namespace-paused");
 }
+
+#[tokio::test]
+async fn allocators_that_were_once_restored_pause_nothing_that_moves_to_them() {
+    let mut site = Site::with_allocators(1).await;
+    assert_eq!(site.cluster.take(1).terminate().await, Some(0));
+    std::fs::remove_file(site.cluster.data(1).join("raft/original")).unwrap();
+    site.cluster = site.cluster.start_all().await;
+    let dev = Program::start(&site.data).await;
+    created(&dev.client(), "namespaces", json!({ "name": "small", "max": 999 })).await;
+    created(&dev.client(), "patterns", json!({ "pattern": "tickets.*", "max": 999 })).await;
+    assert_eq!(dev.terminate().await, Some(0));
+    site.moved(&[]).await;
+    let node = site.serve(&[]).await;
+    ready(&node).await;
+    for namespace in ["small", "tickets.a"] {
+        assert_eq!(ids(&node.client(), namespace, 1).await.len(), 1);
+    }
+}

@@ -108,9 +108,20 @@ async fn a_clock_that_jumps_repeats_no_number_and_gives_none_a_past_date() {
 
     let dev = dev.restart_at("2027-01-31 12:05:00").await;
     let client = dev.program.client();
-    assert_eq!(next(&client, "parcels").await, 2_027_020_002, "the group's time doesn't go back by itself");
+    assert!(ask(&client, "parcels", 1).await.problem(503, "unavailable").contains("2027-02-01"));
     printed(&dev.program, "cluster reset-time").await;
     ask(&client, "parcels", 1).await.problem(409, "period-is-past");
     let dev = dev.restart_at("2027-02-01 12:10:00").await;
-    assert_eq!(next(&dev.program.client(), "parcels").await, 2_027_020_003);
+    assert_eq!(next(&dev.program.client(), "parcels").await, 2_027_020_002);
+}
+
+#[tokio::test]
+async fn a_clock_that_is_corrected_before_any_request_gives_no_number_a_future_date() {
+    let dev = Dev::start_at("2027-01-06 04:00:00").await;
+    let client = dev.program.client();
+    create(&client, NAMESPACES, &parcels("day", 4)).await;
+    dev.set_clock("2027-01-05 20:00:00");
+    assert!(ask(&client, "parcels", 1).await.problem(503, "unavailable").contains("stint cluster reset-time"));
+    printed(&dev.program, "cluster reset-time").await;
+    assert_eq!(next(&client, "parcels").await, 202_701_050_001);
 }

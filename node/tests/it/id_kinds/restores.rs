@@ -128,3 +128,16 @@ async fn an_export_carries_all_kinds_and_only_it_has_the_key() {
     assert!(next(&client, "tickets.acme").await > ticket);
     assert_eq!(client.get(PATTERNS).await.json()["patterns"][0]["max_namespaces"], 7);
 }
+
+#[tokio::test]
+async fn a_pause_that_the_next_day_has_ended_is_not_reported() {
+    let dev = Dev::start_at("2027-01-05 23:00:00").await;
+    create(&dev.program.client(), NAMESPACES, &parcels("day", 4)).await;
+    let mut dev = dev.restart(&format!("cp -a data backup && {RESTORE}"), &[]).await;
+    for (time, is_paused) in [("2027-01-05 23:59:00", true), ("2027-01-06 00:01:00", false)] {
+        dev = dev.restart_at(time).await;
+        assert_eq!(dev.program.client().get("/api/v1/namespaces/parcels").await.json()["paused"], is_paused);
+        let doctor = crate::support::run_client(&dev.program, &["doctor"]).await;
+        assert_eq!(String::from_utf8_lossy(&doctor.stdout).contains("paused"), is_paused, "{doctor:?}");
+    }
+}

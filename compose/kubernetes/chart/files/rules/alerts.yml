@@ -423,7 +423,7 @@ groups:
             nothing.
           runbook_url: '{{ or $externalLabels.runbooks "docs/runbook.md" }}#stintelectionsfrequent'
 
-      # Followers must write an entry within 140 ms. There are few writes, so a single slow one can raise the
+      # Each grant waits for a write of the log. There are few writes, so a single slow one can raise the
       # percentile. At least three must be slow.
       - alert: StintAllocatorSlow
         expr: >-

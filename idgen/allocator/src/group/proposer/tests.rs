@@ -8,7 +8,7 @@ use super::super::super::log_store::LogStore;
 use super::super::super::testing::{TestClock, TestDisk, create_links, grant, granted, links, options};
 use super::super::Group;
 use super::*;
-use crate::ports::coordination::Allocator;
+use crate::ports::coordination::{Allocator, CoordinationError};
 
 async fn group_on(disk: &TestDisk, submit_timeout: Duration) -> Arc<Group> {
     let options = GroupOptions { submit_timeout, ..options(&TestClock::new()) };

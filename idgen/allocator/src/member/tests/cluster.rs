@@ -198,6 +198,15 @@ impl TestCluster {
         self.holder_of(vec![self.address(node_id)], Some(SECRET), None)
     }
 
+    /// A client whose connections to one node stay silent.
+    pub(super) fn holder_cut_off_from(&self, node_id: u64) -> RemoteAllocator {
+        let dialer = SilenceableDialer { own: String::new(), silence: Silence::default() };
+        dialer.silence.add(&self.address(node_id));
+        let (addresses, secret) = (self.addresses.values().cloned().collect(), Some(ClusterSecret::of(SECRET)));
+        let options = RemoteOptions { addresses, secret, cluster_id: None, patience: Duration::from_secs(5) };
+        RemoteAllocator::new(options, &(Arc::new(dialer) as _), &self.holders)
+    }
+
     pub(super) fn holder_with(&self, secret: Option<&str>, cluster_id: Option<String>) -> RemoteAllocator {
         self.holder_of(self.addresses.values().cloned().collect(), secret, cluster_id)
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::namespaces::SeenNamespaces;
 use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
-use crate::allocator::{Command, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
+use crate::allocator::{Command, Creation, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
 
 /// Taken counters get a record when they pass a multiple of this. So the records show how far a namespace has got.
 const TAKEN_PER_RECORD: u64 = 1_000_000;
@@ -65,6 +65,7 @@ impl Auditor {
                 Command::CreateNamespace { name, .. }
                 | Command::CreateOrderedNamespace { name, .. }
                 | Command::CreateShapedNamespace { name, .. }
+                | Command::Create { creation: Creation::Counter { name, .. } | Creation::Shaped { name, .. }, .. }
                 | Command::BeginNamespace { name },
                 &Reply::Namespace { spec, created: true },
             ) => {

@@ -51,6 +51,12 @@ impl State {
         self.shaped.get(name)?.key
     }
 
+    /// Whether the period has begun after the loss for which a periodic namespace is paused.
+    pub fn period_ends_pause(&self, name: &NamespaceName, period: Period) -> bool {
+        let lost_before_ms = self.shaped.get(name).and_then(|shaped| shaped.lost_before_ms);
+        lost_before_ms.is_some_and(|lost_ms| period.begins_ms > lost_ms.saturating_add(MAX_DRIFT_MS))
+    }
+
     pub(super) fn check_plain(&self, name: &NamespaceName) -> Result<(), Refusal> {
         if self.shaped.contains_key(name) { Err(Refusal::OtherShape(name.clone())) } else { Ok(()) }
     }
@@ -98,14 +104,14 @@ impl State {
         count: u64,
         period: Period,
     ) -> Result<Reply, Refusal> {
-        let found = self.shaped.get(name).and_then(|shaped| Some((shaped.shape.periodic()?, shaped.lost_before_ms)));
-        let (Some((periodic, lost_before_ms)), Some(stored)) = (found, self.namespaces.get(name)) else {
+        let found = self.shaped.get(name).and_then(|shaped| shaped.shape.periodic());
+        let (Some(periodic), Some(stored)) = (found, self.namespaces.get(name)) else {
             return Err(self.lacks_shape(name));
         };
         if !(period.begins_ms..period.ends_ms).contains(&self.clock_ms) {
             return Err(Refusal::OtherPeriod { now_ms: self.clock_ms });
         }
-        if lost_before_ms.is_none_or(|lost_ms| period.begins_ms <= lost_ms.saturating_add(MAX_DRIFT_MS)) {
+        if !self.period_ends_pause(name, period) {
             self.check_not_paused(name)?;
         }
         if !periodic.unit.has_number(period.number) {

@@ -138,10 +138,10 @@ impl State {
 }
 
 impl Namespace {
-    /// Makes a new namespace skip what it would have skipped if the restored copies had contained it.
-    pub(super) fn catch_up(&mut self, restores: Restores) {
-        self.skip_if_there_is_room(restores.skipped);
-        self.skip_if_there_is_room(restores.repaired);
+    /// Makes a new namespace skip what it would have skipped if the restored copies had contained it. Returns
+    /// whether it had room for all of that.
+    pub(super) fn catch_up(&mut self, restores: Restores) -> bool {
+        self.skip_if_there_is_room(restores.skipped) & self.skip_if_there_is_room(restores.repaired)
     }
 
     /// Skips the gap. Returns `false` if the namespace has no room for that, and stays as it is.

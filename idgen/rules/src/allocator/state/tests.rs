@@ -341,7 +341,7 @@ fn log_entries_are_pinned() {
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
     }
-    assert_eq!(Stamped::decode(b"\x09\xac"), Err(DecodeError::Newer { found: 9, supported: 8 }));
+    assert_eq!(Stamped::decode(b"\x0a\xac"), Err(DecodeError::Newer { found: 10, supported: 9 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -355,7 +355,7 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x08\x09"), Err(DecodeError::Newer { found: 8, supported: 7 }));
+    assert_eq!(Command::decode(b"\x09\x09"), Err(DecodeError::Newer { found: 9, supported: 8 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 

@@ -25,8 +25,8 @@ use super::Context;
 pub(super) const MAX_SHARED: u64 = 100_000;
 /// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
-/// How long after its end, by this node's clock, a period may still last for the allocators.
-const PERIOD_END_GRACE_MS: u64 = 60_000;
+/// How far this node's clock may be outside the period that the allocators are in.
+const PERIOD_GRACE_MS: u64 = 60_000;
 
 /// Which command takes the counters of a namespace.
 #[derive(Debug)]
@@ -49,23 +49,25 @@ impl Counters {
             &Self::Scrambled(fingerprint) => Command::TakeScrambled { namespace, count, fingerprint },
             Self::Periodic(_, known) => {
                 // Without a period, the allocators only answer with their time.
-                let period = Some(*known.lock()).filter(|period| !has_ended(*period, clock)).unwrap_or_default();
+                let period = Some(*known.lock()).filter(|period| is_current(*period, clock)).unwrap_or_default();
                 Command::TakeInPeriod { namespace, count, period }
             }
         }
     }
 
-    /// Moves to the period of the allocators' time. Returns `false` if it has ended by this node's clock.
+    /// Moves to the period of the allocators' time. Returns `false` if this node's clock is in another one.
     fn follow(&self, now_ms: u64, clock: &dyn Clock) -> bool {
         let Self::Periodic(periods, current) = self else { return false };
-        periods.at(now_ms).filter(|period| !has_ended(*period, clock)).map(|period| *current.lock() = period).is_some()
+        periods.at(now_ms).filter(|period| is_current(*period, clock)).map(|period| *current.lock() = period).is_some()
     }
 }
 
-/// The allocators' time doesn't follow a clock that jumps ahead, as after a machine has slept. Their numbers would then
-/// have a past date.
-fn has_ended(period: Period, clock: &dyn Clock) -> bool {
-    clock.unix_ms() > period.ends_ms.saturating_add(PERIOD_END_GRACE_MS)
+/// The allocators' time is behind for a while after their clocks were set ahead, and stays ahead after they were set
+/// back. Their numbers would then have the wrong date.
+fn is_current(period: Period, clock: &dyn Clock) -> bool {
+    let (first, last) =
+        (period.begins_ms.saturating_sub(PERIOD_GRACE_MS), period.ends_ms.saturating_add(PERIOD_GRACE_MS));
+    (first..=last).contains(&clock.unix_ms())
 }
 
 /// Takes IDs of one namespace with a command for each request.

@@ -272,14 +272,16 @@ async fn creating_a_namespace_returns_the_allocators_answer() {
     let rig = Rig::new();
     let node = rig.node();
     let spec = NamespaceSpec::contiguous(5, 50, 10);
+    let create =
+        |text, spec| node.ids.create_namespace(Creation::Counter { name: name(text), spec, ordered: false }, false);
     for created in [true, false] {
-        assert_eq!(node.ids.create_namespace(name("orders"), spec).await.unwrap(), (spec, created));
+        assert_eq!(create("orders", spec).await.unwrap(), (spec, created));
     }
     let other = NamespaceSpec { limit: 60, ..spec };
-    let refused = node.ids.create_namespace(name("orders"), other).await;
+    let refused = create("orders", other).await;
     assert!(matches!(refused, Err(IdError::Refused(Refusal::NamespaceDiffers { .. }))), "{refused:?}");
     assert_eq!(node.ids.issue(&name("orders"), 12).await.unwrap(), [IdRun::new(5, 12, 1)], "adjacent blocks merge");
     rig.allocator.is_down.store(true, Ordering::Relaxed);
-    let away = node.ids.create_namespace(name("more"), spec).await;
+    let away = create("more", spec).await;
     assert!(matches!(away, Err(IdError::Allocator(CoordinationError::Unavailable { .. }))), "{away:?}");
 }

@@ -21,8 +21,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause before the first repeat of a failed request; it doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// How long one request may take before its outcome counts as unknown. The shortest lease has room for one retry.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// One request may take a fifth of a lease before its outcome counts as unknown. That leaves room for one retry.
+const REQUESTS_PER_LEASE: u32 = 5;
 /// How long stopping may take to release the worker ID. If it isn't released, it is free once the lease has expired.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -41,7 +41,7 @@ struct Pauses(Duration);
 enum RequestError {
     #[error("the allocator gave no answer")]
     Allocator(#[from] CoordinationError),
-    #[error("the allocator gave no answer within {REQUEST_TIMEOUT:?}")]
+    #[error("the allocator gave no answer in time")]
     Late,
 }
 
@@ -127,7 +127,7 @@ async fn submit_until_answered(shared: &Shared, command: &Command, pauses: &mut 
 }
 
 async fn request(shared: &Shared, command: &Command) -> Result<Reply, RequestError> {
-    let answer = timeout(REQUEST_TIMEOUT, shared.allocator.submit(command.clone())).await;
+    let answer = timeout(shared.options.lease / REQUESTS_PER_LEASE, shared.allocator.submit(command.clone())).await;
     Ok(answer.map_err(|_| RequestError::Late)??)
 }
 
@@ -141,7 +141,8 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
             return;
         }
         let mut pause = window.renew_at().saturating_sub(now).min(CHECK_INTERVAL);
-        if window.renewal_due(now) {
+        // After the clocks were set ahead, a new window is available as soon as the allocators' time has followed.
+        if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() {
             match renew(shared, holder, &window, now).await {
                 Ok(true) => pauses = Pauses(FIRST_PAUSE),
                 Ok(false) => return,

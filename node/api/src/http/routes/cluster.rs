@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::ports::coordination::{ClusterStatus, Condition, MemberChange, MemberStatus};
+use stint_model::ports::coordination::{ClusterStatus, Condition, Listed, MemberChange, MemberStatus};
 use stint_model::ports::id_source;
 use utoipa::ToSchema;
 
@@ -46,6 +46,8 @@ pub(crate) struct ClusterResponse {
     audit_violations: u64,
     /// How far the group's time is ahead of its members' clocks, in milliseconds. Worker leases begin this much too late.
     time_ahead_ms: u64,
+    /// Why the trial commit for this status has failed, although there is a leader. Nodes then get no new IDs.
+    commit_error: Option<String>,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
 }
@@ -137,6 +139,7 @@ impl ClusterResponse {
             worker_leases: status.worker_leases,
             audit_violations: status.audit_violations,
             time_ahead_ms: condition.time_ahead_ms,
+            commit_error: condition.commit_error.clone(),
             namespaces: status
                 .namespaces
                 .into_iter()
@@ -162,7 +165,7 @@ pub(crate) async fn show_cluster(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
 ) -> Result<Json<ClusterResponse>, Problem> {
-    let known = api.allocators.as_admin(&authenticated.permit()?).status_and_condition().await?;
+    let known = api.allocators.as_admin(&authenticated.permit()?).tested_status(&Listed::All).await?;
     Ok(Json(ClusterResponse::new(known, api.clock.unix_ms())))
 }
 

@@ -72,6 +72,10 @@ pub(crate) struct CreateNamespaceRequest {
     /// fails while they are down.
     #[serde(default)]
     ordered: bool,
+    /// After a restore, a new namespace without room to skip IDs begins paused, because it may have issued some before.
+    /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
+    #[serde(default)]
+    never_existed: bool,
 }
 
 /// A change to a namespace. Fields left out stay as they are.
@@ -263,6 +267,7 @@ pub(crate) async fn create_namespace(
         int53: request.int53,
         max: request.max,
         ordered: request.ordered,
+        never_existed: request.never_existed,
     };
     let Created { spec, shape, ordered, is_new } = api.create_namespace(&admin, &name, settings).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };

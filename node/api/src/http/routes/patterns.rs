@@ -56,6 +56,10 @@ pub(crate) struct CreatePatternRequest {
     /// Whether the IDs of each namespace rise in the order of the requests.
     #[serde(default)]
     ordered: bool,
+    /// After a restore, a new pattern without room to skip IDs begins paused, because it may have issued some before.
+    /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
+    #[serde(default)]
+    never_existed: bool,
 }
 
 /// A change to a pattern. Fields left out stay as they are.
@@ -133,7 +137,7 @@ pub(crate) async fn create_pattern(
 ) -> Result<(StatusCode, Json<PatternResponse>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
     let CreatePatternRequest { start, stride, remainder, offset, quota, int53, max, max_block, ordered, .. } = request;
-    let counter = NamespaceSettings::default();
+    let counter = NamespaceSettings { never_existed: request.never_existed, ..NamespaceSettings::default() };
     let settings =
         NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered, ..counter };
     let (pattern, created) = api.patterns.create(&admin, &request.pattern, &settings, request.max_namespaces).await?;

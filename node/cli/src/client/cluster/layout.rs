@@ -99,6 +99,9 @@ fn verdict(cluster: &Cluster) -> String {
             "there is no leader, so nodes get no new IDs: {majority} of {voters} voters must run and reach each other"
         ));
     }
+    if let Some(error) = &cluster.commit_error {
+        problems.push(format!("the group commits nothing, so nodes get no new IDs ({})", printable(error)));
+    }
     if cluster.is_leaders_view() {
         problems.extend(trailing_voters(&of_role(MemberRole::Voter).collect::<Vec<_>>(), cluster.node_id));
         let trailing = of_role(MemberRole::Learner).filter(|learner| is_behind(learner));
@@ -155,7 +158,8 @@ pub(super) fn paused(names: &[String]) -> Option<String> {
 
 /// If voters lag behind or are unreachable, says how many more can fail.
 fn trailing_voters(voters: &[&Member], leader: u64) -> Option<String> {
-    let trailing: Vec<_> = voters.iter().filter(|voter| voter.node_id != leader && is_behind(voter)).collect();
+    let trailing: Vec<_> =
+        voters.iter().filter(|voter| (voter.node_id != leader || voter.stuck) && is_behind(voter)).collect();
     let described: Vec<_> =
         trailing.iter().map(|voter| format!("voter {} {}", voter.node_id, condition(voter))).collect();
     let up_to_date = voters.len() - trailing.len();

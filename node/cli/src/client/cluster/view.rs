@@ -20,6 +20,7 @@ pub(super) struct Cluster {
     pub(super) audit_violations: u64,
     #[serde(default)]
     pub(super) time_ahead_ms: u64,
+    pub(super) commit_error: Option<String>,
     pub(super) namespaces: Vec<Namespace>,
 }
 
@@ -83,6 +84,7 @@ impl From<(ClusterStatus, Condition)> for Cluster {
             worker_leases: status.worker_leases,
             audit_violations: status.audit_violations,
             time_ahead_ms: condition.time_ahead_ms,
+            commit_error: condition.commit_error.clone(),
             namespaces: status.namespaces.into_iter().map(|namespace| condition.report(namespace).into()).collect(),
         }
     }

@@ -72,12 +72,6 @@ fn name(options: &PgConnectOptions) -> String {
     }
 }
 
-/// A copy of `options` whose next connection reads the certificates again, which may have been renewed. The driver
-/// keeps what it has read until a TLS option is set.
-pub(super) fn with_fresh_certificates(options: &PgConnectOptions) -> PgConnectOptions {
-    options.clone().ssl_mode(options.get_ssl_mode())
-}
-
 /// The driver reads the files when it connects. They are checked here, because a missing one would later look like an
 /// unreachable server.
 fn with_tls(options: PgConnectOptions, parameters: &Parameters, server: &str) -> Result<PgConnectOptions, ProbeError> {

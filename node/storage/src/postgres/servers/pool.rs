@@ -13,7 +13,6 @@ use sqlx::Connection as _;
 use sqlx::postgres::{PgConnectOptions, PgPool};
 use tokio::time::{Instant, timeout};
 
-use super::address::with_fresh_certificates;
 use super::check::{Lineage, check_primary};
 use crate::postgres::connection::{ANSWERED_WITHIN, no_answer, pool_options, set_up};
 
@@ -77,11 +76,6 @@ impl Pool {
             })
             .connect_lazy_with(options);
         Self { connections, signs }
-    }
-
-    /// Makes the next new connection read the certificates again.
-    pub(super) fn refresh_certificates(&self) {
-        self.connections.set_connect_options(with_fresh_certificates(&self.connections.connect_options()));
     }
 
     /// Reports that a connection didn't answer.

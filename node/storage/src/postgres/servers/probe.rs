@@ -8,11 +8,10 @@ use tokio::time::{Instant, timeout};
 use super::allowance::Allowance;
 use super::check::{Check, Commits, Role, check, hides_log};
 use super::probe_error::ProbeError;
-use super::server::Server;
+use super::server::{CONNECT_DEADLINE, Server};
 use super::standbys;
 
-/// How long connecting may take, and how long a check may take.
-pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a check may take.
 const CHECK_DEADLINE: Duration = Duration::from_secs(2);
 /// How often a check includes the [`Allowance`].
 const ALLOWANCE_EVERY: Duration = Duration::from_secs(10);
@@ -139,6 +138,7 @@ impl<'a> Probe<'a> {
 
 /// Connects, within the deadline.
 pub(super) async fn connect(server: &Server) -> Result<PgConnection, ProbeError> {
+    server.look_up().await;
     match timeout(CONNECT_DEADLINE, server.connect()).await {
         Ok(Ok(connection)) => Ok(connection),
         Ok(Err(error)) => Err(ProbeError::of(&server.name, &error)),

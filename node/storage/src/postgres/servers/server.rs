@@ -1,13 +1,23 @@
 //! One configured server: its address, how to connect to it, and the pools of connections to it.
 
+use std::net::IpAddr;
+use std::time::Duration;
+
+use parking_lot::Mutex;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{ConnectOptions, PgConnection};
+use stint_process::names;
+use tokio::net::TcpStream;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
-use super::address::{Address, Notes, with_fresh_certificates};
+use super::address::{Address, Notes};
 use super::check::Lineage;
 use super::pool::Pool;
 use super::probe_error::ProbeError;
+
+/// How long connecting may take.
+pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
 /// One configured server.
 pub(super) struct Server {
@@ -22,6 +32,8 @@ pub(super) struct Server {
     /// What its URL says besides how to connect.
     pub(super) notes: Notes,
     options: PgConnectOptions,
+    /// The address to use while looking up the name is slow.
+    pinned: Mutex<Option<IpAddr>>,
 }
 
 impl std::fmt::Debug for Server {
@@ -38,7 +50,15 @@ impl Server {
     /// Parses a URL.
     pub(super) fn parse(url: &str, may_be_primary: bool, number: usize) -> Result<Self, ProbeError> {
         let Address { name, options, notes } = Address::parse(url, number)?;
-        Ok(Self { name, number: number.to_string(), may_be_primary, wake: Notify::new(), notes, options })
+        Ok(Self {
+            name,
+            number: number.to_string(),
+            may_be_primary,
+            wake: Notify::new(),
+            notes,
+            options,
+            pinned: Mutex::default(),
+        })
     }
 
     /// Whether both are the same database on the same server.
@@ -46,13 +66,43 @@ impl Server {
         self.name == other.name && self.options.get_database() == other.options.get_database()
     }
 
+    /// Finds out whether looking up the name is slow. If so, new connections get the address, because the driver's own
+    /// lookup would use up their time.
+    pub(super) async fn look_up(&self) {
+        let host = self.options.get_host();
+        if self.options.get_socket().is_some() || host.starts_with('/') {
+            return;
+        }
+        let addresses = names::resolve(host, self.options.get_port()).await.unwrap_or_default();
+        let address = match addresses[..] {
+            _ if names::slowness(host).is_none() => None,
+            [only] => Some(only),
+            // As the driver does, this takes the first that accepts a connection.
+            _ => timeout(CONNECT_DEADLINE, TcpStream::connect(&*addresses))
+                .await
+                .ok()
+                .and_then(|it| it.ok()?.peer_addr().ok()),
+        };
+        *self.pinned.lock() = address.map(|address| address.ip());
+    }
+
+    /// The options for the next connection.
+    pub(super) fn options(&self) -> PgConnectOptions {
+        // Setting a TLS option makes the driver read the certificates again, which may have been renewed.
+        let options = self.options.clone().ssl_mode(self.options.get_ssl_mode());
+        match *self.pinned.lock() {
+            Some(address) => options.hostaddr(address),
+            None => options,
+        }
+    }
+
     /// A separate connection. Its statements aren't logged, because they run twice a second.
     pub(super) async fn connect(&self) -> sqlx::Result<PgConnection> {
-        with_fresh_certificates(&self.options).disable_statement_logging().connect().await
+        self.options().disable_statement_logging().connect().await
     }
 
     /// A pool of connections. With a lineage, it is for writing, and only connects to the primary of this lineage.
     pub(super) fn pool(&self, size: u32, primary: Option<Lineage>) -> Pool {
-        Pool::new(with_fresh_certificates(&self.options), size, primary)
+        Pool::new(self.options(), size, primary)
     }
 }

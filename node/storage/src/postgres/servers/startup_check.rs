@@ -7,9 +7,9 @@ use futures_util::future::join_all;
 use sqlx::{Connection, Executor, PgConnection};
 use tokio::time::timeout;
 
-use super::probe::{self, CONNECT_DEADLINE, Probe};
+use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
-use super::server::Server;
+use super::server::{CONNECT_DEADLINE, Server};
 use crate::postgres::schema::{exposure, lacking};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \

@@ -166,7 +166,7 @@ impl Tracker {
             let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| lineage));
             self.replace(Some(Primary::new(pool, state.timeline)));
         } else if let Some(primary) = self.primary() {
-            primary.watched.refresh_certificates();
+            primary.pool.set_connect_options(server.options());
         }
     }
 
@@ -272,7 +272,7 @@ impl Tracker {
             }
             if seen.exclusion.is_none() {
                 let pool = seen.pool.get_or_insert_with(|| self.servers[index].pool(self.pool_size, None));
-                pool.refresh_certificates();
+                pool.connections.set_connect_options(self.servers[index].options());
                 rotation.push(pool.connections.clone());
             }
         }

@@ -15,6 +15,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const CONNECTION_AGE: Duration = Duration::from_secs(15);
 /// The same while there is no primary.
 const CONNECTION_AGE_IN_SEARCH: Duration = Duration::from_millis(900);
+/// How often to find out whether looking up the server's name has become slow.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Checks one server until `stop` is cancelled.
 pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: CancellationToken) {
@@ -41,8 +43,15 @@ pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: Cancellatio
             }
         }
     };
+    let looking_up = async {
+        loop {
+            sleep(LOOKUP_INTERVAL).await;
+            server.look_up().await;
+        }
+    };
     tokio::select! {
         () = watching => {}
+        () = looking_up => {}
         () = stop.cancelled() => {}
     }
 }

@@ -1,7 +1,7 @@
 //! Pauses, raised limits, a clock that is set back, and imports. Each step also passes the audit and a snapshot.
 
 use super::*;
-use crate::allocator::{Auditor, Command, HolderId, NamespaceSpec, PoolAction, Stamped, WorkerLease};
+use crate::allocator::{Auditor, Command, Creation, HolderId, NamespaceSpec, PoolAction, Stamped, WorkerLease};
 use crate::snowflake::{Epoch, WorkerRange};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -189,4 +189,37 @@ fn an_import_gives_what_a_restore_of_the_same_age_would_wherever_it_was_interrup
         assert_eq!(new.grant("small", 10), Err(Refusal::Paused(name("small"))));
         assert_eq!((new.lease(3).unwrap().worker.get(), new.lease(4)), (9, None));
     }
+}
+
+#[test]
+fn after_a_loss_a_new_namespace_or_pattern_skips_or_is_paused_unless_it_never_existed() {
+    let counter = |spec| Creation::Counter { name: name("new.a"), spec, ordered: false };
+    let pattern = |spec| Creation::Pattern { prefix: name("new."), spec, ordered: false, max_namespaces: 9 };
+    let whole = Group::new();
+    let imported = whole.imported_at(whole.now_ms + HOUR_MS);
+    for kind in [counter, pattern] {
+        let first_id = |group: &Group, command: Command| {
+            let mut group = group.clone();
+            group.apply(command);
+            group.apply(Command::BeginNamespace { name: name("new.a") });
+            group.grant("new.a", 9)
+        };
+        let create = |spec, never_existed| Command::Create { creation: kind(spec), never_existed };
+        assert_eq!(first_id(&whole, create(INT32, false)), Ok(1));
+        assert_eq!(first_id(&imported, create(INT32, false)), Err(Refusal::Paused(name("new.a"))));
+        assert_eq!(first_id(&imported, create(INT32, true)), Ok(1));
+        assert!(first_id(&imported, create(INT64, false)).unwrap() > 1 << 38);
+        assert_eq!(first_id(&imported, kind(INT32).into()), Ok(1), "stored commands keep their results");
+    }
+}
+
+#[test]
+fn creating_a_namespace_again_neither_begins_nor_ends_a_pause() {
+    let mut group = Group::new().imported_at(1_800_000_000_000 + HOUR_MS);
+    let creation = Creation::Counter { name: name("small"), spec: INT32, ordered: false };
+    group.apply(Command::Create { creation: creation.clone(), never_existed: true });
+    assert!(group.state.is_paused(&name("small")));
+    group.apply(Command::Resume { namespace: name("small"), floor: 500 });
+    group.apply(Command::Create { creation, never_existed: false });
+    assert_eq!(group.grant("small", 9), Ok(500));
 }

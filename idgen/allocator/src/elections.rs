@@ -1,0 +1,155 @@
+//! Keeps a member from starting an election while the previous one is still being written to slow disks.
+//!
+//! An election takes five writes, one after the other: the candidate's vote, a voter's, the winner's result, the same on
+//! a follower, and the first entry. openraft's timer is fixed, and would start over before they have ended. So after an
+//! election, the member holds back its pre-votes: the slower its disk and the more elections have failed, the longer.
+//!
+//! Guarantees: the first election after a working leader isn't delayed. This only ever prevents a candidacy, so it
+//! affects neither safety nor the members that `group::recovery` keeps out of elections.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::disk::{MemberDisk, STALLED_AFTER};
+use crate::state_machine::StateMachine;
+use crate::transport::RoundTrip;
+
+/// The time for an election, in writes: its five, and the pauses of a new leader whose first answers are late.
+pub(crate) const WRITES_PER_ELECTION: u32 = 10;
+/// The time until a successor asks for votes, in writes.
+const WRITES_PER_HAND_OVER: u32 = 4;
+/// The additional pause after the second election in a row. It doubles with each further one.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// How long a rival's next election takes, apart from its writes: its timer, and the round trips.
+const RIVALS_TURN: Duration = Duration::from_millis(400);
+/// So many elections within this time are logged, even if some have had a winner.
+const FREQUENT: (u64, Duration) = (3, Duration::from_mins(1));
+/// Writes that take longer are the likely cause of such elections.
+const SLOW_WRITE: Duration = Duration::from_millis(100);
+
+/// Decides when this member may stand for election.
+#[derive(Debug)]
+pub(crate) struct Elections {
+    state: StateMachine,
+    disk: Arc<dyn MemberDisk>,
+    round_trip: RoundTrip,
+    backoff: Mutex<Backoff>,
+    /// The last term that had a candidate who goes before this member.
+    split_term: Mutex<Option<u64>>,
+    recent: Mutex<Recent>,
+}
+
+/// Counts elections, from this term and time on.
+#[derive(Debug, Default)]
+struct Recent(Option<(u64, Instant)>);
+
+#[derive(Debug, Default)]
+struct Backoff {
+    /// The member's term when its timer last ran out.
+    term: u64,
+    /// The last term whose leader had committed an entry by then.
+    working_term: u64,
+    /// The elections since that term.
+    failures: u32,
+    until: Option<Instant>,
+}
+
+impl Elections {
+    pub(crate) fn new(state: StateMachine, disk: Arc<dyn MemberDisk>, round_trip: RoundTrip) -> Self {
+        let (backoff, split_term, recent) = Default::default();
+        Self { state, disk, round_trip, backoff, split_term, recent }
+    }
+
+    /// Whether this member, which is in `term`, may ask for pre-votes now.
+    pub(crate) fn may_stand(&self, term: u64) -> bool {
+        let working_term = self.state.read(|replica| replica.last_applied.map_or(0, |id| id.leader_id.term));
+        let (mut backoff, write_time) = (self.backoff.lock(), self.disk.write_time());
+        self.log_if_frequent(term, write_time);
+        backoff.update(term, working_term, write_time);
+        if self.split_term.lock().take() == Some(term) && term > working_term {
+            let turn = self.round_trip.scale(RIVALS_TURN) + write_time.min(STALLED_AFTER) * WRITES_PER_HAND_OVER;
+            backoff.until = backoff.until.map(|until| until + turn);
+        }
+        backoff.until.is_none_or(|until| Instant::now() >= until) && self.disk.waiting() <= STALLED_AFTER
+    }
+
+    /// Lets a rival of `term` stand first in the next election. With slow votes, both would often collide again.
+    pub(crate) fn give_way(&self, term: u64) {
+        *self.split_term.lock() = Some(term);
+    }
+
+    fn log_if_frequent(&self, term: u64, write_time: Duration) {
+        let frequent = self.recent.lock().frequent(term);
+        if let Some(elections) = frequent {
+            let cause = if write_time > SLOW_WRITE {
+                "this member's disk is slow"
+            } else {
+                "another member is slow, or the members are further apart than cluster.round_trip says"
+            };
+            tracing::warn!(elections, term, ?write_time, "repeated elections; probably {cause}");
+        }
+    }
+
+    /// The leader of `term` hands over. Its successor needs time to write its own vote.
+    pub(crate) fn await_successor(&self, term: u64) {
+        let until = Some(Instant::now() + self.disk.write_time().min(STALLED_AFTER) * WRITES_PER_HAND_OVER);
+        *self.backoff.lock() = Backoff { term, working_term: term, failures: 0, until };
+    }
+}
+
+impl Recent {
+    /// The number of elections up to `term`, if they are frequent. The count then starts again.
+    fn frequent(&mut self, term: u64) -> Option<u64> {
+        self.0.take_if(|(_, since)| since.elapsed() > FREQUENT.1);
+        let elections = term.saturating_sub(self.0.get_or_insert((term, Instant::now())).0);
+        self.0.take_if(|_| elections >= FREQUENT.0).map(|_| elections)
+    }
+}
+
+impl Backoff {
+    fn update(&mut self, term: u64, working_term: u64, write_time: Duration) {
+        if working_term > self.working_term {
+            *self = Self { term: working_term, working_term, ..Self::default() };
+        }
+        if term <= self.term {
+            return;
+        }
+        let doubled = self.failures.checked_sub(1).map_or(0, |doublings| 2_u32.saturating_pow(doublings));
+        // One write that hung says little about the next ones.
+        let expected = write_time.min(STALLED_AFTER * (self.failures + 1));
+        self.until = Some(Instant::now() + expected * WRITES_PER_ELECTION + LONGEST_PAUSE.min(FIRST_PAUSE * doubled));
+        self.term = term;
+        self.failures += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn three_elections_within_a_minute_are_frequent() {
+        let mut recent = Recent::default();
+        assert_eq!([7, 7, 9, 10, 10, 12].map(|term| recent.frequent(term)), [None, None, None, Some(3), None, None]);
+        tokio::time::advance(Duration::from_secs(61)).await;
+        assert_eq!(recent.frequent(13), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pause_grows_with_failed_elections_and_ends_with_a_working_leader() {
+        let mut backoff = Backoff::default();
+        let mut pause_ms = |term, working_term, write_ms| {
+            backoff.update(term, working_term, Duration::from_millis(write_ms));
+            backoff.until.map_or(0, |until| (until - Instant::now()).as_millis())
+        };
+        assert_eq!(pause_ms(1, 1, 400), 0);
+        assert_eq!([2, 2, 3, 4, 5].map(|term| pause_ms(term, 1, 1)), [10, 10, 110, 210, 410]);
+        assert_eq!(pause_ms(5, 5, 1), 0);
+        assert_eq!(pause_ms(6, 5, 400), 4_000);
+        assert_eq!((7..99).map(|term| pause_ms(term, 5, 0)).max(), Some(5_000));
+    }
+}

@@ -1,0 +1,80 @@
+//! Replaces a leader that sends heartbeats but can't serve. If its disk hangs, it hands over. If the others can't connect
+//! to it, they stop following it.
+//!
+//! Guarantees: the leader writes nothing to hand over. It is replaced only if the healthy members are a majority without
+//! it, so a stall of shared storage causes neither an election nor an exit.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
+use tokio::time::{Instant, sleep};
+
+use super::Group;
+use super::quorum::has_majority;
+use crate::disk::STALLED_AFTER;
+use crate::rpc::{Hello, Refusal, RefusalKind};
+use crate::types::{NodeId, TypeConfig};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause after an attempt to hand over, so that it can take effect.
+const PAUSE: Duration = Duration::from_secs(1);
+
+impl Group {
+    /// Hands over whenever that helps; never returns.
+    pub(crate) async fn hand_over_when_sick(&self) {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            let Some(to) = self.better_leader().await else { continue };
+            tracing::warn!(to, "this member's disk doesn't answer: handing over the leadership");
+            // This fails only if Raft has stopped.
+            let _ = self.raft.trigger().transfer_leader(to).await;
+            sleep(self.scaled(PAUSE)).await;
+        }
+    }
+
+    /// The successor of this member, if it leads and its disk hangs.
+    async fn better_leader(&self) -> Option<NodeId> {
+        self.leader().filter(|leader| *leader == self.identity.node_id)?;
+        let waiting = Some(self.disk.waiting()).filter(|waiting| *waiting > STALLED_AFTER)?;
+        self.survey.ask().await;
+        // A member without lag has written the entries for which this disk is still waiting.
+        let faster = self.others(|hello| self.lag(hello.node_id) == 0 && hello.write_time * 2 < waiting);
+        self.future_voters().intersection(&faster).next().copied().filter(|_| self.can_elect(&faster))
+    }
+
+    /// Refuses the heartbeats of a leader that a majority can't connect to, so that they elect another one.
+    pub(crate) fn check_can_call(&self, leader: NodeId) -> Result<(), Refusal> {
+        if self.cannot_call() == Some(leader) {
+            let mut cut_off = self.others(|hello| hello.cannot_call == Some(leader));
+            cut_off.insert(self.identity.node_id);
+            if self.can_elect(&cut_off) {
+                return Err(Refusal::new(RefusalKind::Unavailable, "most members can't connect to this leader"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The other members that have just answered, and fit.
+    fn others(&self, fits: impl Fn(&Hello) -> bool) -> BTreeSet<NodeId> {
+        let fitting = self.survey.current().into_iter().filter(|hello| fits(hello) && self.counts(hello.node_id));
+        fitting.map(|hello| hello.node_id).collect()
+    }
+
+    fn can_elect(&self, members: &BTreeSet<NodeId>) -> bool {
+        self.voter_sets().iter().all(|voters| has_majority(voters, members))
+    }
+
+    /// Acts on the leader's message that it hands over, to this member or to another one.
+    pub(crate) async fn follow_hand_over(&self, request: TransferLeaderRequest<TypeConfig>) -> Result<(), String> {
+        self.elections.await_successor(request.from_leader().leader_id.term);
+        // openraft waits for the last entries only for one election timeout.
+        let deadline = Instant::now() + 2 * self.disk.write_time().min(STALLED_AFTER);
+        loop {
+            match self.raft.handle_transfer_leader(request.clone()).await.map_err(|stopped| stopped.to_string())? {
+                Err(TransferLeaderError::LogNotFlushed { .. }) if Instant::now() < deadline => {}
+                outcome => return outcome.map_err(|error| error.to_string()),
+            }
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! What every member does once a second, also in a group of one.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::Group;
+use crate::ports::error_chain::Chain;
+use crate::rpc::Standing;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+impl Group {
+    /// Watches the clocks, and renews the mark of the original after writes; never returns. Run this next to a group
+    /// from [`Group::open_single`]. The task of an [`AllocatorMember`](crate::member::AllocatorMember) includes it.
+    pub async fn keep_up(&self) {
+        let mut marked = 0;
+        loop {
+            sleep(INTERVAL).await;
+            self.proposer.stamps.observe(self.survey.time());
+            let written = self.disk.entries_written();
+            if std::mem::replace(&mut marked, written) != written {
+                self.renew_original().await;
+            }
+        }
+    }
+
+    /// Makes all backups that were taken until now count as copies, even if they are restored in place.
+    pub(super) async fn renew_original(&self) {
+        if self.standing() == Standing::Whole
+            && let Err(error) = self.disk.renew_original().await
+        {
+            tracing::warn!(error = %Chain(&error), "can't renew raft/original: after a restore, use --repair-ids");
+        }
+    }
+}

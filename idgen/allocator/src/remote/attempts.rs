@@ -1,0 +1,124 @@
+//! Sends a call to one member after the other, and decides how long to wait for each.
+//!
+//! A member that is dead or cut off must be given up quickly. One that is only slow must not: sending the command again
+//! would add to its load, and leave a gap. So while a call waits, the client asks the same member whether it has a leader.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use http::Response;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::error::{NoAnswer, RemoteError, more_informative};
+use super::{PAUSE, RemoteAllocator};
+use crate::channel::{CallError, Channel};
+use crate::codec::decode_record;
+use crate::ports::error_chain::Chain;
+use crate::rpc::{LEADERLESS, RefusalKind, path};
+use crate::trail::Position;
+
+/// How long to wait for a member that gives no sign of a leader.
+pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
+/// The calls that older members don't know. Such a member is asked in another way, instead of asking the next one.
+const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
+
+impl RemoteAllocator {
+    /// Calls one member after the other until one answers, or for `patience`. A member without a leader may be cut off,
+    /// so its answer counts only if no other member has a better one.
+    pub(super) async fn ask(&self, path: &'static str, body: Bytes, patience: Duration) -> Result<Bytes, NoAnswer> {
+        self.prepared.get_or_init(|| Box::pin(self.prepare())).await;
+        let deadline = Instant::now() + patience;
+        let (mut best_error, mut may_have_worked) = (None, false);
+        loop {
+            let (mut all_misconfigured, mut best_answer) = (true, None);
+            let channels = self.roster.lock().by_preference();
+            for channel in channels {
+                let seen = *self.seen.lock();
+                match self.attempt(&channel, path, seen, body.clone(), deadline).await {
+                    Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
+                        return Err(NoAnswer { error: error.into(), may_have_worked });
+                    }
+                    Ok(answer) if answer.headers().contains_key(LEADERLESS) => {
+                        best_answer.get_or_insert((channel, seen, answer));
+                    }
+                    Ok(answer) => {
+                        best_answer = Some((channel, seen, answer));
+                        break;
+                    }
+                    Err(error) => {
+                        tracing::debug!(error = %Chain(&error), "asking another allocator");
+                        // The other calls only ask questions.
+                        may_have_worked |= path == path::SUBMIT && !error.is_without_effect();
+                        all_misconfigured &= error.refusal().is_some_and(RefusalKind::is_about_identity);
+                        best_error = Some(more_informative(best_error, error));
+                    }
+                }
+                if Instant::now() >= deadline {
+                    break;
+                }
+            }
+            if let Some((channel, seen, answer)) = best_answer {
+                return self.accept(&channel, seen, answer).map_err(|error| NoAnswer { error, may_have_worked });
+            }
+            if all_misconfigured || Instant::now() >= deadline {
+                let error = best_error.map_or(RemoteError::NotConfigured, RemoteError::Call);
+                return Err(NoAnswer { error, may_have_worked });
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Starts to look up all names, and waits for the first. Otherwise a slow name server would fail every command of
+    /// the command line.
+    async fn prepare(&self) {
+        let channels = self.roster.lock().by_preference();
+        channels.iter().map(Channel::prepare).collect::<FuturesUnordered<_>>().next().await;
+    }
+
+    async fn attempt(
+        &self,
+        channel: &Channel,
+        path: &'static str,
+        seen: Option<Position>,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<Response<Bytes>, CallError> {
+        let (began, shortest) = (Instant::now(), self.round_trip.scale(ATTEMPT_TIMEOUT));
+        let mut headers = self.headers();
+        Position::put_into(seen, &mut headers);
+        let hopeless = async {
+            sleep(shortest / 2).await;
+            while Box::pin(self.has_leader(channel, shortest / 2)).await {
+                sleep(shortest / 2).await;
+            }
+            sleep_until(began + shortest).await;
+        };
+        let answer = tokio::select! {
+            biased;
+            answer = channel.call(path, headers, body, shortest.max(deadline - began)) => answer,
+            () = hopeless => Err(CallError::Silent { address: channel.address().to_owned(), waited: began.elapsed() }),
+        };
+        if answer.is_ok() || began.elapsed() >= shortest / 2 {
+            self.roster.lock().set_avoided(channel.address(), answer.is_err());
+        }
+        answer
+    }
+
+    async fn has_leader(&self, channel: &Channel, within: Duration) -> bool {
+        let answer = channel.call(path::LEADER, self.headers(), Bytes::new(), within).await;
+        answer.is_ok_and(|answer| matches!(decode_record::<Option<u64>>(answer.body()), Ok(Some(_))))
+    }
+
+    /// Finds out whether the avoided members work again, so that no command has to try that.
+    pub(super) async fn retry_avoided(&self) {
+        let avoided = self.roster.lock().avoided();
+        let retried = avoided.iter().map(|channel| async {
+            if self.has_leader(channel, self.round_trip.scale(ATTEMPT_TIMEOUT)).await {
+                self.roster.lock().set_avoided(channel.address(), false);
+            }
+        });
+        join_all(retried).await;
+    }
+}

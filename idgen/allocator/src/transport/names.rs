@@ -1,0 +1,110 @@
+//! Looks up host names, so that a slow name server doesn't stop new connections.
+//!
+//! With one silent name server of two, each lookup takes seconds, which is longer than any attempt to connect. So a
+//! lookup continues when its caller gives up, and while one is slow, callers get the addresses of the previous one.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// After this time, a lookup counts as slow.
+const SLOW_AFTER: Duration = Duration::from_millis(50);
+/// How long a slow lookup is remembered. A resolver that alternates between its servers is slow only every other time.
+const REMEMBERED_FOR: Duration = Duration::from_mins(1);
+
+/// The hosts of the servers to which this process connects.
+static HOSTS: Mutex<BTreeMap<String, Host>> = Mutex::new(BTreeMap::new());
+
+type Outcome = Result<Vec<SocketAddr>, Arc<io::Error>>;
+
+#[derive(Default)]
+struct Host {
+    /// The result of the last lookup that succeeded.
+    addresses: Option<Vec<SocketAddr>>,
+    running: Option<Lookup>,
+    /// When the last slow lookup began and ended.
+    last_slow: Option<(Instant, Instant)>,
+}
+
+#[derive(Clone)]
+struct Lookup {
+    began: Instant,
+    outcome: watch::Receiver<Option<Outcome>>,
+}
+
+/// The addresses of a host. Only until its first lookup has succeeded can this take as long as the system's resolver.
+///
+/// # Errors
+/// Those of the resolver.
+pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(address) = host.parse::<IpAddr>() {
+        return Ok(vec![SocketAddr::new(address, port)]);
+    }
+    let (Lookup { began, mut outcome }, known) = join_lookup(host)?;
+    let fresh = async {
+        let outcome = outcome.wait_for(Option::is_some).await.map_err(io::Error::other)?.clone();
+        outcome.expect("it was waited for").map_err(|error| io::Error::new(error.kind(), error))
+    };
+    let mut addresses = match known {
+        Some(known) => timeout_at(began + SLOW_AFTER, fresh).await.unwrap_or(Ok(known))?,
+        None => fresh.await?,
+    };
+    for address in &mut addresses {
+        address.set_port(port);
+    }
+    Ok(addresses)
+}
+
+/// The same for `host:port`.
+///
+/// # Errors
+/// Those of the resolver, or if there is no port.
+pub async fn resolve_address(address: &str) -> io::Result<Vec<SocketAddr>> {
+    let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port) = parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no port"))?;
+    resolve(host.trim_matches(['[', ']']), port).await
+}
+
+/// How long lookups of this host take, if they have been slow lately. For libraries that look up names by themselves.
+pub fn slowness(host: &str) -> Option<Duration> {
+    let hosts = HOSTS.lock();
+    let Host { running, last_slow, .. } = hosts.get(host)?;
+    let so_far = running.as_ref().map(|lookup| lookup.began.elapsed()).filter(|time| *time >= SLOW_AFTER);
+    let lately = last_slow.filter(|(_, ended)| ended.elapsed() < REMEMBERED_FOR);
+    so_far.max(lately.map(|(began, ended)| ended - began))
+}
+
+/// The running lookup of a host or a new one, and the host's last addresses.
+fn join_lookup(name: &str) -> io::Result<(Lookup, Option<Vec<SocketAddr>>)> {
+    let mut hosts = HOSTS.lock();
+    let host = hosts.entry(name.to_owned()).or_default();
+    if let Some(running) = &host.running {
+        return Ok((running.clone(), host.addresses.clone()));
+    }
+    let (sender, outcome) = watch::channel(None);
+    let (name, began) = (name.to_owned(), Instant::now());
+    // Not a thread of tokio, for which a process would wait when it stops.
+    std::thread::Builder::new().name("stint-lookup".into()).spawn(move || sender.send(Some(look_up(&name, began))))?;
+    Ok((host.running.insert(Lookup { began, outcome }).clone(), host.addresses.clone()))
+}
+
+fn look_up(name: &str, began: Instant) -> Outcome {
+    let outcome: Outcome = (name, 0).to_socket_addrs().map(Iterator::collect).map_err(Arc::new);
+    let (mut hosts, took) = (HOSTS.lock(), began.elapsed());
+    let host = hosts.entry(name.to_owned()).or_default();
+    host.running = None;
+    host.addresses = outcome.clone().ok().or(host.addresses.take());
+    if took >= SLOW_AFTER {
+        let previous = host.last_slow.replace((began, began + took));
+        if took.as_secs() > 0 && previous.is_none_or(|(_, ended)| ended.elapsed() > REMEMBERED_FOR) {
+            tracing::warn!(host = name, ?took, "looking up a name is slow: check the name servers in /etc/resolv.conf");
+        }
+    }
+    outcome
+}

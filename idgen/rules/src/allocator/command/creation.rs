@@ -1,0 +1,91 @@
+//! What [`Command::Create`] creates. Each kind also has an older command, which ignores some losses.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Command, PatternAction};
+use crate::allocator::{NamespaceName, NamespaceSpec, Shape};
+use crate::scramble::ScrambleKey;
+
+/// A new namespace or pattern. The log stores the index of the variant, so add new ones at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Creation {
+    /// See [`Command::CreateNamespace`] and [`Command::CreateOrderedNamespace`].
+    Counter {
+        /// Its name.
+        name: NamespaceName,
+        /// Its settings.
+        spec: NamespaceSpec,
+        /// Whether its IDs rise in the order of the requests.
+        ordered: bool,
+    },
+    /// See [`Command::CreateShapedNamespace`].
+    Shaped {
+        /// Its name.
+        name: NamespaceName,
+        /// What its IDs look like.
+        shape: Shape,
+        /// The secret of a scrambled namespace.
+        key: Option<ScrambleKey>,
+        /// The maximum number of IDs to grant in total.
+        quota: Option<u64>,
+        /// The largest number of IDs in one grant.
+        max_block: u64,
+    },
+    /// See [`PatternAction::Create`].
+    Pattern {
+        /// The pattern without its `*`.
+        prefix: NamespaceName,
+        /// The settings of each namespace that it begins.
+        spec: NamespaceSpec,
+        /// Whether they are ordered.
+        ordered: bool,
+        /// It begins no namespace once it has this many.
+        max_namespaces: u32,
+    },
+}
+
+impl Creation {
+    /// The command that a node sends. Unless `never_existed`, that is the older one, which all allocators can read.
+    pub fn request(self, never_existed: bool) -> Command {
+        if never_existed { Command::Create { creation: self, never_existed } } else { self.into() }
+    }
+}
+
+impl From<Creation> for Command {
+    /// The older command.
+    fn from(creation: Creation) -> Self {
+        match creation {
+            Creation::Counter { name, spec, ordered: false } => Self::CreateNamespace { name, spec },
+            Creation::Counter { name, spec, ordered: true } => Self::CreateOrderedNamespace { name, spec },
+            Creation::Shaped { name, shape, key, quota, max_block } => {
+                Self::CreateShapedNamespace { name, shape, key, quota, max_block }
+            }
+            Creation::Pattern { prefix, spec, ordered, max_namespaces } => {
+                Self::Pattern { prefix, action: PatternAction::Create { spec, ordered, max_namespaces } }
+            }
+        }
+    }
+}
+
+impl Command {
+    /// What an operator creates with this command, and whether they say that it never existed.
+    pub fn creation(&self) -> Option<(Creation, bool)> {
+        let creation = match *self {
+            Self::Create { ref creation, never_existed } => return Some((creation.clone(), never_existed)),
+            Self::CreateNamespace { ref name, spec } if !name.is_links() => {
+                Creation::Counter { name: name.clone(), spec, ordered: false }
+            }
+            Self::CreateOrderedNamespace { ref name, spec } => {
+                Creation::Counter { name: name.clone(), spec, ordered: true }
+            }
+            Self::CreateShapedNamespace { ref name, ref shape, key, quota, max_block } => {
+                Creation::Shaped { name: name.clone(), shape: shape.clone(), key, quota, max_block }
+            }
+            Self::Pattern { ref prefix, action: PatternAction::Create { spec, ordered, max_namespaces } } => {
+                Creation::Pattern { prefix: prefix.clone(), spec, ordered, max_namespaces }
+            }
+            _ => return None,
+        };
+        Some((creation, false))
+    }
+}

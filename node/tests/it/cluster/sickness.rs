@@ -1,0 +1,139 @@
+//! Members that are slow, hung or half connected. While a majority works, IDs are issued, and the status tells the truth.
+
+use std::fs;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::support::faults::{self, DISK_HANGS, DISK_IS_SLOW, NAMES_ARE_SLOW};
+use crate::support::fleet::{Fleet, FleetOptions, create, ready};
+use crate::support::{Cluster, Program, TcpProxy, create_orders, draw, eventually, in_parallel, run};
+
+/// Three members, each with its own faults.
+async fn start() -> Cluster {
+    let mut cluster = Cluster::of(3);
+    for member in 1..=3 {
+        let dir = cluster.dir.path().join(format!("faults-{member}"));
+        fs::create_dir(&dir).unwrap();
+        cluster.start_with(member, &faults::environment(&dir).await).await;
+    }
+    cluster.wait_for_leader().await;
+    cluster
+}
+
+fn set_fault(cluster: &Cluster, members: &[u64], fault: &str, is_on: bool) {
+    for member in members {
+        let file = cluster.dir.path().join(format!("faults-{member}/{fault}"));
+        if is_on { fs::write(file, "") } else { fs::remove_file(file) }.unwrap();
+    }
+}
+
+/// A node, with `orders` as an ordered namespace.
+async fn serve_ordered(cluster: &Cluster) -> Program {
+    let node = cluster.serve(1, &[]).await;
+    assert_eq!(
+        node.client().post("/api/v1/namespaces", &json!({ "name": "orders", "ordered": true })).await.status,
+        201
+    );
+    node
+}
+
+async fn verdict(cluster: &Cluster) -> String {
+    String::from_utf8(cluster.command(&["status"]).await.stdout).unwrap().lines().last().unwrap().to_owned()
+}
+
+async fn wait_for_readiness(node: &Program, status: u16) {
+    eventually("/readyz/ids", || async { node.admin_client().get("/readyz/ids").await.status == status }).await;
+}
+
+#[tokio::test]
+async fn with_slow_disks_a_leader_is_elected_and_many_namespaces_are_created_at_once() {
+    let mut cluster = start().await;
+    let node = serve_ordered(&cluster).await;
+    let (client, leader) = (node.client(), cluster.wait_for_leader().await);
+    set_fault(&cluster, &[1, 2, 3], DISK_IS_SLOW, true);
+    let create = async |n| client.post("/api/v1/namespaces", &json!({ "name": format!("n{n}") })).await;
+    for answer in in_parallel(32, 0..32, create).await {
+        assert!(answer.status.is_success(), "{answer:?}");
+    }
+    cluster.take(leader).kill().await;
+    let one = json!({ "namespace": "orders" });
+    eventually("an ordered ID", || async { client.post("/api/v1/ids", &one).await.status == 200 }).await;
+    assert!((0..32).all(|n| cluster.audit_logs().contains(&format!("\"n{n}\""))));
+}
+
+#[tokio::test]
+async fn a_leader_whose_disk_hangs_is_reported_hands_over_and_returns() {
+    let cluster = start().await;
+    let node = serve_ordered(&cluster).await;
+    let leader = cluster.wait_for_leader().await;
+    set_fault(&cluster, &[leader], DISK_HANGS, true);
+    assert!(verdict(&cluster).await.starts_with("UNHEALTHY"), "the group was idle, so only a trial shows the fault");
+    cluster.wait_for_verdict(&format!("survives no further failure: voter {leader} ")).await;
+    draw(&node.client(), 1).await;
+    set_fault(&cluster, &[leader], DISK_HANGS, false);
+    cluster.wait_for_verdict("healthy: ").await;
+}
+
+#[tokio::test]
+async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
+    let cluster = start().await;
+    let node = cluster.serve(1, &[]).await;
+    create_orders(&node.client()).await;
+    draw(&node.client(), 1).await;
+    wait_for_readiness(&node, 200).await;
+    set_fault(&cluster, &[1, 2, 3], DISK_HANGS, true);
+    let shown = verdict(&cluster).await;
+    assert!(shown.starts_with("UNHEALTHY") && shown.contains("so nodes get no new IDs"), "{shown}");
+    wait_for_readiness(&node, 503).await;
+    assert_eq!(node.admin_client().get("/readyz").await.status, 200, "it has reserved IDs");
+    set_fault(&cluster, &[1, 2, 3], DISK_HANGS, false);
+    cluster.wait_for_verdict("healthy: ").await;
+    wait_for_readiness(&node, 200).await;
+    assert!(["1", "2", "3"].iter().all(|member| !cluster.log(member).contains("doesn't answer: handing over")));
+}
+
+#[tokio::test]
+async fn distant_members_keep_their_leader_once_the_round_trip_is_set() {
+    let mut cluster = Cluster::of(3);
+    cluster.environment.push(("STINT_CLUSTER__ROUND_TRIP".to_owned(), "300ms".to_owned()));
+    let (own, mut links) = (cluster.addresses.clone(), Vec::new());
+    for address in cluster.addresses.values_mut() {
+        let link = TcpProxy::to(address.rsplit(':').next().unwrap().parse().unwrap()).await;
+        // The proxy delays one message after the other, so some take twice as long.
+        link.slow_down(Duration::from_millis(150));
+        *address = format!("127.0.0.1:{}", link.port());
+        links.push(link);
+    }
+    for (member, address) in own {
+        cluster.start(member, &["--bootstrap", "--listen", &address]).await;
+    }
+    cluster.wait_for_verdict("healthy: ").await;
+    let term = cluster.status().await.unwrap()["term"].clone();
+    let node = serve_ordered(&cluster).await;
+    for expected in 1..=5 {
+        assert_eq!(draw(&node.client(), 1).await, [expected]);
+    }
+    assert_eq!(cluster.status().await.unwrap()["term"], term);
+}
+
+#[tokio::test]
+async fn slow_lookups_of_names_keep_nobody_from_the_allocators_postgres_or_redis() {
+    let fleet = Fleet::without_nodes(FleetOptions { replicas: 0, ..FleetOptions::default() }).await;
+    let dir = fleet.allocators.dir.path();
+    let faults = faults::environment(dir).await;
+    fs::write(dir.join(NAMES_ARE_SLOW), "").unwrap();
+    let [allocators, database, redis] = [fleet.allocators.allocators(), fleet.database_url(), fleet.redis.url()]
+        .map(|addresses| addresses.replace("127.0.0.1", "localhost"));
+    let mut settings = fleet.allocators.environment();
+    settings.extend(faults.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    settings.extend([("STINT_CLUSTER__ALLOCATORS", &*allocators), ("DATABASE_URL", &database), ("REDIS_URL", &redis)]);
+    let without_members = Cluster::of(0);
+    let (status, node) =
+        tokio::join!(run(&["cluster", "status"], &settings), without_members.serve_links(1, &settings));
+    assert!(status.status.success(), "{status:?}");
+    ready(&node).await;
+    create(&node.client(), "https://example.com/").await;
+    eventually("a subscription", || async { fleet.redis.ask(&["PUBSUB", "CHANNELS"]) == "stint:changes" }).await;
+    assert!(without_members.log("serve-1").contains("check the name servers"));
+}
