@@ -3,16 +3,14 @@
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
-from servers import Allocator, Failed, Node, free_port
+from servers import Allocator, Node, free_port
 
 FEW, MANY = 100, 10_000
-# Requests that create namespaces at the same time. Each waits for the audit log, so more can overload a slow disk.
-CREATORS = 8
-# A machine that does other work can hang for seconds, and then some are refused.
-TRIES = 5
+# Requests that create namespaces at the same time.
+CREATORS = 32
 
 
 class Cluster:
@@ -26,7 +24,7 @@ class Cluster:
             stack.enter_context(Allocator(self.work, stint, number, self.allocators))
         self.names = [f"tenant-{number}" for number in range(size)]
         with self.node() as node, ThreadPoolExecutor(CREATORS) as creators:
-            list(creators.map(lambda name: create(node, name), self.names))
+            list(creators.map(lambda name: node.post("/api/v1/namespaces", {"name": name}), self.names))
 
     def node(self) -> Node:
         return Node(self.work, self.stint, self.allocators, STINT_IDS__ONLY="true")
@@ -40,13 +38,6 @@ class Cluster:
                 node.expect_success("POST", f"/api/v1/namespaces/{name}/next")
                 times.append(1000 * (time.perf_counter() - began))
         return statistics.median(times)
-
-
-def create(node: Node, name: str) -> object:
-    for _ in range(TRIES - 1):
-        with suppress(Failed):
-            return node.post("/api/v1/namespaces", {"name": name})
-    return node.post("/api/v1/namespaces", {"name": name})
 
 
 def measure(work: Path, stint: Path, rounds: int) -> list[tuple[float, ...]]:
