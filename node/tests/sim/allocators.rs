@@ -13,7 +13,6 @@ use stint_allocator::group::GroupOptions;
 use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::server::RpcServer;
-use stint_allocator::transport::Connections;
 use stint_model::ports::coordination::Allocator;
 use tokio_util::sync::CancellationToken;
 
@@ -34,6 +33,8 @@ const SUBMITTED_WITHIN: Duration = Duration::from_secs(2);
 pub(crate) struct AllocatorHost {
     pub(crate) name: String,
     pub(crate) clock: Arc<SimClock>,
+    /// Once this is cancelled, the member accepts no calls, as behind a firewall. Its own calls still work.
+    pub(crate) port_closed: CancellationToken,
     plan: Arc<Plan>,
     history: History,
     seat: Mutex<Seat>,
@@ -61,7 +62,14 @@ impl AllocatorHost {
     pub(crate) fn new(name: &str, clock: SimClock, plan: &Arc<Plan>, history: &History, random: Random) -> Arc<Self> {
         let seat = Seat { setup: None, member: Weak::new(), stop: CancellationToken::new(), random };
         let (name, clock, seat) = (name.to_owned(), Arc::new(clock), Mutex::new(seat));
-        Arc::new(Self { name, clock, plan: Arc::clone(plan), history: history.clone(), seat })
+        Arc::new(Self {
+            name,
+            clock,
+            port_closed: CancellationToken::new(),
+            plan: Arc::clone(plan),
+            history: history.clone(),
+            seat,
+        })
     }
 
     /// Sets what the machine runs after its next start.
@@ -100,16 +108,22 @@ impl AllocatorHost {
             cluster_id: None,
             group,
         };
-        let connections = Connections::default();
+        let connections = self.plan.connections();
         let storage = setup.platter.open();
         let (member, task) = AllocatorMember::new(storage, Arc::new(SimDialer), connections.clone(), options);
         self.seat.lock().member = Arc::downgrade(&member);
-        let server = RpcServer::new(Arc::clone(&member), None, connections.clone());
+        let incoming = self.plan.connections();
+        let server = RpcServer::new(Arc::clone(&member), None, incoming.clone());
         let listener = SimListener::bind().await?;
+        let serving = async {
+            self.port_closed.run_until_cancelled(server.run(listener)).await;
+            incoming.close().await;
+            pending::<()>().await;
+        };
         let failure = tokio::select! {
             biased;
             () = stop.cancelled() => None,
-            () = server.run(listener) => None,
+            () = serving => None,
             ended = task.run() => ended.err(),
             never = self.record_start(&member) => match never {},
         };
@@ -120,6 +134,7 @@ impl AllocatorHost {
             group.stop().await;
         }
         self.seat.lock().member = Weak::new();
+        incoming.close().await;
         connections.close().await;
         pending().await
     }

@@ -41,6 +41,11 @@ struct Contents {
     /// Writes that are not durable yet, in order.
     pending: VecDeque<Write>,
     slow: bool,
+    /// The time that each flush takes in addition.
+    extra_delay: Duration,
+    /// When the current flush began, in the simulation's time.
+    flushing_since: Option<Duration>,
+    last_flush: Duration,
     /// Whether it is a copy of another disk and was not marked as the original yet.
     is_copy: bool,
     /// Whether it was ever one.
@@ -90,25 +95,18 @@ impl Platter {
     pub(crate) fn empty(node_id: NodeId, mut random: Random, history: &History) -> Self {
         let incarnation = format!("{:016x}{:016x}", random.next(), random.next());
         let identity = Identity { node_id, incarnation, cluster: None };
-        let (durable, pending) = (Stored::default(), VecDeque::new());
-        let history = history.clone();
-        let contents =
-            Contents { identity, durable, pending, slow: false, is_copy: false, was_copied: false, random, history };
-        Self(Arc::new(Mutex::new(contents)))
+        Self(Arc::new(Mutex::new(Contents::new(identity, random, history))))
     }
 
     /// A backup of its durable data.
     pub(crate) fn copy(&self) -> Self {
         let mut contents = self.contents();
+        let empty = Contents::new(contents.identity.clone(), contents.random.fork(), &contents.history);
         Self(Arc::new(Mutex::new(Contents {
-            identity: contents.identity.clone(),
             durable: contents.durable.clone(),
-            pending: VecDeque::new(),
-            slow: false,
             is_copy: true,
             was_copied: true,
-            random: contents.random.fork(),
-            history: contents.history.clone(),
+            ..empty
         })))
     }
 
@@ -134,6 +132,11 @@ impl Platter {
         self.contents().slow = slow;
     }
 
+    /// Makes each flush take this much longer, permanently.
+    pub(crate) fn add_delay(&self, delay: Duration) {
+        self.contents().extra_delay += delay;
+    }
+
     /// Opens the disk for a new process. After a crash, some of the writes that were in progress may have become
     /// durable.
     pub(crate) fn open(&self) -> Storage<SimLog> {
@@ -142,6 +145,7 @@ impl Platter {
         let kept = contents.random.between(0..=waiting);
         contents.flush(usize::try_from(kept).expect("it is a length"));
         contents.pending.clear();
+        contents.flushing_since = None;
         let identity = Identity { cluster: contents.durable.cluster.clone(), ..contents.identity.clone() };
         let view = Arc::new(Mutex::new(contents.durable.clone()));
         drop(contents);
@@ -177,6 +181,22 @@ impl Platter {
 }
 
 impl Contents {
+    fn new(identity: Identity, random: Random, history: &History) -> Self {
+        Self {
+            identity,
+            durable: Stored::default(),
+            pending: VecDeque::new(),
+            slow: false,
+            extra_delay: Duration::ZERO,
+            flushing_since: None,
+            last_flush: Duration::ZERO,
+            is_copy: false,
+            was_copied: false,
+            random,
+            history: history.clone(),
+        }
+    }
+
     /// Makes the first `count` writes durable.
     fn flush(&mut self, count: usize) {
         for write in self.pending.drain(..count) {
@@ -185,7 +205,7 @@ impl Contents {
     }
 
     fn delay(&mut self) -> Duration {
-        self.random.ms(if self.slow { SLOW_FLUSH_MS } else { FLUSH_MS })
+        self.random.ms(if self.slow { SLOW_FLUSH_MS } else { FLUSH_MS }) + self.extra_delay
     }
 }
 
@@ -229,8 +249,13 @@ fn spawn_writer(platter: Platter, mut queue: mpsc::Receiver<Told>) {
         let mut batch = Vec::new();
         while queue.recv_many(&mut batch, QUEUE).await > 0 {
             let delay = platter.contents().delay();
+            platter.contents().flushing_since = turmoil::sim_elapsed();
             tokio::time::sleep(delay).await;
-            platter.contents().flush(batch.len());
+            let mut contents = platter.contents();
+            contents.flush(batch.len());
+            contents.flushing_since = None;
+            contents.last_flush = delay;
+            drop(contents);
             batch.drain(..).for_each(Told::tell);
         }
     });

@@ -67,7 +67,9 @@ pub(crate) fn allocators(plan: &Plan, random: &mut Random, connections: &Connect
     let first = random.between(0..=addresses.len() as u64 - 1);
     addresses.rotate_left(usize::try_from(first).expect("it is below a length"));
     let secret = Some(ClusterSecret::of(SECRET));
-    let options = RemoteOptions { addresses, secret, cluster_id: None, patience: random.ms(600..=2_500) };
+    // Clients that give up early cause more retries. Liveness needs the patience of a real node.
+    let patience = if plan.sickness.is_some() { Duration::from_secs(5) } else { random.ms(600..=2_500) };
+    let options = RemoteOptions { addresses, secret, cluster_id: None, patience };
     RemoteAllocator::new(options, &(Arc::new(SimDialer) as _), connections)
 }
 
@@ -110,7 +112,7 @@ impl HolderHost {
             (life.random.fork(), life.stop.clone())
         };
         let process = self.history.next_process();
-        let (tasks, connections) = (Arc::new(HolderTasks::default()), Connections::default());
+        let (tasks, connections) = (Arc::new(HolderTasks::default()), self.plan.connections());
         let allocator: Arc<dyn Allocator> = Arc::new(allocators(&self.plan, &mut random, &connections));
         let ids = self.raft_ids(&allocator, &tasks, &mut random);
         let witness = RecordingAllocator { allocator, process, history: self.history.clone() };
@@ -134,7 +136,8 @@ impl HolderHost {
             min_block,
             min_links_block: min_block,
             max_block: min_block + random.between(0..=80),
-            patience: Duration::from_secs(1),
+            patience: Duration::from_secs(if self.plan.sickness.is_some() { 2 } else { 1 })
+                .max(self.plan.round_trip() * 16),
         };
         let metrics = IdMetrics::new(&registry(), "raft");
         let entropy = Arc::new(SeededEntropy::new(random.fork()));
@@ -146,7 +149,9 @@ impl HolderHost {
         let patience = Duration::from_millis(500);
         let options = SnowflakeOptions { label: self.name.clone(), lease: Duration::from_secs(10), patience };
         let metrics = SnowflakeMetrics::new(&registry());
-        let generators = Arc::new(SimGenerators::new(&self.clock, random.fork()));
+        // Liveness is promised only to healthy nodes.
+        let glitches = if self.plan.sickness.is_some() { 0 } else { 3 };
+        let generators = Arc::new(SimGenerators::new(&self.clock, glitches, random.fork()));
         let entropy = Arc::new(SeededEntropy::new(random.fork()));
         SnowflakeIds::start(allocator, options, generators, metrics, Arc::clone(&self.clock) as _, entropy, tasks)
     }

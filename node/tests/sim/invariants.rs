@@ -6,6 +6,7 @@ mod kinds_keep_their_form;
 mod one_leader_per_term;
 pub(crate) mod one_volume_per_number;
 pub(crate) mod progress_after_healing;
+pub(crate) mod progress_with_a_majority;
 mod ranges_disjoint;
 pub(crate) mod replicas_agree;
 mod retries_idempotent;

@@ -2,6 +2,7 @@
 //! It also fixes them again.
 
 mod backup;
+mod lasting;
 mod member_changes;
 
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use stint_model::ports::coordination::MemberChange;
 use turmoil::Sim;
 
+pub(crate) use self::lasting::LastingFaults;
 use self::member_changes::MemberChanges;
 use crate::allocators::Setup;
 use crate::history::Event;

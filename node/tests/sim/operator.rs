@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
-use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{Command, HolderId, MAX_WORKER_LEASE, Refusal, Reply};
 use stint_idgen::snowflake::WORKERS;
 use stint_model::ports::coordination::{Allocator, MemberChange};
@@ -74,7 +73,7 @@ impl Operator {
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> turmoil::Result {
-        let (mut random, connections) = (self.random.clone(), Connections::default());
+        let (mut random, connections) = (self.random.clone(), self.plan.connections());
         let allocator = allocators(&self.plan, &mut random, &connections);
         for (name, spec) in &self.plan.namespaces {
             submit_until_answered(&allocator, Command::CreateNamespace { name: name.clone(), spec: *spec }).await;

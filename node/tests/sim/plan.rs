@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{MAX_WORKER_WAIT, NamespaceName, NamespaceSpec};
 
 use crate::invariants::progress_after_healing;
@@ -40,6 +41,19 @@ pub(crate) struct Plan {
     pub(crate) losses: bool,
     /// By how many milliseconds the clock of the first allocator is wrong from start to end. Nobody may notice that.
     pub(crate) wrong_clock_ms: Option<i64>,
+    /// In a run that checks liveness: what is wrong until its end. Such a run has none of the faults above.
+    pub(crate) sickness: Option<Sickness>,
+}
+
+/// A fault that never ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sickness {
+    /// A minority of the members has faults, and the others have none.
+    Minority,
+    /// Each write of each member takes this long.
+    SlowDisks(Duration),
+    /// Each round trip takes this long, and `cluster.round_trip` says so.
+    SlowLinks(Duration),
 }
 
 impl Plan {
@@ -72,11 +86,33 @@ impl Plan {
             restores: random.chance(25),
             losses: random.chance(40),
             wrong_clock_ms: random.chance(40).then(|| random.around_zero(8 * 3_600_000)),
+            sickness: None,
         };
         // After a restore, a worker ID's next time window begins immediately on the allocators' clocks.
         plan.restores &= !plan.wild_clocks;
         plan.losses &= !plan.restores;
         plan
+    }
+
+    /// A plan whose faults never end.
+    pub(crate) fn draw_for_liveness(random: &mut Random) -> Self {
+        let sickness = Some(match random.between(1..=10) {
+            // A write is two fsyncs.
+            1..=2 => Sickness::SlowDisks(2 * random.ms(60..=200)),
+            3 => Sickness::SlowLinks(random.ms(100..=300)),
+            _ => Sickness::Minority,
+        });
+        Self { sickness, wild_clocks: false, workers_left: None, wrong_clock_ms: None, ..Self::draw(random) }
+    }
+
+    /// The shortest round trip.
+    pub(crate) const fn round_trip(&self) -> Duration {
+        if let Some(Sickness::SlowLinks(round_trip)) = self.sickness { round_trip } else { Duration::ZERO }
+    }
+
+    /// The connections of a new process.
+    pub(crate) fn connections(&self) -> Connections {
+        Connections::with_round_trip(self.round_trip())
     }
 
     pub(crate) const fn is_crowded(&self) -> bool {

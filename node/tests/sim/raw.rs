@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures_util::future::join;
 use parking_lot::Mutex;
 use stint_allocator::remote::RemoteAllocator;
-use stint_allocator::transport::Connections;
 use stint_idgen::allocator::{Command, Grant, HolderId, Reply, WorkerLease};
 use stint_model::ports::coordination::Allocator;
 use tokio::time::sleep;
@@ -62,7 +61,7 @@ impl RawHost {
 
     pub(crate) async fn run(self: Arc<Self>) -> turmoil::Result {
         let mut random = self.random.lock().fork();
-        let connections = Connections::default();
+        let connections = self.plan.connections();
         let allocators = [0, 1].map(|_| allocators(&self.plan, &mut random, &connections));
         let holder = HolderId(u128::from(random.next()) << 64 | u128::from(random.next()));
         let (sent, grants) = (Vec::new(), Vec::new());

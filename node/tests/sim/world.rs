@@ -1,5 +1,5 @@
 //! One run: the hosts, the nemesis and the invariants of one seed. It runs until all faults are fixed and every client
-//! gets answers.
+//! gets answers. In a run that checks liveness, the faults never end, and the clients must get answers all the same.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,14 +14,16 @@ use crate::disk::Platter;
 use crate::history::{Event, History, Violation};
 use crate::holders::{HolderHost, IDS, SNOWFLAKES};
 use crate::invariants::progress_after_healing::{self, Progress};
-use crate::invariants::{replicas_agree, time_follows_majority};
+use crate::invariants::{progress_with_a_majority, replicas_agree, time_follows_majority};
 use crate::kinds;
-use crate::nemesis::Nemesis;
+use crate::nemesis::{LastingFaults, Nemesis};
 use crate::operator::Operator;
-use crate::plan::Plan;
+use crate::plan::{Plan, Sickness};
 use crate::random::Random;
 use crate::raw::{GRANTS, RawHost};
 
+/// The seeds from this one on check liveness.
+pub(crate) const FIRST_FOR_LIVENESS: u64 = 2_000_001;
 /// One step of the simulation, which is also the resolution of the network's time.
 const TICK: Duration = Duration::from_millis(4);
 /// How many steps lie between two observations of the members. Every tenth observation also compares their states.
@@ -58,21 +60,27 @@ pub(crate) struct World {
 /// Runs one seed. Every event is written to the file `trace`, if there is one.
 pub(crate) fn run(seed: u64, trace: Option<&str>) -> Outcome {
     let mut random = Random::of(seed);
-    let plan = Arc::new(Plan::draw(&mut random));
+    let plan = Arc::new(if seed >= FIRST_FOR_LIVENESS {
+        Plan::draw_for_liveness(&mut random)
+    } else {
+        Plan::draw(&mut random)
+    });
     let mut sim = turmoil::Builder::new()
         .rng_seed(random.next())
         .epoch(UNIX_EPOCH)
         .tick_duration(TICK)
         .simulation_duration(Duration::MAX)
-        .min_message_latency(Duration::from_millis(1))
-        .max_message_latency(plan.latency)
+        .min_message_latency(plan.round_trip() / 2 + Duration::from_millis(1))
+        .max_message_latency(plan.round_trip() / 2 + plan.latency)
         .enable_random_order()
         .tcp_capacity(4_096)
         .build();
     let world = World::new(plan, &mut random, History::new(trace));
     world.register(&mut sim);
-    let nemesis = Nemesis::new(&world, random.fork());
-    let violation = world.drive(&mut sim, nemesis).err();
+    let violation = match world.plan.sickness {
+        Some(sickness) => world.drive_sick(&mut sim, sickness, random.fork()).err(),
+        None => world.drive(&mut sim, Nemesis::new(&world, random.fork())).err(),
+    };
     let (trace, elapsed) = (world.history.trace(), sim.elapsed());
     Outcome { violation, trace, elapsed }
 }
@@ -90,6 +98,9 @@ impl World {
         }
         for (host, node_id) in allocators.iter().zip(plan.founders.keys().copied()) {
             let platter = Platter::empty(node_id, random.fork(), &history);
+            if let Some(Sickness::SlowDisks(delay)) = plan.sickness {
+                platter.add_delay(delay);
+            }
             host.set_up(Some(Setup { node_id, platter, bootstrap: true, may_give_up: false }));
         }
         let holders = (plan.holders.iter())
@@ -147,6 +158,23 @@ impl World {
                 looked && !platter.is_copy() && self.agree(&voters)
             })?;
         }
+        self.history.end();
+        self.history.violation().map_or(Ok(()), Err)
+    }
+
+    /// Runs a cluster whose faults never end.
+    fn drive_sick(&self, sim: &mut Sim<'_>, sickness: Sickness, random: Random) -> Result<(), Violation> {
+        self.until(sim, READY_WITHIN, "the cluster is ready", |_, _| self.operator.is_ready())?;
+        let (began, expected) = (sim.elapsed(), self.expected_answers());
+        let mut faults = LastingFaults::begin(self, sim, sickness, random);
+        let longest = progress_with_a_majority::longest_pause(sickness);
+        self.until(sim, Duration::MAX, "the run ends", |sim, looked| {
+            faults.go_on(sim);
+            if looked {
+                progress_with_a_majority::check(&self.history, &expected, began..sim.elapsed(), longest);
+            }
+            looked && sim.elapsed() >= began + 2 * longest
+        })?;
         self.history.end();
         self.history.violation().map_or(Ok(()), Err)
     }

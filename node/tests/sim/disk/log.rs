@@ -145,7 +145,12 @@ impl MemberDisk for SimDisk {
     }
 
     fn waiting(&self) -> Duration {
-        Duration::ZERO
+        let times = turmoil::sim_elapsed().zip(self.0.platter.contents().flushing_since);
+        times.map_or(Duration::ZERO, |(now, since)| now.saturating_sub(since))
+    }
+
+    fn write_time(&self) -> Duration {
+        self.waiting().max(self.0.platter.contents().last_flush)
     }
 
     fn entries_written(&self) -> u64 {

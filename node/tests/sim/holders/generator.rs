@@ -17,12 +17,15 @@ const GLITCH_MS: u64 = 20_000;
 #[derive(Debug)]
 pub(super) struct SimGenerators {
     clock: Arc<SimClock>,
+    /// How many readings of the clock are wrong, in percent.
+    glitches: u64,
     random: Mutex<Random>,
 }
 
 #[derive(Debug)]
 struct SimGenerator {
     clock: Arc<SimClock>,
+    glitches: u64,
     random: Random,
     worker: WorkerId,
     last_ms: u64,
@@ -30,21 +33,28 @@ struct SimGenerator {
 }
 
 impl SimGenerators {
-    pub(super) fn new(clock: &Arc<SimClock>, random: Random) -> Self {
-        Self { clock: Arc::clone(clock), random: Mutex::new(random) }
+    pub(super) fn new(clock: &Arc<SimClock>, glitches: u64, random: Random) -> Self {
+        Self { clock: Arc::clone(clock), glitches, random: Mutex::new(random) }
     }
 }
 
 impl GeneratorFactory for SimGenerators {
     fn make(&self, worker: WorkerId) -> Box<dyn Generator> {
         let random = self.random.lock().fork();
-        Box::new(SimGenerator { clock: Arc::clone(&self.clock), random, worker, last_ms: 0, sequence: 0 })
+        Box::new(SimGenerator {
+            clock: Arc::clone(&self.clock),
+            glitches: self.glitches,
+            random,
+            worker,
+            last_ms: 0,
+            sequence: 0,
+        })
     }
 }
 
 impl Generator for SimGenerator {
     fn generate(&mut self) -> Result<u64, RolledBack> {
-        let glitch = if self.random.chance(3) { self.random.around_zero(GLITCH_MS) } else { 0 };
+        let glitch = if self.random.chance(self.glitches) { self.random.around_zero(GLITCH_MS) } else { 0 };
         let timestamp_ms = self.clock.unix_ms().saturating_add_signed(glitch);
         if timestamp_ms < self.last_ms {
             return Err(RolledBack);
