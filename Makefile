@@ -132,12 +132,12 @@ sizes: tools
 instructions:
 	.ci/instructions
 
-## Breaks a real cluster of allocators under load, each fault several times. Takes up to 10 minutes.
+## Breaks a real cluster of allocators under load, each fault several times. Takes up to 15 minutes.
 chaos: tools-interop
 	cargo build --bin stint --example chaos
 	$(CHAOS)
 
-## The same with each fault once. Takes up to 2 minutes.
+## The same with each fault once. Takes up to 5 minutes.
 chaos-short: tools-interop
 	cargo build --bin stint --example chaos
 	$(CHAOS) --short

@@ -101,7 +101,7 @@ impl Cluster {
         let host = host(seat);
         let peer = |(at, seat): (usize, &Seat)| format!("{}={}", seat.node_id, address(&self.network, at));
         let peers: Vec<_> = self.seats.iter().enumerate().map(peer).collect();
-        let (listen, admin) = (address(&self.network, seat), format!("{}:9464", self.network.address(host)));
+        let [listen, admin] = [PORT, 9464].map(|port| format!("{}:{port}", self.network.address(host)));
         let Seat { node_id, data, log, environment, .. } = &self.seats[seat];
         let (node_id, data) = (node_id.to_string(), data.display().to_string());
         let mut arguments = vec!["allocator", "--node-id", &node_id, "--listen", &listen, "--admin-listen", &admin];
@@ -115,6 +115,13 @@ impl Cluster {
             Process::start(&format!("allocator {node_id}"), &self.command_on(host, &arguments), &environment, log)?;
         self.seats[seat].process = Some(process);
         Ok(())
+    }
+
+    /// Stops the member of a seat cleanly, starts it again, and waits until it has caught up.
+    pub(crate) async fn restart(&mut self, seat: usize) -> anyhow::Result<()> {
+        self.take(seat)?.terminate().await?;
+        self.start(seat, false)?;
+        self.wait_until_complete().await
     }
 
     /// The running member of a seat.
@@ -203,7 +210,7 @@ pub(crate) fn host(seat: usize) -> u8 {
 }
 
 fn address(network: &Network, seat: usize) -> String {
-    format!("{}:{PORT}", network.address(host(seat)))
+    format!("{}:{PORT}", network.name(host(seat)))
 }
 
 fn client(addresses: Vec<String>) -> RemoteAllocator {

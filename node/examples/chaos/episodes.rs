@@ -2,6 +2,7 @@
 
 mod clock;
 mod disk;
+mod sickness;
 
 use std::time::Duration;
 
@@ -69,6 +70,7 @@ pub(crate) async fn run(world: &mut World, options: &Options) -> anyhow::Result<
         disk::wiped(world, &plan).await?;
         no_quorum(world, &plan).await?;
     }
+    sickness::run(world, &plan).await?;
     world.wait_until_healthy().await?;
     world.close().await
 }
@@ -159,9 +161,7 @@ async fn rolling_restart(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<(
     world
         .episode(FAULT, Quorum::Kept, async |world| {
             for seat in 0..SEATS {
-                world.cluster.take(seat)?.terminate().await?;
-                world.cluster.start(seat, false)?;
-                world.cluster.wait_until_complete().await?;
+                world.cluster.restart(seat).await?;
             }
             Ok(())
         })

@@ -44,7 +44,7 @@ const SHORT_PAUSE: Duration = Duration::from_millis(1);
 /// Longer than a node lets any request wait.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(15);
 const STARTED_WITHIN: Duration = Duration::from_secs(20);
-const KEY: &str = "0123456789abcdef0123456789abcdef";
+pub(crate) const KEY: &str = "0123456789abcdef0123456789abcdef";
 
 type Http = Client<HttpConnector, Full<Bytes>>;
 

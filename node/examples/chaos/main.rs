@@ -8,6 +8,7 @@ mod cluster;
 mod episodes;
 mod ledger;
 mod load;
+mod names;
 mod network;
 mod pace;
 mod probe;
@@ -53,7 +54,7 @@ pub(crate) struct Options {
 impl Options {
     /// The time limit for the whole run.
     const fn patience(&self) -> Duration {
-        Duration::from_secs(if self.short { 120 } else { 600 })
+        Duration::from_secs(if self.short { 300 } else { 900 })
     }
 
     const fn times(&self) -> u32 {

@@ -66,6 +66,11 @@ impl Network {
         format!("{}.{host}", self.prefix)
     }
 
+    /// The name of a host, or its address if the run has no name servers.
+    pub(crate) fn name(&self, host: u8) -> String {
+        self.address(host) + if self.separate { ".test" } else { "" }
+    }
+
     /// The beginning of a command that runs on a host and ends with this process.
     pub(crate) fn command_prefix(&self, host: u8) -> Vec<String> {
         let mut words: Vec<String> = ENDS_WITH_ITS_PARENT.map(str::to_owned).into();

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, SEATS, SMALL_DISK, host};
 use crate::ledger::{Failure, Ledger};
 use crate::load::{self, HOLDERS, Load};
+use crate::names::NameServers;
 use crate::network::{Network, run};
 use crate::pace::until;
 use crate::probe::{self, Probe};
@@ -39,7 +40,8 @@ pub(crate) struct World {
     pub(crate) load: Load,
     pub(crate) ledger: Ledger,
     pub(crate) dir: PathBuf,
-    probe: Probe,
+    pub(crate) names: NameServers,
+    pub(crate) probe: Probe,
     rows: Vec<Row>,
     problems: Vec<String>,
     began: Instant,
@@ -67,6 +69,7 @@ impl World {
         std::fs::create_dir_all(&logs).context("the directory for logs can't be created")?;
         let holders = (load::FIRST_HOST..).take(HOLDERS);
         let network = Network::build(options.separate, (0..SEATS).map(host).chain(holders)).await?;
+        let names = NameServers::start(&network, &dir).await?;
         let mut cluster = Cluster::new(network, stint, &dir, &logs);
         for seat in 0..SEATS {
             let disk = dir.join(format!("disk-{}", seat + 1));
@@ -84,7 +87,7 @@ impl World {
         let load = Load::start(&cluster, &logs, &ledger).await?;
         let must_draw_enough = !options.short && options.only.is_none();
         let (rows, problems, began) = (Vec::new(), Vec::new(), Instant::now());
-        Ok(Self { cluster, load, ledger, dir, probe, rows, problems, began, must_draw_enough })
+        Ok(Self { cluster, load, ledger, dir, names, probe, rows, problems, began, must_draw_enough })
     }
 
     /// Runs one fault until everything works again, and records its effects.

@@ -32,7 +32,7 @@ pub(super) async fn jumps(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<
         ("FAKETIME_NO_CACHE".to_owned(), "1".to_owned()),
         ("FAKETIME_DONT_FAKE_MONOTONIC".to_owned(), "1".to_owned()),
     ];
-    restart(world, seat).await?;
+    world.cluster.restart(seat).await?;
     for (fault, offset) in faults {
         if !plan.has(fault) {
             continue;
@@ -51,13 +51,7 @@ pub(super) async fn jumps(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<
         }
     }
     world.cluster.seats[seat].environment.clear();
-    restart(world, seat).await
-}
-
-async fn restart(world: &mut World, seat: usize) -> anyhow::Result<()> {
-    world.cluster.take(seat)?.terminate().await?;
-    world.cluster.start(seat, false)?;
-    world.cluster.wait_until_complete().await
+    world.cluster.restart(seat).await
 }
 
 /// Sets the clock. The file is replaced in one step, so that it is never read half written.
