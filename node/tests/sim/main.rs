@@ -20,7 +20,7 @@ mod raw;
 mod seeds;
 mod world;
 
-/// How many seeds run, unless `STINT_SIM_SEEDS` is set. Half as many more check liveness.
+/// How many seeds run, unless `STINT_SIM_SEEDS` is set. As many more check liveness.
 const SEEDS: u64 = 25;
 /// How many seeds run twice.
 const REPLAYED: u64 = 2;
@@ -32,7 +32,7 @@ fn every_seed_keeps_every_invariant() {
         return;
     }
     let count = seeds::configured_count().unwrap_or(SEEDS);
-    let for_liveness = world::FIRST_FOR_LIVENESS..world::FIRST_FOR_LIVENESS + count.div_ceil(2);
+    let for_liveness = world::FIRST_FOR_LIVENESS..world::FIRST_FOR_LIVENESS + count;
     seeds::all((1..=count).chain(for_liveness), |seed| {
         println!("{}", seeds::run_in_child(seed)?);
         Ok(())
