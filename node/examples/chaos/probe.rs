@@ -53,6 +53,8 @@ impl Probe {
             let gaps = Arc::clone(&gaps);
             asking.spawn(ask(Arc::clone(&allocators), name.clone(), ledger.clone(), gaps));
         }
+        // As in a node. Otherwise, a member that has failed once would be avoided for good.
+        asking.spawn(async move { allocators.watch().await });
         Ok(Self { gaps, asking })
     }
 
