@@ -179,7 +179,9 @@ async fn the_allocators_export_of_each_release_is_imported_whole() {
 
 /// The allocators' addresses are part of their data, so tests on one machine take turns.
 fn recorded_addresses() -> File {
-    let turn = File::create(std::env::temp_dir().join("stint-recorded-allocators.lock")).unwrap();
+    let file = std::env::temp_dir().join("stint-recorded-allocators.lock");
+    // It may belong to another user. A lock needs no right to write.
+    let turn = File::open(&file).or_else(|_| File::create(&file)).unwrap();
     turn.lock().unwrap();
     turn
 }
