@@ -295,7 +295,7 @@ async fn serve(loaded: &Loaded, args: &ServeArgs, manual: Manual) -> anyhow::Res
 }
 
 async fn migrate(loaded: &Loaded) -> anyhow::Result<ExitCode> {
-    let report = migrate_database(&loaded.config).await?;
+    let report = migrate_database(&loaded.config, &|line| print_error(&format!("stint: {line}"))).await?;
     let MigrateReport { server, before, now, warnings } = &report;
     for warning in warnings {
         print_error(&format!("stint: warning: {warning}"));

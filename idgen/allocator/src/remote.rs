@@ -5,6 +5,7 @@
 //! with a cluster, the client accepts no other cluster. It tells the group the last entry that it has seen, so that the
 //! group notices a rollback.
 
+mod admission;
 mod attempts;
 mod error;
 mod roster;
@@ -86,6 +87,8 @@ pub struct RemoteAllocator {
     /// The result of the last check by [`RemoteAllocator::watch`].
     availability: Mutex<Result<(), String>>,
     is_rejected: AtomicBool,
+    /// See [`Availability::admission`].
+    admission: Mutex<Result<(), String>>,
 }
 
 impl RemoteAllocator {
@@ -106,6 +109,7 @@ impl RemoteAllocator {
             round_trip: connections.round_trip,
             availability: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
             is_rejected: AtomicBool::new(false),
+            admission: Mutex::new(Err("the allocators were not contacted yet".to_owned())),
         }
     }
 
@@ -114,7 +118,7 @@ impl RemoteAllocator {
     pub async fn watch(&self) {
         let (began, mut logged) = (Instant::now(), None);
         loop {
-            let availability = self.ask_for_leader().await;
+            let (availability, ()) = tokio::join!(self.ask_for_leader(), self.check_admission());
             let may_be_starting = logged.is_none() && began.elapsed() < START_PATIENCE && !self.is_rejected();
             match &availability {
                 Ok(()) if logged != Some(true) => {
@@ -348,6 +352,10 @@ impl Availability for RemoteAllocator {
 
     fn is_rejected(&self) -> bool {
         self.is_rejected.load(Ordering::Relaxed)
+    }
+
+    fn admission(&self) -> Result<(), String> {
+        self.admission.lock().clone()
     }
 }
 

@@ -29,13 +29,15 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use stint_model::ports::click_queue::ClicksInTransit;
 use stint_model::ports::click_store::{ClickStore, KnowsDomains};
-use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::spawn::Spawn;
+use stint_process::cleanup::keep_clean;
 use stint_process::metrics::ClickMetrics;
 use tokio_util::sync::CancellationToken;
 
 pub use self::agent::{Agent, AgentKind};
+use self::cleanup::OldClicks;
 pub use self::collector::{Collector, Profile, Target, Visit};
 use self::consumer::Consumer;
 use self::counter::Counter;
@@ -56,6 +58,8 @@ pub struct ClickOptions {
     pub max_waiting: usize,
     /// How many days the counts of a day are kept.
     pub keep_days: u16,
+    /// How many days the counts of a quarter hour are kept.
+    pub keep_quarter_hour_days: u16,
     /// Where the countries of visitors are found, if they are known.
     pub countries: Option<Arc<Countries>>,
     /// The short domains, for which there are sums too.
@@ -77,6 +81,7 @@ impl ClickOptions {
         Self {
             max_waiting,
             keep_days: u16::MAX,
+            keep_quarter_hour_days: 100,
             countries: None,
             domains: None,
             send_every: Duration::from_millis(100),
@@ -92,6 +97,7 @@ impl ClickOptions {
 pub struct Clicks {
     pub collector: Arc<Collector>,
     pub in_transit: Arc<dyn ClicksInTransit>,
+    pub metrics: ClickMetrics,
 }
 
 /// Starts counting clicks into `store`, through `stream` if there is one. When the tasks of `spawn` are asked to
@@ -100,7 +106,7 @@ pub fn start(
     options: ClickOptions,
     stream: Option<RedisServer>,
     store: Arc<dyn ClickStore>,
-    clock: Arc<dyn Clock>,
+    clock: RetentionClock,
     entropy: Arc<dyn Entropy>,
     spawn: &dyn Spawn,
     metrics: ClickMetrics,
@@ -108,7 +114,7 @@ pub fn start(
     let process = u128::from_be_bytes(random_128(&*entropy));
     let collector = Arc::new(Collector::new(metrics.shed.clone()));
     let salts = Arc::new(Salts::new(&*entropy));
-    let keeping = Arc::clone(&salts).keep(Arc::clone(&store), Arc::clone(&clock), entropy);
+    let keeping = Arc::clone(&salts).keep(Arc::clone(&store), clock.clone(), entropy, metrics.salts.clone());
     spawn_endless(spawn, "visitor salts", keeping);
     if let Some(countries) = options.countries.clone() {
         spawn_endless(spawn, "countries", countries.keep());
@@ -117,7 +123,7 @@ pub fn start(
     let is_behind = Arc::new(AtomicBool::new(false));
     let counter = Counter::new(store.clone(), process, clock.clone(), metrics.clone());
     if let Some(stream) = stream.clone() {
-        spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), clock.clone(), metrics.clone()).run());
+        spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), metrics.clone()).run());
         let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
         let consumer =
             Consumer::new(stream, writer, clock.clone(), is_behind.clone(), metrics.clone(), options.clone());
@@ -125,21 +131,16 @@ pub fn start(
     }
     let in_transit = Arc::new(Transit { stream: stream.clone(), send_every: options.send_every });
     let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
-    let (kept, failures) = (options.keep_days, metrics.cleanup_failures.clone());
-    spawn_endless(
-        spawn,
-        "click cleanup",
-        async move { cleanup::forget_old_data(&*store, &*clock, kept, &failures).await },
-    );
+    spawn_endless(spawn, "click cleanup", keep_clean(OldClicks::new(store, &options), clock, metrics.cleanup.clone()));
     let mut digest = Digest::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
     digest.domains.clone_from(&options.domains);
-    let delivery = Delivery::new(process, stream, is_behind, writer, metrics);
+    let delivery = Delivery::new(process, stream, is_behind, writer, metrics.clone());
     let sender = Sender { collector: Arc::clone(&collector), digest, delivery, options };
     // The counter stops after the sender, so that its last round has the last clicks.
     let all_sent = CancellationToken::new();
     spawn.spawn("click counter", Box::pin(counter.run(all_sent.clone())));
     spawn.spawn("click sender", Box::pin(sender.run(spawn.stopping()).map(move |()| all_sent.cancel())));
-    Clicks { collector, in_transit }
+    Clicks { collector, in_transit, metrics }
 }
 
 /// Starts a task that never ends by itself.

@@ -5,6 +5,7 @@
 //! because Redis may have lost its data in between.
 
 mod address;
+mod certified_names;
 mod connection;
 mod key_space;
 mod refusals;
@@ -268,7 +269,7 @@ impl RedisServer {
             tokio::select! {
                 () = self.shared.connection_lost.notified() => {}
                 () = sleep(PING_INTERVAL) => {
-                    if let Err(error) = redis::cmd("PING").exec_async(&mut connection).await {
+                    if let Err(error) = connection.check().await {
                         self.report_failure_of(generation, &error);
                     }
                 }
@@ -343,7 +344,7 @@ impl Drop for Kept<'_> {
 /// Whether a new connection may help after this error: the current one is broken or too slow, or the server has
 /// changed. It may now be a replica, be loading its data, or have another password.
 fn ends_connection(error: &RedisError) -> bool {
-    let changed = ["READONLY", "LOADING", "MASTERDOWN", "NOAUTH"];
+    let changed = ["READONLY", "LOADING", "MASTERDOWN", "CLUSTERDOWN", "NOAUTH"];
     error.is_unrecoverable_error()
         || error.is_timeout()
         || error.code().is_some_and(|code| changed.contains(&code))

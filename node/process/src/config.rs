@@ -161,6 +161,8 @@ pub struct ClicksConfig {
     pub queue_size: usize,
     /// How many days statistics are kept.
     pub keep_days: u16,
+    /// How many days the statistics of quarter hours are kept.
+    pub keep_quarter_hour_days: u16,
     /// The file with the countries of networks.
     #[serde(with = "text::optional")]
     pub country_database: Option<String>,

@@ -16,6 +16,7 @@ use stint_model::domain::hosts::{HostPattern, HostSet};
 use stint_model::ports::error_chain::Chain;
 
 use self::adblock::Rule;
+use crate::failing::TaskMonitor;
 
 /// How often the file is checked for changes. The rest of a second is enough to read half a million domains.
 const CHECKED_EVERY: Duration = Duration::from_millis(100);
@@ -49,9 +50,15 @@ impl HostsFile {
     }
 
     /// Calls `apply` with each new content; never returns. `broken` is raised by 1 while the file can't be used.
-    pub async fn watch(mut self, broken: Gauge, apply: impl Fn(HostSet) + Clone + Send + 'static) {
-        let mut was_broken = false;
+    pub async fn watch(
+        mut self,
+        broken: Gauge,
+        monitor: TaskMonitor,
+        apply: impl Fn(HostSet) + Clone + Send + 'static,
+    ) {
+        let mut failure = None;
         loop {
+            monitor.note_error(failure.clone());
             tokio::time::sleep(CHECKED_EVERY).await;
             let now = tokio::fs::metadata(&self.path).await.ok().as_ref().map(stamp);
             if std::mem::replace(&mut self.stamp, now) == now {
@@ -62,8 +69,8 @@ impl HostsFile {
             if let Err(error) = &outcome {
                 tracing::error!(error = %Chain(error), "a list of domains is broken; keeping its previous content");
             }
-            broken.increment(i8::from(outcome.is_err()) - i8::from(was_broken));
-            was_broken = outcome.is_err();
+            broken.increment(i8::from(outcome.is_err()) - i8::from(failure.is_some()));
+            failure = outcome.err().map(|error| Chain(&error).to_string());
         }
     }
 }

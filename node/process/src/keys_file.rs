@@ -97,6 +97,7 @@ impl KeysFile {
     /// Follows the changes of the file; never returns.
     pub async fn watch(self: Arc<Self>, metrics: KeyMetrics) {
         let (mut last, mut is_applied) = (None, false);
+        let mut error = None;
         loop {
             tokio::time::sleep(READ_EVERY).await;
             let text = tokio::fs::read_to_string(&self.path).await;
@@ -104,8 +105,11 @@ impl KeysFile {
             if text.as_ref().ok() != last.as_ref() {
                 (last, is_applied) = (text.ok(), false);
             } else if !std::mem::replace(&mut is_applied, true) {
-                self.apply(parse(&self.path, text), &metrics);
+                let keys = parse(&self.path, text);
+                error = keys.as_ref().err().map(|error| Chain(error).to_string());
+                self.apply(keys, &metrics);
             }
+            metrics.file_reads.note_error(error.clone());
         }
     }
 

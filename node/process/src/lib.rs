@@ -2,7 +2,9 @@
 //! links in its memory. Nothing here talks to a database, to Redis or to the allocators.
 
 pub mod batch;
+pub mod cleanup;
 pub mod config;
+pub mod failing;
 pub mod hosts_file;
 pub mod keys_file;
 pub mod lifecycle;

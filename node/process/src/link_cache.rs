@@ -4,8 +4,10 @@
 //! For each changed link, it records the new version as a *floor*. A reader that returns from the store with an older
 //! version can neither cache nor use it. The floor is deleted once no such read can still be in progress.
 
+mod hits;
 pub mod packed;
 
+use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +23,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::target_url::UrlHash;
 use stint_model::ports::clock::Clock;
 
+use self::hits::Hits;
 use self::packed::{pack, unpack};
 
 /// How long a floor is kept: much longer than any read of the store may take.
@@ -44,6 +47,7 @@ pub struct MemoryLinkCache {
     links: Cache<Key, Packed, BySize>,
     /// Unpacked copies of the most followed links. Each takes three times as much memory.
     popular: Cache<Key, Entry, BySize>,
+    hits: Hits,
     /// By their bytes, so that a name that was put together needs no check that it is text.
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
@@ -88,6 +92,7 @@ impl MemoryLinkCache {
         Self {
             links,
             popular: Cache::with_weighter(popular, popular as u64, BySize),
+            hits: Hits::new(),
             aliases: Cache::new(entries),
             targets: Cache::new(entries),
             floors: Mutex::default(),
@@ -102,6 +107,7 @@ impl MemoryLinkCache {
     pub fn link(&self, key: Key) -> Option<Arc<Link>> {
         let is_fresh = |entry: &Entry| self.clock.monotonic() < self.expiry(entry.stored_at);
         if let Some(entry) = self.popular.get(&key) {
+            self.hits.count(key);
             return is_fresh(&entry).then_some(entry.link);
         }
         let packed = self.links.get(&key)?;
@@ -113,6 +119,14 @@ impl MemoryLinkCache {
             self.popular.insert(key, entry.clone());
         }
         Some(entry.link)
+    }
+
+    /// The links with the most recent hits, at most `limit`. Each call halves the weight of the hits so far.
+    pub fn most_followed(&self, limit: usize) -> Vec<Key> {
+        let mut links: Vec<_> = self.popular.iter().map(|(key, _)| (key, self.hits.of(key))).collect();
+        self.hits.halve();
+        links.sort_unstable_by_key(|(_, hits)| Reverse(*hits));
+        links.into_iter().take(limit).filter(|(_, hits)| *hits > 0).map(|(key, _)| key).collect()
     }
 
     fn expiry(&self, stored_at: Duration) -> Duration {

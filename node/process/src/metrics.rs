@@ -44,6 +44,8 @@ pub use resp::RespMetrics;
 pub use sign_ins::SignInMetrics;
 pub use snowflake::{Discard, SnowflakeMetrics};
 
+use crate::failing::{FailureTracker, TaskMonitor};
+
 /// Bounds of all durations, in seconds: from a cache hit to a time-out.
 const DURATION_BOUNDS: [f64; 14] =
     [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
@@ -57,6 +59,8 @@ pub struct Registry {
     declared: Arc<Mutex<BTreeMap<&'static str, Declared>>>,
     process: Option<ProcessMetrics>,
     headroom: ids::Headrooms,
+    /// What keeps failing, with its errors, for which metrics have no room.
+    pub failures: FailureTracker,
 }
 
 /// A metric as it was declared.
@@ -89,7 +93,13 @@ impl Registry {
             .set_buckets_for_metric(Matcher::Suffix("_links".to_owned()), &BATCH_BOUNDS)?
             .build_recorder();
         let recorder = Arc::new(recorder);
-        let mut registry = Self { recorder, declared: Arc::default(), process: None, headroom: Arc::default() };
+        let mut registry = Self {
+            recorder,
+            declared: Arc::default(),
+            process: None,
+            headroom: Arc::default(),
+            failures: FailureTracker::default(),
+        };
         registry.describe_gauge("stint_build_info", "Always 1. The label shows the version of this node.");
         registry.gauge("stint_build_info", &[("version", env!("CARGO_PKG_VERSION"))]).set(1.0);
         registry.process = Some(ProcessMetrics::new(&registry));
@@ -109,12 +119,14 @@ impl Registry {
         self.handle().run_upkeep();
     }
 
-    /// `stint_task_failures_total{task}`
-    pub fn task_failures(&self, task: &'static str) -> Counter {
+    /// A monitor that also counts `stint_task_failures_total{task}`.
+    pub fn task(&self, task: &'static str, job: &'static str) -> TaskMonitor {
         let help =
             "Failed attempts of a background task, such as `search-index` or `bin-cleanup`. The task tries again.";
         self.describe_counter("stint_task_failures_total", help);
-        self.counter("stint_task_failures_total", &[("task", task)])
+        let mut monitor = self.failures.monitor(job);
+        monitor.failures = self.counter("stint_task_failures_total", &[("task", task)]);
+        monitor
     }
 
     fn handle(&self) -> PrometheusHandle {

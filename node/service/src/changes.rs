@@ -148,7 +148,7 @@ impl FollowChanges {
                 // This primary has been replaced, so its changes are outdated.
                 return Ok(false);
             }
-            if page.timeline > self.timeline {
+            if page.timeline > self.timeline || self.has_missed_changes(&page).await? {
                 self.reset();
                 return self.read_all(now).await;
             }
@@ -161,6 +161,13 @@ impl FollowChanges {
                 return Ok(true);
             }
         }
+    }
+
+    /// Whether changes were deleted before this node read them. The node's clock can't rule that out, because it stands
+    /// still while a virtual machine is paused.
+    async fn has_missed_changes(&self, page: &ChangePage) -> Result<bool, StoreError> {
+        let next = page.changes.iter().map(|change| change.seq).find(|seq| *seq > self.seen);
+        Ok(next > Some(self.seen + 1) && with_timeout(self.feed.beginning()).await?.seq > self.seen)
     }
 
     /// Reads the whole record for both caches. Returns false if the timeline changed in the meantime.

@@ -19,6 +19,7 @@ use stint_model::domain::database::Database;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
+use stint_process::failing::Failing;
 pub use uses::{Use, Works};
 
 use super::health::{self, Check, Health};
@@ -54,6 +55,8 @@ pub struct ReservedIds {
     pub lasts: Duration,
     /// Whether there have been none for longer than a request waits.
     pub are_used_up: bool,
+    /// Whether the source refuses the next block, or doesn't answer.
+    pub is_starved: bool,
 }
 
 /// Shows the state of all servers, as one node sees them.
@@ -80,6 +83,10 @@ pub struct Overview {
     pub refusals: Vec<String>,
     /// What else is wrong with settings, files or servers, each with its cure.
     pub warnings: Vec<String>,
+    /// The requests and background tasks that keep failing.
+    pub failing: Vec<Failing>,
+    /// How long the oldest clicks have waited to be counted.
+    pub click_delay: Duration,
     /// `None` if the node serves only IDs.
     pub database: Option<Database>,
     /// Whether Redis answers, or why not. `None` if the node doesn't use it.

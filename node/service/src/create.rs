@@ -23,6 +23,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
 use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::batch::{BatchError, Batcher};
 use stint_process::shares::{Busy, Shares};
 
@@ -259,8 +260,8 @@ pub struct CreateLinks {
     pub knows_countries: bool,
     /// Hashes passwords.
     pub passwords: Passwords,
-    /// The clock.
     pub clock: Arc<dyn Clock>,
+    pub retention: RetentionClock,
     /// The source of nonces.
     pub entropy: Arc<dyn Entropy>,
 }
@@ -401,7 +402,7 @@ impl CreateLinks {
             content,
             created_at: restored.created_at.unwrap_or(now).min(now),
             clicks: restored.clicks,
-            requested_at: now,
+            requested_at: if request.idempotency.is_some() { self.retention.stamp() } else { now },
             reuse,
             idempotency: request.idempotency.clone(),
         })

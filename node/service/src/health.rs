@@ -20,6 +20,11 @@ pub trait Component: Send + Sync + Debug + 'static {
 
     /// Its current condition. This must not wait for another server.
     fn condition(&self) -> Condition;
+
+    /// Why a new node isn't ready, even if the component is [`Optional`].
+    fn admission(&self) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 /// The condition of a part of the node.
@@ -113,6 +118,10 @@ impl Component for Allocators {
         "allocator"
     }
 
+    fn admission(&self) -> Result<(), String> {
+        self.availability.admission()
+    }
+
     fn condition(&self) -> Condition {
         let Err(problem) = self.availability.availability() else { return Condition::Healthy };
         match self.reserved.as_ref().map(|reserved| reserved.readiness()) {
@@ -129,6 +138,9 @@ impl<C: Component> Component for Optional<C> {
     }
 
     fn condition(&self) -> Condition {
+        if let Err(reason) = self.0.admission() {
+            return Condition::Failed(reason);
+        }
         match self.0.condition() {
             Condition::Failed(reason) => Condition::Degraded(vec![reason]),
             condition => condition,

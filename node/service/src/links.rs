@@ -239,7 +239,7 @@ impl ManageLinks {
         edit: fn(Option<UnixMs>) -> Edit,
     ) -> Result<(), LinkError> {
         let link = self.get_any(name, by.caller).await?;
-        let reclaim_until = is_own(&link, by).then(|| self.now().plus(KEPT_FOR));
+        let reclaim_until = is_own(&link, by).then(|| self.create.retention.stamp().plus(KEPT_FOR));
         let removing = Box::pin(async { self.edit(&link, edit(reclaim_until), expected, by).await.map(drop) });
         if is_audited(&link, by) {
             self.audit.record(by, action, name.to_owned(), removing).await
@@ -267,7 +267,12 @@ impl ManageLinks {
 
     /// The sender as the editor of a link for which its rights were checked.
     fn editor(&self, link: &Link, expected: &Expected, by: &Identity) -> Editor {
-        Editor { actor: Some(by.into()), now: self.now(), owner: link.owner, expected: expected.clone() }
+        Editor {
+            actor: Some(by.into()),
+            now: self.create.retention.stamp(),
+            owner: link.owner,
+            expected: expected.clone(),
+        }
     }
 }
 

@@ -24,6 +24,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
@@ -56,6 +57,7 @@ pub struct ManagePeople {
     has_passwords: AtomicBool,
     audit: AuditLog,
     entropy: Arc<dyn Entropy>,
+    retention: RetentionClock,
 }
 
 /// What a provider of single sign-on says about somebody.
@@ -161,6 +163,7 @@ impl ManagePeople {
         callers: IdentifyCallers,
         audit: AuditLog,
         entropy: Arc<dyn Entropy>,
+        retention: RetentionClock,
     ) -> Self {
         Self {
             store,
@@ -172,6 +175,7 @@ impl ManagePeople {
             has_passwords: AtomicBool::new(false),
             audit,
             entropy,
+            retention,
         }
     }
 

@@ -4,7 +4,9 @@
 //! is it copied into this memory.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
@@ -13,10 +15,17 @@ use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::change_feed::FeedPosition;
+use stint_model::ports::link_store::LinkStore;
 use stint_model::ports::shared_cache::SharedCache;
 use stint_process::link_cache::MemoryLinkCache;
+use tokio::time::sleep;
 
 use super::changes::FeedProgress;
+
+/// How many of its most followed links a node keeps in the shared cache, and how often it checks them.
+const KEPT_SHARED: usize = 2000;
+const CHECKED_EVERY: Duration = Duration::from_secs(10);
+const CHECKED_TOGETHER: usize = 100;
 
 /// Where a link was found. This is the label `tier` of `stint_redirects_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +65,28 @@ impl Tiers {
     /// For one of several nodes, which reads the change record.
     pub fn with_shared_cache(local: Arc<MemoryLinkCache>, cache: Arc<dyn SharedCache>, progress: FeedProgress) -> Self {
         Self { local, shared: Some(SharedTier { cache, progress }) }
+    }
+
+    /// Keeps the most followed links in the shared cache; never returns. Hits in memory don't reach that cache, so it
+    /// would evict these links first, although they need it 30 s after the database has failed.
+    pub async fn keep_popular_links_shared(self, store: Arc<dyn LinkStore>) {
+        loop {
+            sleep(CHECKED_EVERY).await;
+            for keys in self.local.most_followed(KEPT_SHARED).chunks(CHECKED_TOGETHER) {
+                join_all(keys.iter().map(|key| self.keep_shared(*key, &*store))).await;
+            }
+        }
+    }
+
+    async fn keep_shared(&self, key: Key, store: &dyn LinkStore) {
+        let as_of = self.position();
+        if let Some(shared) = self.shared_at(as_of)
+            && !shared.needs_replay()
+            && !shared.touch(key).await
+            && let Ok(Some(link)) = store.find(key).await
+        {
+            shared.put_link(&Arc::new(link), as_of);
+        }
     }
 
     /// The cache in this process's memory.

@@ -46,7 +46,7 @@ use super::known_servers::Parts;
 use super::own_worker::OwnWorker;
 
 /// How long a request for IDs waits for a new block before it is answered with 503.
-pub(super) const ID_PATIENCE: Duration = Duration::from_secs(2);
+const ID_PATIENCE: Duration = Duration::from_secs(2);
 
 /// What the routes of all nodes use if the node has a database.
 pub(super) struct DatabaseParts {
@@ -93,7 +93,7 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
     };
     let IdParts { allocator, registry, background, .. } = parts;
     let namespaces: Arc<dyn NamespaceSource> = parts.namespaces;
-    let failures = Arc::new(Failures::default());
+    let failures = Arc::new(Failures::new(registry.failures.clone()));
     let (reported, stop) = (Arc::clone(&failures), background.stopping());
     background.start("failure log", async move { reported.report(stop).await });
     let key_metrics = KeyMetrics::new(registry);

@@ -17,6 +17,7 @@ use stint_model::domain::periods::period_at;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::Entropy;
 use stint_model::ports::link_store::FenceStore;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::spawn::Spawn;
 use stint_process::config::{Config, Role, Secret};
 use stint_process::lifecycle::Tasks;
@@ -33,7 +34,7 @@ use super::frontend::{Frontend, Ports};
 use super::known_servers::Parts;
 use super::limits::rate_limits;
 use super::link_settings::LinkSettings;
-use super::links::{LinkParts, check_public_host, link_api, local_cache, start_clicks};
+use super::links::{LinkParts, check_public_host, link_api, local_cache};
 use super::{CLOSED_WITHIN, Runtime};
 use crate::data_dir::{DataDir, SecretKey};
 
@@ -65,6 +66,7 @@ pub struct DevNode {
 ///
 /// # Errors
 /// One line that says what is wrong and what to do.
+#[expect(clippy::too_many_lines, reason = "one line for each part")]
 pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> anyhow::Result<DevNode> {
     // Ports are bound first: a port in use is the most common mistake, and nothing has been changed yet.
     let ports = Ports::bind(config)?;
@@ -106,15 +108,17 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
         tiers: Tiers::local_only(local_cache(config, &runtime)),
         write_batches: 1,
         connections: READERS,
-        clicks: start_clicks(config, &link_settings, None, Arc::clone(&store) as _, &registry, &background, &runtime),
+        clicks: &config.clicks,
+        click_stream: None,
+        retention: RetentionClock::embedded(Arc::clone(&runtime.clock)),
         settings: link_settings,
         click_store: Arc::clone(&store) as _,
     };
-    let api = Arc::new(link_api(id_parts, links, &runtime).await);
+    let api = Arc::new(Box::pin(link_api(id_parts, links, &runtime)).await);
     check_public_host(&api)?;
     let frontend =
         ports.open(http::router(Arc::clone(&api), stint_pages::routes(&api)), &api.common, &registry, &runtime)?;
-    start_housekeeping(&background, &registry, raft_metrics, &store, &group, &runtime);
+    start_housekeeping(&background, &registry, raft_metrics, &group);
     Ok(DevNode {
         address,
         admin_address,
@@ -228,19 +232,8 @@ fn start_ids(
     )
 }
 
-fn start_housekeeping(
-    background: &Tasks,
-    registry: &Registry,
-    raft_metrics: MemberMetrics,
-    store: &Arc<SqliteStore>,
-    group: &Arc<Group>,
-    runtime: &Runtime,
-) {
-    let stop = background.stopping();
-    background.start("metrics upkeep", tasks::fold_metrics(registry.clone(), stop.clone()));
-    let failures = registry.task_failures("idempotency-cleanup");
-    let cleanup = tasks::forget_idempotency_keys(Arc::clone(store) as _, Arc::clone(&runtime.clock), failures, stop);
-    background.start("idempotency cleanup", cleanup);
+fn start_housekeeping(background: &Tasks, registry: &Registry, raft_metrics: MemberMetrics, group: &Arc<Group>) {
+    background.start("metrics upkeep", tasks::fold_metrics(registry.clone(), background.stopping()));
     group.use_calendar(period_at);
     let kept = Arc::clone(group);
     background.start_endless("allocator upkeep", async move { kept.keep_up().await });

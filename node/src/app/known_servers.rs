@@ -2,17 +2,20 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
+use std::time::Duration;
 
 use stint_adapters::clicks::Countries;
 use stint_adapters::ids::snowflake::SnowflakeIds;
 use stint_adapters::redis_server::RedisServer;
 use stint_model::domain::database::Database;
 use stint_model::ports::coordination::Availability;
-use stint_process::metrics::Registry;
+use stint_process::metrics::{ClickMetrics, Registry};
 use stint_service::cluster::{Contact, KnownServers, Overview, ReservedIds};
 
-use super::api::ID_PATIENCE;
 use super::own_worker::OwnWorker;
+
+/// If a node has had no IDs for this long and gets none, requests for them fail.
+const USED_UP_AFTER: Duration = Duration::from_secs(2);
 
 /// Where a node keeps its links.
 pub(super) trait LinkStorage: Debug + Send + Sync {
@@ -36,6 +39,7 @@ pub(super) struct Parts {
     pub(super) storage: Option<Arc<dyn LinkStorage>>,
     pub(super) redis: Option<RedisServer>,
     pub(super) countries: Option<Arc<Countries>>,
+    pub(super) clicks: Option<ClickMetrics>,
 }
 
 impl Parts {
@@ -50,6 +54,7 @@ impl Parts {
             storage: None,
             redis: None,
             countries: None,
+            clicks: None,
         }
     }
 }
@@ -60,7 +65,9 @@ impl KnownServers for Parts {
             namespace,
             from_allocators: source == "raft",
             lasts: headroom.lasts,
-            are_used_up: headroom.empty_since.is_some_and(|since| since.elapsed() > ID_PATIENCE),
+            is_starved: headroom.is_starved,
+            are_used_up: headroom.is_starved
+                && headroom.empty_since.is_some_and(|since| since.elapsed() > USED_UP_AFTER),
         });
         let countries = self.countries.as_ref().and_then(|countries| countries.warning());
         Overview {
@@ -73,6 +80,8 @@ impl KnownServers for Parts {
             reserved: reserved.collect(),
             worker: self.snowflakes.clone().map(|ids| OwnWorker(ids).check()),
             contact: self.allocators.as_ref().map(|group| Contact::new(group.availability(), group.is_rejected())),
+            failing: self.registry.failures.failing(),
+            click_delay: self.clicks.as_ref().map(ClickMetrics::delay).unwrap_or_default(),
             ..Overview::default()
         }
     }
@@ -81,7 +90,6 @@ impl KnownServers for Parts {
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-    use std::time::Duration;
 
     use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
     use stint_allocator::transport::Connections;

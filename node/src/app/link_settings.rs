@@ -9,6 +9,7 @@ use metrics::Gauge;
 use stint_adapters::clicks::Countries;
 use stint_model::domain::hosts::HostSet;
 use stint_process::config::Config;
+use stint_process::failing::TaskMonitor;
 use stint_process::hosts_file::HostsFile;
 use stint_process::lifecycle::Tasks;
 use stint_service::own_host::OwnHost;
@@ -56,11 +57,11 @@ impl LinkSettings {
     }
 
     /// Starts following the changes of the files with domains.
-    pub(super) fn watch_files(&mut self, background: &Tasks, broken: &Gauge) {
+    pub(super) fn watch_files(&mut self, background: &Tasks, broken: &Gauge, monitor: &TaskMonitor) {
         for (number, (file, allows)) in self.files.drain(..).enumerate() {
             let targets = Arc::clone(&self.targets);
             let apply = move |hosts| targets.lists.replace(ListSource::File(number), list(hosts, allows));
-            background.start_endless("list of domains", file.watch(broken.clone(), apply));
+            background.start_endless("list of domains", file.watch(broken.clone(), monitor.clone(), apply));
         }
     }
 }

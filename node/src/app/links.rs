@@ -11,8 +11,10 @@ use stint_api::http::state::{Api, IdApi};
 use stint_idgen::{CodeKey, KeyCodec};
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::id_source::KeySource;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::spawn::Spawn;
-use stint_process::config::{Config, Span};
+use stint_process::cleanup::keep_clean;
+use stint_process::config::{ClicksConfig, Config, Span};
 use stint_process::lifecycle::Tasks;
 use stint_process::link_cache::MemoryLinkCache;
 use stint_process::metrics::{ClickMetrics, Registry, SignInMetrics};
@@ -59,7 +61,9 @@ pub(super) struct LinkParts<'a> {
     pub(super) write_batches: usize,
     /// How many connections to the database the node can have.
     pub(super) connections: u32,
-    pub(super) clicks: Clicks,
+    pub(super) clicks: &'a ClicksConfig,
+    pub(super) click_stream: Option<RedisServer>,
+    pub(super) retention: RetentionClock,
     pub(super) click_store: Arc<dyn ClickStore>,
 }
 
@@ -69,36 +73,44 @@ pub(super) fn local_cache(config: &Config, runtime: &Runtime) -> Arc<MemoryLinkC
     Arc::new(MemoryLinkCache::new(entries, ttl, Arc::clone(&runtime.clock)))
 }
 
-/// Starts counting clicks in `store`, through `stream` if there is one.
-pub(super) fn start_clicks(
-    config: &Config,
-    links: &LinkSettings,
-    stream: Option<RedisServer>,
-    store: Arc<dyn ClickStore>,
-    registry: &Registry,
-    background: &Tasks,
-    runtime: &Runtime,
-) -> Clicks {
-    let domains = Some(Arc::clone(&links.targets.own_host.domains) as _);
-    let options = ClickOptions { domains, ..ClickOptions::new(config.clicks.queue_size) };
+fn start_clicks(links: &LinkParts<'_>, registry: &Registry, background: &Tasks, runtime: &Runtime) -> Clicks {
+    let options = ClickOptions {
+        domains: Some(Arc::clone(&links.settings.targets.own_host.domains) as _),
+        keep_days: links.clicks.keep_days,
+        keep_quarter_hour_days: links.clicks.keep_quarter_hour_days,
+        countries: links.settings.countries.clone(),
+        ..ClickOptions::new(links.clicks.queue_size)
+    };
     clicks::start(
-        ClickOptions { keep_days: config.clicks.keep_days, countries: links.countries.clone(), ..options },
-        stream,
-        store,
-        Arc::clone(&runtime.clock),
+        options,
+        links.click_stream.clone(),
+        Arc::clone(&links.click_store),
+        links.retention.clone(),
         Arc::clone(&runtime.entropy),
         background,
         ClickMetrics::new(registry),
     )
 }
 
+fn start_cleanups(LinkParts { stores, retention, .. }: &LinkParts<'_>, registry: &Registry, background: &Tasks) {
+    let keys = tasks::OldIdempotencyKeys(Arc::clone(&stores.links));
+    let monitor = registry.task("idempotency-cleanup", "delete old idempotency keys");
+    background.start_endless("idempotency cleanup", keep_clean(keys, retention.clone(), monitor));
+    let bin = tasks::OldLinksInBin(Arc::clone(&stores.records));
+    let monitor = registry.task("bin-cleanup", "erase old links in the bin");
+    background.start_endless("bin cleanup", keep_clean(bin, retention.clone(), monitor));
+}
+
 /// Builds the API of a node with links, and starts the workers that write them.
 #[expect(clippy::too_many_lines, reason = "one line for each part")]
 pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runtime: &Runtime) -> Api {
+    let IdParts { background, registry, .. } = parts;
+    let clicks = start_clicks(&links, registry, background, runtime);
+    start_cleanups(&links, registry, background);
     let LinkParts { code_key, mut settings, stores, tiers, .. } = links;
     let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
     let store = || Arc::clone(&stores.links);
-    let IdParts { background, registry, .. } = parts;
+    parts.known.clicks = Some(clicks.metrics);
     parts.known.countries.clone_from(&settings.countries);
     let codec = Arc::new(KeyCodec::new(code_key));
     let audit = AuditLog { store: Some(stores.audit), clock: clock() };
@@ -116,7 +128,11 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let targets = Arc::clone(&settings.targets);
     let known_domains = Arc::clone(&targets.own_host.domains);
     let common = IdApi { known_domains: Some(known_domains.clone()), ..id_api(parts, Some(shared), runtime) };
-    settings.watch_files(background, &common.link_metrics.broken_lists);
+    settings.watch_files(
+        background,
+        &common.link_metrics.broken_lists,
+        &registry.failures.monitor("read a list of domains"),
+    );
 
     let domains = Arc::new(ShortDomains::new(known_domains.clone(), stores.domains, &tiers, clock()));
     let visits = writers::of_visits(store(), background);
@@ -128,6 +144,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let reads = Arc::new(LongReads::new(links.connections));
     let create = Arc::new(CreateLinks {
         keys: links.link_keys,
+        retention: links.retention.clone(),
         spare_keys: SpareKeys::new(&*runtime.entropy),
         teams: TeamsByName::new(stores.people.clone()),
         store: store(),
@@ -157,7 +174,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         audit: audit.clone(),
         records: stores.records,
         clicks: links.click_store.clone(),
-        clicks_in_transit: links.clicks.in_transit,
+        clicks_in_transit: clicks.in_transit,
         teams: stores.people.clone(),
         reads: reads.clone(),
     };
@@ -171,14 +188,22 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     let stats = LinkStats::new(links.click_store, lists.clone(), reads.clone(), clock());
     let blocked = ManageDomains::new(stores.abuse.clone(), targets.clone(), domains.clone(), audit.clone());
 
-    let (failures, stop) = (|task| registry.task_failures(task), || background.stopping());
-    background.start_endless("key uses", tasks::save_key_uses(keys.clone(), failures("key-uses")));
-    background.start_endless("tag sums", stats.clone().keep_sums(failures("tag-sums")));
-    background.start("bin cleanup", tasks::empty_bin(manage.clone(), failures("bin-cleanup"), stop()));
-    background.start("search index", tasks::index_links(lists.clone(), failures("search-index"), stop()));
+    let monitor = registry.task("key-uses", "record the use of API keys");
+    background.start_endless("key uses", tasks::save_key_uses(keys.clone(), monitor));
+    let monitor = registry.task("tag-sums", "add up the past clicks of a tag");
+    background.start_endless("tag sums", stats.clone().keep_sums(monitor));
+    let monitor = registry.task("search-index", "add links to the search index");
+    background.start("search index", tasks::index_links(lists.clone(), monitor, background.stopping()));
     Api {
         tokens: Tokens::new(code_key, common.callers.clone(), keys.clone()),
-        people: ManagePeople::new(stores.people.clone(), people, common.callers.clone(), audit.clone(), entropy()),
+        people: ManagePeople::new(
+            stores.people.clone(),
+            people,
+            common.callers.clone(),
+            audit.clone(),
+            entropy(),
+            links.retention,
+        ),
         common: Arc::new(common),
         links: manage,
         resolve,
@@ -198,7 +223,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         countries: settings.countries,
         entropy: entropy(),
         reports: ManageReports::new(stores.abuse, store(), audit.clone()),
-        clicks: links.clicks.collector,
+        clicks: clicks.collector,
         shared_stats: ShareStats { store: stores.shared_stats, stats: stats.clone(), audit, entropy: entropy() },
         stats,
         keys,
@@ -232,7 +257,7 @@ async fn start_domains(domains: ManageDomains, registry: &Registry, background: 
     let domains = Arc::new(domains);
     background.start_endless(
         "blocked domains",
-        tasks::follow_domains(Arc::clone(&domains), registry.task_failures("domains")),
+        tasks::follow_domains(Arc::clone(&domains), registry.task("domains", "read the blocked domains")),
     );
     domains
 }

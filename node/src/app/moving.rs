@@ -39,7 +39,7 @@ pub(crate) struct Move<'a> {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) entropy: Arc<dyn Entropy>,
     /// Gets a line for each step.
-    pub(crate) say: &'a dyn Fn(&str),
+    pub(crate) say: &'a (dyn Fn(&str) + Sync),
 }
 
 /// The database and the allocators that get the data.
@@ -123,7 +123,7 @@ impl Move<'_> {
         if !is_claimed {
             fleet.check_allocators(&copy).await?;
         }
-        fleet.database.warnings = migrate_database(self.config).await?.warnings;
+        fleet.database.warnings = migrate_database(self.config, self.say).await?.warnings;
         fleet.database.check_writable().await?;
         let mut source = Source::open(&copy.database()).await?;
         let bar = progress_bar(ProgressBar::new_spinner(), "{spinner} checking: {human_pos} rows");

@@ -10,6 +10,7 @@ mod shortener;
 #[cfg(test)]
 mod tests;
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -86,7 +87,15 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
     let node = if config.ids.only {
         start_ids_only(config, Ports::bind(config)?, allocator, availability, None, registry, &runtime)?
     } else {
-        shortener::start_shortener(config, allocator, availability, registry, args, &runtime).await?
+        // Usually the check ends first, so that the node is ready when its ports open. Otherwise the watch repeats it.
+        let checking = async {
+            allocators.check_admission().await;
+            std::future::pending::<Infallible>().await
+        };
+        tokio::select! {
+            node = shortener::start_shortener(config, allocator, availability, registry, args, &runtime) => node?,
+            never = checking => match never {},
+        }
     };
     if !config.cluster.allocators.is_empty() {
         node.background.start_endless("allocator watch", async move { allocators.watch().await });

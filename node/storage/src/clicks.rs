@@ -5,5 +5,6 @@ pub(crate) mod chunks;
 pub(crate) mod leaders;
 pub(crate) mod queue;
 pub(crate) mod reads;
+pub(crate) mod reset;
 pub(crate) mod rows;
 pub(crate) mod sums;

@@ -23,7 +23,7 @@ pub(crate) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(crate) const COPIED: [(&str, Rows); 29] = [
+pub(crate) const COPIED: [(&str, Rows); 30] = [
     ("owners", Rows::Data),
     ("people", Rows::Data),
     ("api_keys", Rows::Data),
@@ -35,6 +35,7 @@ pub(crate) const COPIED: [(&str, Rows); 29] = [
     ("link_tags", Rows::Data),
     ("link_history", Rows::Data),
     ("link_bin", Rows::Data),
+    ("former_owners", Rows::Data),
     ("idempotency", Rows::Data),
     ("click_totals", Rows::Leftovers),
     ("click_days", Rows::Leftovers),

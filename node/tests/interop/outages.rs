@@ -190,7 +190,8 @@ async fn compare(
         (health.status.as_u16(), health.text().to_owned())
     })
     .await;
-    assert_eq!(node.admin_client().get("/readyz").await.status, 200, "{fault:?}: the node keeps its traffic");
+    let keeps_traffic = node.admin_client().get("/readyz").await.status == 200;
+    assert_eq!(keeps_traffic, fault != Fault::WrongSecret, "{fault:?}");
     comes_to((fault, "the overview"), uses, async || (overview::uses(prometheus).await, String::new())).await;
     overview::check_causes(prometheus, fault).await;
     let of_new_node = match fault {

@@ -105,3 +105,14 @@ async fn a_search_path_is_refused_through_pgbouncer() {
         both_refuse(&format!("{}?schema=Short%20links", pooler.url("postgres")), &[], &["ALTER ROLE"]).await;
     }
 }
+
+#[tokio::test]
+async fn in_transaction_mode_commits_must_wait_for_the_disk_without_the_sessions_settings() {
+    let server = Postgres::start();
+    migrate(&server.url("postgres"), &[]).await;
+    server.execute("ALTER DATABASE postgres SET synchronous_commit = off");
+    let pooler = PgBouncer::start(&server, "transaction").await;
+    assert_says(&last_line(&stint("serve", &pooler.url("postgres"), &[]).await, 1), &["SET synchronous_commit = on"]);
+    let pooler = PgBouncer::start(&server, "session").await;
+    serve(&pooler.url("postgres"), &[]).await;
+}

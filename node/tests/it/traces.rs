@@ -77,3 +77,15 @@ async fn the_collector_is_named_by_the_setting_or_by_the_variables_of_openteleme
 fn number(trace: &str) -> [u8; 16] {
     u128::from_str_radix(trace, 16).unwrap().to_be_bytes()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_standard_variable_chooses_the_sampler() {
+    for (sampler, is_sent) in [("always_off", false), ("parentbased_always_off", true)] {
+        let ((url, kept), dir) = (collector().await, tempfile::tempdir().unwrap());
+        let variables = [("OTEL_EXPORTER_OTLP_ENDPOINT", &*url), ("OTEL_TRACES_SAMPLER", sampler)];
+        let program = Program::start_with_flags(&dir.path().join("data"), &[], &variables).await;
+        program.client().get_with("/health", &[("traceparent", &format!("00-{TRACE}-00f067aa0ba902b7-01"))]).await;
+        program.terminate().await;
+        assert_eq!(contains(&kept.lock(), &number(TRACE)), is_sent, "{sampler}");
+    }
+}

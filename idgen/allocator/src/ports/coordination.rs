@@ -189,6 +189,14 @@ pub trait Availability: Send + Sync + std::fmt::Debug + 'static {
     fn is_rejected(&self) -> bool {
         false
     }
+
+    /// Whether a new node may replace one that works. Once it may, this never changes.
+    ///
+    /// # Errors
+    /// Before the first check, and while most allocators refuse the node's secret or cluster ID.
+    fn admission(&self) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 /// A change of the allocators' group.

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::future::{FutureExt as _, join};
 pub use hints::listen;
+use metrics::Counter;
 use parking_lot::Mutex;
 use redis::RedisError;
 use stint_idgen::Key;
@@ -120,6 +121,15 @@ impl RedisLinkCache {
         (Self { shared, reads, queue }, join(reader, writer).map(drop))
     }
 
+    async fn find_link(&self, key: Key, counters: &CacheReads) -> Option<Arc<Link>> {
+        let name = self.shared.names.link(key);
+        let read = |scope: &TrustScope, bytes: &[u8]| match value::decode(&name, Some(key), bytes)? {
+            (stamp, Value::Link(link)) if scope.includes_link(stamp) => Some(Arc::from(link)),
+            _ => None,
+        };
+        self.find(&name, counters, read).await
+    }
+
     /// Looks up a value, if it can be trusted, and counts a hit or miss.
     async fn find<T>(
         &self,
@@ -167,6 +177,7 @@ impl Shared {
 
     fn note_error(&self, error: &RedisError) {
         self.metrics.errors.increment(1);
+        self.metrics.shared_reads.failed(error);
         if Refusal::of(error).is_some() {
             *self.next_replay.lock() = Instant::now() + PAUSE_AFTER_REFUSAL;
         }
@@ -185,12 +196,11 @@ impl Shared {
 #[async_trait]
 impl SharedCache for RedisLinkCache {
     async fn link(&self, key: Key) -> Option<Arc<Link>> {
-        let name = self.shared.names.link(key);
-        let read = |scope: &TrustScope, bytes: &[u8]| match value::decode(&name, Some(key), bytes)? {
-            (stamp, Value::Link(link)) if scope.includes_link(stamp) => Some(Arc::from(link)),
-            _ => None,
-        };
-        self.find(&name, &self.shared.metrics.links, read).await
+        self.find_link(key, &self.shared.metrics.links).await
+    }
+
+    async fn touch(&self, key: Key) -> bool {
+        self.find_link(key, &CacheReads { hits: Counter::noop(), misses: Counter::noop() }).await.is_some()
     }
 
     async fn alias(&self, alias: &Alias) -> Option<Key> {

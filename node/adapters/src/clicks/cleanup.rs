@@ -1,72 +1,55 @@
-//! Deletes from the database what is no longer needed: the numbers of counted chunks, once no chunk with that number
-//! can arrive again, and old counts. It begins right after the start, so it also happens on nodes that restart often.
+//! Deletes from the database what is no longer needed: old counts, and the numbers of counted chunks, once no chunk with
+//! that number can arrive again.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use metrics::Counter;
-use stint_model::domain::statistics::period::{Day, QUARTERS_KEPT};
+use stint_model::domain::statistics::period::Day;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::ClickStore;
-use stint_model::ports::clock::Clock;
-use stint_model::ports::error_chain::Chain;
+use stint_model::ports::click_store::{ClickStore, Sweep};
 use stint_model::ports::link_store::StoreError;
 use stint_process::batch::portion::Portion;
-use tokio::time::{Instant, sleep};
+use stint_process::cleanup::Cleanup;
+use tokio::time::Instant;
 
-/// How long the numbers of counted chunks are kept: a day longer than entries of the stream are counted. See
-/// `consumer::STALE_AFTER_MS`.
-const CHUNKS_KEPT_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-/// Gives a node that starts the time to find its database.
-const FIRST_AFTER: Duration = Duration::from_secs(1);
-/// How often old data is deleted.
-const EVERY: Duration = Duration::from_hours(1);
-const RETRY_AFTER: Duration = Duration::from_secs(2);
-const BETWEEN_BATCHES: Duration = Duration::from_millis(50);
+use super::ClickOptions;
+
+/// A day longer than entries of the stream are counted. See `consumer::STALE_AFTER`.
+const CHUNKS_KEPT: Duration = Duration::from_hours(7 * 24);
 /// How many rows of each table are deleted at a time. A row has between 30 bytes and 5 kB.
-const ROWS: Portion = Portion::new(250, 1000, Duration::from_millis(200));
+const ROWS: Portion = Portion::new(250, 1000, Duration::from_millis(200)).at_least(250);
 /// If every commit is slow, fewer rows than this would hardly be faster.
 const MIN_ROWS: usize = 10;
 
-/// Deletes the numbers of chunks after 7 days, and the counts of a day after `keep_days` days; never returns.
-pub(super) async fn forget_old_data(store: &dyn ClickStore, clock: &dyn Clock, keep_days: u16, failures: &Counter) {
-    sleep(FIRST_AFTER).await;
-    let chunks = keep_deleting("the numbers of old chunks of clicks", failures, |limit| {
-        store.forget_chunks_before(UnixMs::from_clock(clock.unix_ms().saturating_sub(CHUNKS_KEPT_MS)), limit)
-    });
-    let counts = keep_deleting("old statistics", failures, |limit| {
-        let today = Day::of(UnixMs::from_clock(clock.unix_ms()));
-        store.forget_counts_before(today.back(keep_days), today.back(keep_days.min(QUARTERS_KEPT)).start(), limit)
-    });
-    tokio::join!(chunks, counts);
+pub(super) struct OldClicks {
+    store: Arc<dyn ClickStore>,
+    keep_days: u16,
+    keep_quarter_hour_days: u16,
+    rows: Portion,
+    sweep: Sweep,
 }
 
-/// Calls `delete` with a number of rows, until it finds none. Repeats this every hour.
-async fn keep_deleting<F: Future<Output = Result<u64, StoreError>>>(
-    what: &str,
-    failures: &Counter,
-    delete: impl Fn(u32) -> F,
-) {
-    let (mut rows, mut was_failing) = (ROWS, false);
-    loop {
-        let (limit, started) = (rows.size().max(MIN_ROWS), Instant::now());
-        let outcome = delete(u32::try_from(limit).unwrap_or(u32::MAX)).await;
-        let pause = match &outcome {
-            Ok(0) => EVERY,
-            Ok(_) => {
-                rows.succeeded(limit, started.elapsed());
-                // There may be more. Other writers get their turn in between.
-                BETWEEN_BATCHES
-            }
-            Err(error) => {
-                rows.failed();
-                failures.increment(1);
-                if !was_failing {
-                    tracing::warn!(error = %Chain(error), "could not delete {what}; trying again");
-                }
-                RETRY_AFTER
-            }
-        };
-        was_failing = outcome.is_err();
-        sleep(pause).await;
+impl OldClicks {
+    pub(super) fn new(store: Arc<dyn ClickStore>, options: &ClickOptions) -> Self {
+        let keep_quarter_hour_days = options.keep_quarter_hour_days.min(options.keep_days);
+        Self { store, keep_days: options.keep_days, keep_quarter_hour_days, rows: ROWS, sweep: Sweep::default() }
+    }
+}
+
+impl Cleanup for OldClicks {
+    async fn delete_some(&mut self, now: UnixMs) -> Result<bool, StoreError> {
+        let started = Instant::now();
+        let limit = self.rows.size().max(MIN_ROWS);
+        self.sweep.limit = u32::try_from(limit).unwrap_or(u32::MAX);
+        let [days, quarters] = [self.keep_days, self.keep_quarter_hour_days].map(|kept| Day::of(now).back(kept));
+        let chunks = self.store.forget_chunks_before(now.minus(CHUNKS_KEPT), &mut self.sweep).await;
+        let counts = self.store.forget_counts_before(days, quarters.start(), &mut self.sweep).await;
+        let deleted = chunks.and_then(|chunks| Ok(chunks + counts?)).inspect_err(|_| self.rows.failed())?;
+        if deleted == 0 {
+            self.sweep = Sweep::default();
+        } else {
+            self.rows.succeeded(limit, started.elapsed());
+        }
+        Ok(deleted > 0)
     }
 }

@@ -11,9 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use redis::RedisError;
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::ClickChunk;
-use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::batch::portion::Portion;
 use stint_process::metrics::ClickMetrics;
 use tokio::sync::watch;
@@ -36,10 +37,10 @@ const ENTRIES: Portion = Portion::new(8, 64, Duration::from_millis(80)).at_least
 /// The stream is behind if there was always more to count for this long.
 const BEHIND_AFTER: Duration = Duration::from_millis(300);
 /// How long entries in an unknown format are left to newer nodes. Upgrading all nodes takes less time.
-const LEFT_TO_NEWER_NODES_MS: u64 = 60 * 60 * 1000;
+const LEFT_TO_NEWER_NODES: Duration = Duration::from_hours(1);
 /// Entries that are older than this are not counted: the number of their chunk may soon be deleted from the database,
 /// and then a repeated chunk can't be recognized.
-const STALE_AFTER_MS: u64 = 6 * 24 * 60 * 60 * 1000;
+const STALE_AFTER: Duration = Duration::from_hours(6 * 24);
 /// When consumers of processes that have ended are removed from the group.
 const CONSUMER_FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
 const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
@@ -50,7 +51,7 @@ pub(super) struct Consumer {
     stream: ClickStream,
     /// Each chunk has the ID of its entry as its label.
     writer: Writer<String>,
-    clock: Arc<dyn Clock>,
+    clock: RetentionClock,
     /// Tells the sender that the database works, but that new entries would wait.
     is_behind: Arc<AtomicBool>,
     metrics: ClickMetrics,
@@ -101,7 +102,7 @@ enum Verdict {
     Count(ClickChunk),
     /// Another node has settled it.
     Settled,
-    /// A newer node will count it.
+    /// It is left to a newer node, or to one that knows the database's time.
     Leave,
     Damaged,
     Stale,
@@ -111,7 +112,7 @@ impl Consumer {
     pub(super) fn new(
         stream: ClickStream,
         writer: Writer<String>,
-        clock: Arc<dyn Clock>,
+        clock: RetentionClock,
         is_behind: Arc<AtomicBool>,
         metrics: ClickMetrics,
         options: ClickOptions,
@@ -271,7 +272,7 @@ impl Consumer {
 
     /// Gives the chunk of an entry to the writer, or finishes an entry that has nothing to count.
     async fn unpack(&mut self, entry: Entry, finished: &mut Finished) -> Result<(), WriteError> {
-        match judge(&entry, self.clock.unix_ms()) {
+        match self.clock.agreed().map_or(Verdict::Leave, |now| judge(&entry, now)) {
             Verdict::Leave => return Ok(()),
             Verdict::Settled => {}
             Verdict::Count(chunk) if cost_of_chunk(&chunk) <= MAX_COST => {
@@ -318,7 +319,15 @@ impl Consumer {
 
     fn log_outcome(&mut self, error: Option<&BatchError>) {
         let is_failing = error.is_some() || self.writer.failed().len() > 0;
+        match error {
+            Some(error) => self.metrics.consuming.failed(error),
+            None if is_failing => {}
+            None => self.metrics.consuming.succeeded(),
+        }
         match (std::mem::replace(&mut self.failing, is_failing), error) {
+            (_, Some(BatchError::Redis(error))) if error.code() == Some("NOGROUP") => {
+                tracing::warn!("Redis has lost its data: any clicks that were waiting there are not counted");
+            }
             (false, Some(error)) => {
                 tracing::warn!(error = %Chain(error), "could not move clicks from Redis to the database; trying again");
             }
@@ -328,16 +337,16 @@ impl Consumer {
     }
 }
 
-fn judge(entry: &Entry, now: u64) -> Verdict {
+fn judge(entry: &Entry, now: UnixMs) -> Verdict {
     if entry.deleted {
         return Verdict::Settled;
     }
     let (Some(bytes), Some(added_at)) = (&entry.bytes, entry.added_at()) else { return Verdict::Damaged };
-    let age = now.saturating_sub(added_at);
+    let age = now.since(UnixMs::from_clock(added_at));
     match decode(bytes) {
-        _ if age > STALE_AFTER_MS => Verdict::Stale,
+        _ if age > STALE_AFTER => Verdict::Stale,
         Ok(chunk) => Verdict::Count(chunk),
-        Err(Unreadable::NewerVersion) if age < LEFT_TO_NEWER_NODES_MS => Verdict::Leave,
+        Err(Unreadable::NewerVersion) if age < LEFT_TO_NEWER_NODES => Verdict::Leave,
         Err(Unreadable::NewerVersion | Unreadable::Damaged) => Verdict::Damaged,
     }
 }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, TransactionTime};
-use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::batch::portion::Portion;
 use stint_process::metrics::ClickMetrics;
 use tokio::sync::{Notify, watch};
@@ -52,7 +52,7 @@ const OVERDUE: Duration = Duration::from_mins(1);
 pub(super) struct Counter {
     queue: Arc<dyn ClickQueue>,
     process: u128,
-    clock: Arc<dyn Clock>,
+    clock: RetentionClock,
     metrics: ClickMetrics,
     /// Notified when this node has appended to the queue.
     pub(super) appended: Arc<Notify>,
@@ -74,7 +74,7 @@ pub(super) struct Counter {
 }
 
 impl Counter {
-    pub(super) fn new(queue: Arc<dyn ClickQueue>, process: u128, clock: Arc<dyn Clock>, metrics: ClickMetrics) -> Self {
+    pub(super) fn new(queue: Arc<dyn ClickQueue>, process: u128, clock: RetentionClock, metrics: ClickMetrics) -> Self {
         let time = queue.transaction_time().usual;
         // At best, a database counts about one full batch in a millisecond.
         let largest = MAX_COST * usize::try_from(time.as_millis()).unwrap_or(1);
@@ -107,7 +107,11 @@ impl Counter {
 
     async fn keep_counting(&mut self) {
         loop {
-            match self.step().await {
+            let outcome = self.step().await;
+            if outcome.is_ok() && (self.retries.is_empty() || self.turn.is_none()) {
+                self.metrics.counting.succeeded();
+            }
+            match outcome {
                 Ok(()) if self.turn.is_some() => sleep(LOOK_EVERY).await,
                 Ok(()) if self.backlog.is_some() => sleep(ASK_EVERY).await,
                 Ok(()) => drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await),
@@ -162,8 +166,7 @@ impl Counter {
     }
 
     fn delay(&self) -> Duration {
-        let waited_ms = |backlog: Backlog| self.clock.unix_ms().saturating_sub(backlog.since.get().unsigned_abs());
-        Duration::from_millis(self.backlog.map_or(0, waited_ms))
+        self.backlog.map_or(Duration::ZERO, |backlog| self.clock.stamp().since(backlog.since))
     }
 
     /// Takes or renews the turn, if that is due.
@@ -273,7 +276,7 @@ impl Counter {
 
     /// Logs the first failure that holds up clicks.
     fn report(&mut self, error: &WriteError) {
-        self.metrics.counting_failures.increment(1);
+        self.metrics.counting.failed(error);
         if self.backlog.is_some() && !std::mem::replace(&mut self.is_failing, true) {
             tracing::warn!(error = %Chain(error), "could not count clicks; trying again");
         }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use siphasher::sip::SipHasher24;
 use stint_model::domain::rate::Client;
 use stint_model::domain::statistics::period::Day;
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{ClickStore, Salt};
-use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
+use stint_process::cleanup::agreed_time;
+use stint_process::failing::TaskMonitor;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -69,26 +69,19 @@ impl Salts {
     pub(super) async fn keep(
         self: Arc<Self>,
         store: Arc<dyn ClickStore>,
-        clock: Arc<dyn Clock>,
+        clock: RetentionClock,
         entropy: Arc<dyn Entropy>,
+        monitor: TaskMonitor,
     ) {
         let mut failing = false;
         loop {
-            let today = Day::of(UnixMs::from_clock(clock.unix_ms()));
-            let proposed = [random_128(&*entropy), random_128(&*entropy)];
-            let pause = match store.visitor_salts(today, proposed).await {
-                Ok(salts) => {
-                    self.known.send_replace(Some((today, salts)));
-                    failing = false;
-                    READ_EVERY
-                }
-                Err(error) => {
-                    if !std::mem::replace(&mut failing, true) {
-                        tracing::warn!(error = %Chain(&error), "can't read the salts of visitors; trying again");
-                    }
-                    RETRY_AFTER
-                }
-            };
+            let today = Day::of(agreed_time(&clock).await);
+            let outcome = store.visitor_salts(today, [random_128(&*entropy), random_128(&*entropy)]).await;
+            monitor.note_and_log(&outcome, &mut failing);
+            let pause = outcome.map_or(RETRY_AFTER, |salts| {
+                self.known.send_replace(Some((today, salts)));
+                READ_EVERY
+            });
             sleep(pause).await;
         }
     }

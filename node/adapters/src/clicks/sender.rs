@@ -158,7 +158,11 @@ impl Delivery {
 
     /// Returns whether Redis or the database has taken some chunks.
     async fn deliver(&mut self, to_stream: bool) -> bool {
-        (to_stream && self.send_to_stream().await) || self.write_to_store().await
+        let has_delivered = (to_stream && self.send_to_stream().await) || self.write_to_store().await;
+        if has_delivered {
+            self.metrics.queueing.succeeded();
+        }
+        has_delivered
     }
 
     /// Returns whether the stream accepted some chunks. Even if this is false, it may have them.
@@ -166,7 +170,9 @@ impl Delivery {
         let (ids, entries): (Vec<ChunkId>, Vec<Vec<u8>>) =
             self.writer.chunks().take(CHUNKS_AT_ONCE).map(|chunk| (chunk.id, encode(chunk))).unzip();
         let Some(stream) = self.stream.as_ref().filter(|_| !ids.is_empty()) else { return false };
-        match stream.add(&entries).await {
+        let outcome = stream.add(&entries).await;
+        self.metrics.streaming.note(&outcome);
+        match outcome {
             Ok(()) => {
                 self.writer.retain(|(), id| !ids.contains(&id));
                 self.metrics.streamed.increment(ids.len() as u64);
@@ -196,6 +202,7 @@ impl Delivery {
                 !written.is_empty()
             }
             Err(error) => {
+                self.metrics.queueing.failed(&error);
                 if !std::mem::replace(&mut self.failing, true) {
                     tracing::warn!(error = %Chain(&error), "could not write clicks; keeping them in memory");
                 }

@@ -4,11 +4,9 @@
 //! blocking `XREAD`. That takes no entry from the group, so none is left behind if the node stops or dies meanwhile.
 //! If Redis refuses this command, the node polls the stream's length instead.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use redis::RedisError;
-use stint_model::ports::clock::Clock;
 use stint_process::metrics::ClickMetrics;
 use tokio::time::{Instant, sleep};
 
@@ -34,13 +32,21 @@ pub(super) struct Watcher {
     blocking: Option<(Connection, u64)>,
     /// When a blocking read may be tried again after one has failed.
     next_wait: Instant,
-    clock: Arc<dyn Clock>,
+    /// When the newest entry was added, by Redis' clock, and when this node first saw it.
+    newest: (u64, Instant),
     next_age: Instant,
 }
 
 impl Watcher {
-    pub(super) fn new(stream: ClickStream, clock: Arc<dyn Clock>, metrics: ClickMetrics) -> Self {
-        Self { stream, metrics, blocking: None, next_wait: Instant::now(), clock, next_age: Instant::now() }
+    pub(super) fn new(stream: ClickStream, metrics: ClickMetrics) -> Self {
+        Self {
+            stream,
+            metrics,
+            blocking: None,
+            next_wait: Instant::now(),
+            newest: (0, Instant::now()),
+            next_age: Instant::now(),
+        }
     }
 
     /// Never returns.
@@ -66,13 +72,21 @@ impl Watcher {
 
     async fn measure_age(&mut self, has_entries: bool) {
         if !has_entries {
-            self.metrics.stream_delay.set(0.0);
+            self.metrics.stream_delay.set(Duration::ZERO);
         } else if Instant::now() >= self.next_age {
             self.next_age = Instant::now() + AGE_READ_EVERY;
             let times = self.stream.times().await.ok().flatten();
-            let age_ms = times.map_or(0, |times| self.clock.unix_ms().saturating_sub(*times.start()));
-            self.metrics.stream_delay.set(Duration::from_millis(age_ms));
+            let age = times.map_or(Duration::ZERO, |times| self.age(*times.start(), *times.end()));
+            self.metrics.stream_delay.set(age);
         }
+    }
+
+    /// The age of the oldest entry, without comparing Redis' clock with another one.
+    fn age(&mut self, oldest_ms: u64, newest_ms: u64) -> Duration {
+        if self.newest.0 != newest_ms {
+            self.newest = (newest_ms, Instant::now());
+        }
+        Duration::from_millis(newest_ms.saturating_sub(oldest_ms)) + self.newest.1.elapsed()
     }
 
     /// Returns when the stream has an entry, or when this can't be known any more.

@@ -7,10 +7,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
-use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::batch::portion::Portion;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -30,7 +29,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Writer<T> {
     queue: Arc<dyn ClickQueue>,
-    clock: Arc<dyn Clock>,
+    clock: RetentionClock,
     appended: Arc<Notify>,
     portion: Portion,
     waiting: VecDeque<(T, ClickChunk)>,
@@ -49,7 +48,7 @@ pub(super) enum WriteError {
 
 impl<T: Send + Sync> Writer<T> {
     /// A writer that notifies `appended` after each transaction.
-    pub(super) fn new(queue: Arc<dyn ClickQueue>, clock: Arc<dyn Clock>, appended: Arc<Notify>) -> Self {
+    pub(super) fn new(queue: Arc<dyn ClickQueue>, clock: RetentionClock, appended: Arc<Notify>) -> Self {
         let (waiting, failed) = (VecDeque::new(), VecDeque::new());
         Self { queue, clock, appended, portion: PORTION, waiting, failed, retry_at: Instant::now() }
     }
@@ -99,7 +98,7 @@ impl<T: Send + Sync> Writer<T> {
         if chunks.is_empty() {
             return Ok(labels);
         }
-        match in_time(self.queue.enqueue(&chunks, self.now())).await {
+        match in_time(self.queue.enqueue(&chunks, self.clock.stamp())).await {
             Ok(()) => {
                 self.appended.notify_one();
                 self.portion.succeeded(chunks.iter().map(cost_of_chunk).sum(), started.elapsed());
@@ -120,7 +119,7 @@ impl<T: Send + Sync> Writer<T> {
 
     /// See [`ClickQueue::divide_chunk`].
     pub(super) async fn divide(&self, whole: ChunkId, mark: ChunkId) -> Result<bool, WriteError> {
-        in_time(self.queue.divide_chunk(whole, mark, self.now())).await
+        in_time(self.queue.divide_chunk(whole, mark, self.clock.stamp())).await
     }
 
     fn next_batch(&mut self) -> Vec<(T, ClickChunk)> {
@@ -132,10 +131,6 @@ impl<T: Send + Sync> Writer<T> {
         });
         let length = fitting.count();
         self.waiting.drain(..length).collect()
-    }
-
-    fn now(&self) -> UnixMs {
-        UnixMs::from_clock(self.clock.unix_ms())
     }
 }
 

@@ -4,6 +4,7 @@
 //! attempt to connect. It also needs more permissions on the Sentinels than the one command that is sent here.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -102,6 +103,15 @@ impl Address {
         let builder = ClusterClientBuilder::new([seed.get_connection_info().clone()]);
         let builder = builder.async_dns_resolver(Resolver).tcp_settings(TcpSettings::default().set_nodelay(true));
         self.certificates().into_iter().fold(builder, ClusterClientBuilder::certs)
+    }
+
+    /// The host names in the URL, if it asks for TLS.
+    pub(super) fn tls_names(&self) -> Vec<&str> {
+        self.nodes
+            .iter()
+            .map(|(host, _)| &**host)
+            .filter(|host| self.has_tls && host.parse::<IpAddr>().is_err())
+            .collect()
     }
 
     fn certificates(&self) -> Option<TlsCertificates> {

@@ -1,14 +1,16 @@
 //! A connection to one server or to a whole cluster. The server says which of the two it is.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use redis::aio::{ConnectionLike, MultiplexedConnection};
+use redis::cluster::ClusterClientBuilder;
 use redis::cluster_async::ClusterConnection;
 use redis::{AsyncConnectionConfig, Client, Cmd, ErrorKind, Pipeline, RedisError, RedisFuture, Value};
 
 use super::address::Address;
 use super::resolver::Resolver;
-use super::{Refusal, within};
+use super::{Refusal, certified_names, within};
 
 /// How often the cluster client follows a slot that has moved, or repeats a command.
 const RETRIES: u32 = 3;
@@ -34,23 +36,51 @@ impl Connection {
             (client, Self::Shard(server)) => (client, server),
             (_, single) => return Ok(single),
         };
-        match redis::cmd("CLUSTER").arg("SLOTS").query_async(&mut server).await {
-            Ok(slots) => address.remember(primaries(slots)),
-            Err(error) if Refusal::of(&error).is_some() => return Ok(Self::Shard(server)),
-            Err(error) => return Err(error),
+        let slots: Vec<Value> = match redis::cmd("CLUSTER").arg("SLOTS").query_async(&mut server).await {
+            Err(error) if Refusal::of(&error).is_some() => {
+                let mut shard = Self::Shard(server);
+                return shard.check().await.map(|()| shard);
+            }
+            slots => slots?,
+        };
+        address.remember(servers(&slots, 1));
+        let opened = Self::open_cluster(address.cluster_client(&client), connect, response).await;
+        let by_ip = |(host, port): (String, u16)| Some(SocketAddr::new(host.parse().ok()?, port));
+        let announced: Vec<_> = servers(&slots, usize::MAX).into_iter().filter_map(by_ip).collect();
+        if opened.is_ok() || announced.is_empty() || address.tls_names().is_empty() {
+            return opened;
         }
-        let cluster = address
-            .cluster_client(&client)
+        let builder = certified_names::expect(address.cluster_client(&client), &address.tls_names(), announced).await;
+        // An address without its name is of no use for a first connection.
+        Self::open_cluster(builder, connect, response).await.inspect(|_| address.remember(Vec::new()))
+    }
+
+    async fn open_cluster(
+        builder: ClusterClientBuilder,
+        connect: Duration,
+        response: Duration,
+    ) -> Result<Self, RedisError> {
+        let client = builder
             .connection_timeout(connect)
             .response_timeout(response)
             .retries(RETRIES)
             .min_retry_wait(1)
             .max_retry_wait(RETRY_WAIT_MS)
             .build()?;
-        let mut cluster = within(3 * connect, cluster.get_async_connection()).await?;
-        // This one goes to all primaries.
-        redis::cmd("PING").exec_async(&mut cluster).await?;
-        Ok(Self::Cluster(cluster))
+        let mut cluster = Self::Cluster(within(3 * connect, client.get_async_connection()).await?);
+        cluster.check().await.map(|()| cluster)
+    }
+
+    /// Checks that all primaries answer. A cluster that is down still answers `PING`, so it is asked for a key too.
+    pub(super) async fn check(&mut self) -> Result<(), RedisError> {
+        redis::cmd("PING").exec_async(self).await?;
+        if self.has_slots()
+            && let Err(error) = redis::cmd("GET").arg("st:a").exec_async(self).await
+            && Refusal::of(&error).is_none()
+        {
+            return Err(error);
+        }
+        Ok(())
     }
 
     async fn open_first(
@@ -91,16 +121,16 @@ async fn is_in_cluster(server: &mut MultiplexedConnection) -> Result<bool, Redis
     }
 }
 
-/// The host and port of each primary in an answer to `CLUSTER SLOTS`.
-fn primaries(slots: Vec<Value>) -> Vec<(String, u16)> {
-    let primary = |range: Value| {
-        let address = range.as_sequence()?.get(2)?.as_sequence()?.get(..2)?;
-        redis::from_redis_value::<(String, u16)>(Value::Array(address.to_vec())).ok()
+/// The hosts and ports in an answer to `CLUSTER SLOTS`: up to `per_shard` of each shard, whose primary comes first.
+fn servers(slots: &[Value], per_shard: usize) -> Vec<(String, u16)> {
+    let address = |server: &Value| {
+        redis::from_redis_value::<(String, u16)>(Value::Array(server.as_sequence()?.get(..2)?.to_vec())).ok()
     };
-    let mut primaries: Vec<_> = slots.into_iter().filter_map(primary).filter(|(host, _)| !host.is_empty()).collect();
-    primaries.sort_unstable();
-    primaries.dedup();
-    primaries
+    let listed = slots.iter().filter_map(Value::as_sequence).flat_map(|range| range.iter().skip(2).take(per_shard));
+    let mut servers: Vec<_> = listed.filter_map(address).filter(|(host, _)| !host.is_empty()).collect();
+    servers.sort_unstable();
+    servers.dedup();
+    servers
 }
 
 impl ConnectionLike for Connection {

@@ -194,3 +194,20 @@ async fn a_silent_sentinel_is_skipped_and_the_others_need_to_allow_only_one_comm
     state(&server, |state| *state != RedisState::Down).await;
     assert_eq!(sentinel.ask(&["ACL", "LOG"]), "", "no command was refused");
 }
+
+#[tokio::test]
+async fn a_cluster_that_announces_an_ip_address_needs_only_the_certificate_of_its_name() {
+    let certificate = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, certificate.cert.pem() + &certificate.signing_key.serialize_pem()).unwrap();
+    let (file, bus) = (file.path().display(), stint_testbed::free_port());
+    let redis = Redis::start_with(&format!(
+        "tls-port TLS_PORT\ntls-cert-file {file}\ntls-key-file {file}\ntls-ca-cert-file {file}\ntls-auth-clients no\n\
+         cluster-enabled yes\ntls-cluster yes\ncluster-port {bus}\ncluster-announce-ip 127.0.0.1\n"
+    ));
+    redis.ask(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]);
+    stint_testbed::eventually("a cluster", || async { redis.ask(&["CLUSTER", "INFO"]).contains("state:ok") }).await;
+    let server = patient(&format!("rediss://localhost:{}?ca_file={file}", redis.tls_port()));
+    redis::cmd("SET").arg("a").arg(1).exec_async(&mut server.connection().await.unwrap()).await.unwrap();
+    assert_eq!(redis.ask(&["GET", "a"]), "1");
+}

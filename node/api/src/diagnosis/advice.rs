@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::{Cause, Obstacle};
+use stint_process::failing::Failing;
 use stint_service::cluster::{Bound, Finding};
 use utoipa::ToSchema;
 
@@ -194,9 +195,47 @@ impl Advice {
                 "replica-unused",
                 "stintreplicaout",
                 format!("the replica {} is not in use", short_name(server)),
-                "Start or repair it.",
+                "If it was the primary before a failover, rebuild it as a replica. Otherwise start or repair it.",
             )
             .because(error),
+            Finding::FormerPrimary { server, error } => Self::new(
+                "replica-unused",
+                "stintprimarychanged",
+                format!("the former primary {} is not in use", short_name(server)),
+                "Don’t start it as it is: it would be a second primary. Rebuild it as a replica.",
+            )
+            .because(error),
+            Finding::RequestsFail(all) => {
+                let each: Vec<_> =
+                    all.iter().map(|it| format!("{} ({} of {})", it.name, it.failures, it.attempts)).collect();
+                Self::about_failing("requests-fail", format!("requests fail for {}", each.join(", ")), all)
+            }
+            Finding::TasksFail(all) => {
+                let jobs: Vec<_> = all.iter().map(|task| &*task.name).collect();
+                Self::about_failing("task-fails", format!("this node can’t {}", jobs.join(", or ")), all)
+            }
+            Finding::StatisticsLate(by) => Self::new(
+                "statistics-late",
+                "stintstatisticslate",
+                format!("statistics are {} late", span(*by)),
+                "Ask each node whether it fails to count clicks. If none does, check the primary for locks and load.",
+            ),
+            Finding::ClockOffset(ms) => {
+                let by = span(Duration::from_millis(ms.unsigned_abs()));
+                Self::new(
+                    "node-clock",
+                    DOCTOR,
+                    format!("this node’s clock is {by} {} the database’s", if *ms > 0 { "ahead of" } else { "behind" }),
+                    "Correct the wrong clock. The node’s clock decides when links expire, and the day of its clicks.",
+                )
+            }
+            Finding::OldSnapshot(holder) => Self::new(
+                "old-snapshot",
+                DOCTOR,
+                "an old snapshot keeps Postgres from reusing space",
+                "If it belongs to a dump, let that finish. Otherwise end the transaction, or drop the slot.",
+            )
+            .because(holder),
             Finding::ReplicaBehind(server) => Self::new(
                 "replica-behind",
                 "stintreplicalag",
@@ -234,6 +273,19 @@ impl Advice {
                 Self::new("warning", DOCTOR, fact, sentence(cure))
             }
         }
+    }
+
+    /// Any error is a finding. One with a known cause only gets better advice.
+    fn about_failing(kind: &'static str, fact: String, all: &[Failing]) -> Self {
+        const CURES: [(&str, &str); 3] = [
+            ("permission denied", "Grant what is missing. `stint doctor` without --server prints the statement."),
+            ("lock timeout", "Look for locks and long transactions in pg_stat_activity."),
+            ("no equivalent in encoding", "Dump the database, and restore it into one with the encoding UTF8."),
+        ];
+        let error = all.first().map_or("", |failing| &failing.last_error);
+        let known = CURES.into_iter().find(|(words, _)| error.contains(words));
+        let cure = known.map_or("Repair what the error names. The node’s log has more.", |(_, cure)| cure);
+        Self::new(kind, DOCTOR, fact, cure).because(error)
     }
 
     /// Only a primary that doesn't answer is a reason to promote a replica. Next to a running one, that loses data.

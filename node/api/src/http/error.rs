@@ -49,7 +49,17 @@ pub struct ProblemBody {
     pub request_id: String,
 }
 
+/// A problem that a page shows in its own way, such as beside a form. It is still logged and counted.
+#[derive(Clone)]
+pub(super) struct ShownProblem(pub(super) Problem);
+
 impl Problem {
+    /// Marks a page that shows this problem.
+    pub fn shown_in(self, mut page: Response) -> Response {
+        page.extensions_mut().insert(ShownProblem(self));
+        page
+    }
+
     /// The response body of a server that clients reach under the path prefix `base`.
     pub fn body(&self, base: &str, request_id: &str) -> ProblemBody {
         ProblemBody {

@@ -14,12 +14,13 @@ use stint_model::domain::rate::Client;
 use stint_model::domain::short_domain::{ShortDomain, with_request};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::trace::TraceContext;
+use stint_process::failing::{Purpose, Work};
 use stint_process::metrics;
 use stint_process::shares::Party;
 use stint_process::telemetry::traces::RequestSpan;
 
 use super::account;
-use super::error::{PROBLEM_JSON, Problem, ProblemKind, Wording};
+use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};
 use super::hosts;
 use super::html::message;
 use super::html::session::KnownSession;
@@ -58,7 +59,7 @@ const MEMBERS: &str = "/api/v1/cluster/members";
 const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The route for creating many links.
-const BULK: &str = "/api/v1/links/bulk";
+pub(super) const BULK: &str = "/api/v1/links/bulk";
 /// The page that does the same.
 const IMPORT: &str = "/ui/import";
 /// The time limit for creating many links. Receiving the body has its own limits.
@@ -94,8 +95,21 @@ impl<'a> Exchange<'a> {
         self.id.to_str().expect("request IDs are ASCII")
     }
 
+    fn work(&self) -> Work<'a> {
+        let purpose = match (self.route, self.method.0) {
+            (FOLLOW, _) => Purpose::Redirects,
+            (LINKS | HOME | NEW | BULK, "POST") => Purpose::NewLinks,
+            (IDS | NEXT_ID, _) => Purpose::Ids,
+            _ => Purpose::OtherRequests,
+        };
+        Work { purpose, method: self.method.0, name: self.route }
+    }
+
     /// Counts the response, and adds the request's ID to it.
     pub(super) fn end(self, response: &mut Response) {
+        if response.status().as_u16() < 400 {
+            self.api.failures.tracker.succeeded(self.work());
+        }
         let Self { api, route, method, started, id, span } = self;
         response.headers_mut().insert(REQUEST_ID, id);
         api.http_metrics.count(route, method, response.status().as_u16());
@@ -204,6 +218,8 @@ impl<'a> Layers<'a> {
         }
         if let Some(problem) = response.extensions_mut().remove::<Problem>() {
             self.report(&problem, wording.as_ref(), &mut response);
+        } else if let Some(ShownProblem(problem)) = response.extensions().get() {
+            api.failures.note(self.exchange.work(), problem, self.exchange.id(), self.exchange.span.context());
         }
         account::send_in_pieces(&mut response, share);
         self.exchange.end(&mut response);
@@ -216,7 +232,7 @@ impl<'a> Layers<'a> {
         if let Some(excess) = problem.excess() {
             api.clients.count(excess);
         }
-        api.failures.note(problem, self.exchange.id(), span.context());
+        api.failures.note(self.exchange.work(), problem, self.exchange.id(), span.context());
         if another_node_may_help(route, problem.kind()) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::trace::TraceContext;
+use stint_process::failing::{FailureTracker, Work};
+use stint_process::shares::Busy;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +23,10 @@ const MAX_CAUSES: usize = 32;
 /// Current failures, by the problem and the detail that clients receive. For a 503, the detail is a fixed text for each
 /// cause.
 #[derive(Debug, Default)]
-pub struct Failures(Mutex<HashMap<(ProblemKind, String), Outage>>);
+pub struct Failures {
+    outages: Mutex<HashMap<(ProblemKind, String), Outage>>,
+    pub(crate) tracker: FailureTracker,
+}
 
 /// Requests that failed for the same cause, with less than ten seconds between them.
 #[derive(Debug, Default)]
@@ -35,12 +40,20 @@ struct Outage {
 }
 
 impl Failures {
-    /// Logs a problem if the server caused it, unless it repeats an earlier one.
-    pub fn note(&self, problem: &Problem, request_id: &str, trace: Option<&TraceContext>) {
-        // Overload is counted in the metrics; logging every refusal would add to the load. On a node that serves only
-        // IDs, `IdsOnly` isn't an error.
-        let is_expected = matches!(problem.kind(), ProblemKind::Overloaded | ProblemKind::IdsOnly);
-        if !problem.kind().status().is_server_error() || is_expected {
+    pub fn new(tracker: FailureTracker) -> Self {
+        Self { outages: Mutex::default(), tracker }
+    }
+
+    /// If the server caused a problem, notes it for the diagnosis, and logs it unless it repeats an earlier one.
+    pub fn note(&self, work: Work<'_>, problem: &Problem, request_id: &str, trace: Option<&TraceContext>) {
+        let is_callers_limit = problem.source().is_some_and(<dyn std::error::Error>::is::<Busy>);
+        if !problem.kind().status().is_server_error() || problem.kind() == ProblemKind::IdsOnly || is_callers_limit {
+            return;
+        }
+        self.tracker
+            .failed(work, problem.source().map_or_else(|| problem.detail().to_owned(), |it| Chain(it).to_string()));
+        // Logging every refusal would add to the load.
+        if problem.kind() == ProblemKind::Overloaded {
             return;
         }
         // Every internal error is logged, because each one is a bug to fix.
@@ -94,7 +107,7 @@ impl Failures {
     }
 
     fn outages(&self) -> MutexGuard<'_, HashMap<(ProblemKind, String), Outage>> {
-        self.0.lock()
+        self.outages.lock()
     }
 }
 

@@ -332,7 +332,7 @@ fn refuse_target(rule: Option<usize>, refusal: &TargetRefusal) -> Problem {
 
 impl From<Busy> for Problem {
     fn from(error: Busy) -> Self {
-        Self::new(ProblemKind::Overloaded, error.to_string())
+        Self::new(ProblemKind::Overloaded, error.to_string()).caused_by(error)
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::rate::Client;
+use stint_process::failing::{Purpose, Work};
 use stint_process::metrics::RespMetrics;
 use stint_service::issue_ids::IssueIds;
 use stint_service::keys::IdentifyCallers;
@@ -40,6 +41,8 @@ pub struct Commands {
     /// Limits the memory of open transactions.
     pub transactions: TransactionMemory,
 }
+
+const INCREMENTS: Work<'_> = Work { purpose: Purpose::Ids, method: "INCR", name: "on the Redis port" };
 
 /// The state of one connection.
 pub(super) struct Session<'a> {
@@ -135,7 +138,7 @@ impl<'a> Session<'a> {
 
     fn write(&self, answer: Result<Answer, Problem>, output: &mut Vec<u8>) {
         let answer = answer.unwrap_or_else(|problem| {
-            self.commands.failures.note(&problem, "resp", None);
+            self.commands.failures.note(INCREMENTS, &problem, "resp", None);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
                 // Clients know this as "not now", and many try again by themselves.
@@ -230,6 +233,7 @@ impl<'a> Session<'a> {
             None => self.commands.ids.increment(sender, &namespace, count).await?,
         };
         self.name_buffer = namespace.into();
+        self.commands.failures.tracker.succeeded(INCREMENTS);
         // A string is what these libraries return anyway if they were told not to round.
         let as_text = form == Form::Text || (self.rounds && last > MAX_UNROUNDED);
         Ok(if as_text { Answer::Bytes(last.to_string().into_bytes()) } else { Answer::Number(last) })

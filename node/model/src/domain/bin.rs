@@ -27,7 +27,6 @@ impl Binned {
 
     /// The time at which the links were deleted whose time in the bin ends `now`.
     pub fn expired_up_to(now: UnixMs) -> UnixMs {
-        let kept = u64::try_from(KEPT_FOR.as_millis()).unwrap_or(u64::MAX);
-        UnixMs::from_clock(now.get().unsigned_abs().saturating_sub(kept))
+        now.minus(KEPT_FOR)
     }
 }

@@ -20,6 +20,10 @@ pub struct Database {
     pub connections: Option<ConnectionBudget>,
     /// Why the primary refuses new connections, although those that are open still work.
     pub new_connections: Option<String>,
+    /// How far the node's clock is ahead of the primary's.
+    pub clock_offset_ms: Option<i64>,
+    /// Who holds the oldest snapshot on the primary, and for how long, if that is too long.
+    pub old_snapshot: Option<String>,
 }
 
 /// A server that isn't the primary in use.
@@ -31,6 +35,8 @@ pub struct Replica {
     pub is_reachable: bool,
     /// Whether it said that it accepts writes, as a primary does that comes back after a failover.
     pub takes_writes: bool,
+    /// Whether this node has used it as the primary, and hasn't seen it as a replica since.
+    pub was_primary: bool,
     /// Its lag, if it is a replica and the lag is known.
     pub lag: Option<Duration>,
     /// Why it isn't read, or `None` if it is.

@@ -46,6 +46,17 @@ impl UnixMs {
         i64::try_from(unix_ms).map_or(Self::MAX, |ms| Self(ms.min(Self::MAX.0)))
     }
 
+    /// So much earlier, but not before 1970.
+    #[must_use]
+    pub fn minus(self, time: Duration) -> Self {
+        Self::from_clock(self.get().unsigned_abs().saturating_sub(time.as_millis().try_into().unwrap_or(u64::MAX)))
+    }
+
+    /// The time that has passed since `earlier`, or zero if that is later.
+    pub fn since(self, earlier: Self) -> Duration {
+        Duration::from_millis((self.get() - earlier.get()).try_into().unwrap_or(0))
+    }
+
     /// The time that is `duration` later, at most [`UnixMs::MAX`].
     #[must_use]
     pub fn plus(self, duration: Duration) -> Self {

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_idgen::Key;
 
 use super::link_store::StoreError;
 use crate::domain::access::OwnerId;
@@ -94,9 +93,6 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
 
     /// Deletes the newest batches of each owner whose batches cost more than this together. Returns their clicks.
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError>;
-
-    /// Makes sure that the link's clicks that are in the queue now are never counted.
-    async fn discard_queued(&self, link: Key) -> Result<(), StoreError>;
 }
 
 /// The clicks that are on their way from the nodes to the queue.

@@ -12,6 +12,8 @@ pub use self::day_sum::{DaySum, DaySumBuilder, FirstDays, SumsOf};
 pub use self::history::{Depth, HistoryBuilder, HistoryQuery, HistoryRow, Part};
 use super::click_queue::ClickQueue;
 use super::link_store::StoreError;
+use crate::domain::access::OwnerId;
+use crate::domain::short_domain::DomainId;
 use crate::domain::statistics::leaders::Leaders;
 use crate::domain::statistics::period::{Day, Quarter, Window};
 use crate::domain::statistics::subject::Subject;
@@ -56,6 +58,27 @@ fn valid_day(stored: i32) -> Result<Day, StoreError> {
     Day::new(stored).ok_or(StoreError::Corrupt { what: "the day of clicks" })
 }
 
+/// The link whose statistics are reset.
+#[derive(Clone, Debug)]
+pub struct Reset {
+    pub link: Key,
+    pub owner: OwnerId,
+    pub domain: Option<DomainId>,
+    /// The hand-overs in the link's history, each with the version that it made.
+    pub hand_overs: Vec<(i64, UnixMs)>,
+    pub at: UnixMs,
+}
+
+/// One run of deleting old rows, in batches. Postgres keeps deleted rows in its indexes for a while, so each batch
+/// continues where the last one ended.
+#[derive(Debug, Default)]
+pub struct Sweep {
+    /// How many rows of each table a batch deletes.
+    pub limit: u32,
+    /// For each statement, the last row that it deleted. `None` once it has found no more.
+    pub positions: HashMap<&'static str, Option<String>>,
+}
+
 /// Tells the counting of clicks whether they need sums for each short domain.
 pub trait KnowsDomains: Send + Sync + std::fmt::Debug + 'static {
     /// Whether there is a domain besides the first. The answer comes from memory.
@@ -92,18 +115,19 @@ pub trait ClickStore: ClickQueue {
     /// The links with the most clicks on each day from `first` to `last`: those of an owner, or of all.
     async fn leaders(&self, of: Subject, first: Day, last: Day) -> Result<Vec<Leaders>, StoreError>;
 
-    /// Deletes a link's total and its clicks of one day, and takes these out of the sums of `groups`, in one transaction.
-    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError>;
+    /// Deletes all clicks of a link in one transaction, including those that wait in the queue. The same transaction
+    /// queues batches that subtract these clicks from the sums of teams, domains and all links. Returns their numbers.
+    async fn reset(&self, reset: &Reset) -> Result<Vec<i64>, StoreError>;
 
     /// The salts of a day and the next one, which all nodes share. If there are none yet, the `proposed` ones are
     /// stored. The salts of earlier days are deleted.
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError>;
 
-    /// Deletes up to `limit` records of chunks that were last added before `moment`. Returns how many; 0 means that
+    /// Deletes some records of chunks that were last added before `moment`. Returns how many; 0 means that
     /// none are left.
-    async fn forget_chunks_before(&self, moment: UnixMs, limit: u32) -> Result<u64, StoreError>;
+    async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError>;
 
-    /// Deletes up to `limit` counts of days before `day`, and as many of quarter hours before `quarter`. Totals stay.
+    /// Deletes some counts of days before `day`, and of quarter hours before `quarter`. Totals stay.
     /// Returns how many; 0 means that none are left.
-    async fn forget_counts_before(&self, day: Day, quarter: Quarter, limit: u32) -> Result<u64, StoreError>;
+    async fn forget_counts_before(&self, day: Day, quarter: Quarter, sweep: &mut Sweep) -> Result<u64, StoreError>;
 }

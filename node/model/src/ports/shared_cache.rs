@@ -21,6 +21,11 @@ pub trait SharedCache: Send + Sync + std::fmt::Debug + 'static {
     /// A cached link. It can be deleted (a tombstone).
     async fn link(&self, key: Key) -> Option<Arc<Link>>;
 
+    /// Whether a link is cached. Like a read, this makes the cache keep it longer, but it counts as neither hit nor miss.
+    async fn touch(&self, key: Key) -> bool {
+        self.link(key).await.is_some()
+    }
+
     /// The key of an alias. An alias always keeps its key.
     async fn alias(&self, alias: &Alias) -> Option<Key>;
 

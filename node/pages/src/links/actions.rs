@@ -98,7 +98,9 @@ pub(super) async fn act(
             format!("?seen={seen}#change")
         }
         (Some(problem), _) if form.single.is_some() => return Err(problem.clone()),
-        (Some(problem), _) => return Ok(outcome.page(&api, &session, &form, problem.kind().status()).await),
+        (Some(problem), _) => {
+            return Ok(problem.clone().shown_in(outcome.page(&api, &session, &form, problem.kind().status()).await));
+        }
         (None, _) if form.action == Action::Delete => "#binned".to_owned(),
         (None, _) if form.action == Action::Restore => "#restored".to_owned(),
         (None, _) => "#done".to_owned(),

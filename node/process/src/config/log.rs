@@ -41,6 +41,9 @@ pub struct TraceConfig {
     /// `OTEL_SERVICE_NAME`, or `service.name` in `OTEL_RESOURCE_ATTRIBUTES`.
     #[serde(skip)]
     pub service_name: Option<String>,
+    /// Whether `OTEL_TRACES_SAMPLER` names a sampler that the SDK has. That sampler replaces `one_in`.
+    #[serde(skip)]
+    pub has_standard_sampler: bool,
 }
 
 impl TraceConfig {
@@ -67,6 +70,8 @@ impl TraceConfig {
         self.service_name = get("SERVICE_NAME")
             .map(str::to_owned)
             .or_else(|| Some(percent_decode_str(attribute()?).decode_utf8_lossy().into_owned()));
+        let sampler = get("TRACES_SAMPLER").map(|sampler| sampler.trim_start_matches("parentbased_"));
+        self.has_standard_sampler = matches!(sampler, Some("always_on" | "always_off" | "traceidratio"));
         let protocol = get("EXPORTER_OTLP_TRACES_PROTOCOL").or_else(|| get("EXPORTER_OTLP_PROTOCOL"));
         let is_wanted = get("TRACES_EXPORTER").is_none_or(|exporters| exporters.contains("otlp"))
             && !get("SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));

@@ -75,6 +75,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     let bad_ttl = cache.l1_ttl.filter(|ttl| ttl.get().is_zero() || ttl.get() > MAX_L1_TTL).map(|ttl| ttl.to_string());
     check("cache.l1_ttl", bad_ttl.is_some(), &(bad_ttl.unwrap_or_default() + " is not between 1ms and 60s"));
     check("clicks.queue_size", clicks.queue_size == 0, &"must be at least 1");
+    check("clicks.keep_quarter_hour_days", clicks.keep_quarter_hour_days == 0, &"must be at least 1");
     check("clicks.keep_days", clicks.keep_days == 0, &"must be at least 1");
     broken
 }

@@ -3,10 +3,13 @@
 use metrics::{Counter, Gauge};
 
 use super::Registry;
+use crate::failing::TaskMonitor;
 
 /// Metrics of the shared cache, and of following the change record.
 #[derive(Clone, Debug)]
 pub struct CacheMetrics {
+    pub shared_reads: TaskMonitor,
+    pub change_reads: TaskMonitor,
     /// `…{what="link"}`
     pub links: CacheReads,
     /// `…{what="alias"}`
@@ -52,6 +55,8 @@ impl CacheMetrics {
             misses: registry.counter("stint_cache_misses_total", &[("tier", "l2"), ("what", what)]),
         };
         Self {
+            shared_reads: registry.failures.monitor("use the cache in Redis"),
+            change_reads: registry.failures.monitor("read the change record"),
             links: reads("link"),
             aliases: reads("alias"),
             errors: registry.counter("stint_cache_errors_total", &[]),

@@ -1,8 +1,13 @@
 //! Clicks: collected, sent and counted.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use metrics::{Counter, Gauge};
+use parking_lot::Mutex;
 
 use super::Registry;
+use crate::failing::TaskMonitor;
 
 /// Metrics of counting clicks. All handles are registered at the start.
 #[derive(Clone, Debug)]
@@ -25,17 +30,40 @@ pub struct ClickMetrics {
     /// aside.
     pub stale: Counter,
     /// `stint_click_delay_seconds{stage="stream"}`: the age of the oldest entry in Redis.
-    pub stream_delay: Gauge,
+    pub stream_delay: Delay,
     /// `stint_click_delay_seconds{stage="queue"}`: the age of the oldest batch in the database's queue.
-    pub queue_delay: Gauge,
+    pub queue_delay: Delay,
     /// `stint_task_failures_total{task="click-counting"}`
-    pub counting_failures: Counter,
+    pub counting: TaskMonitor,
     /// `stint_task_failures_total{task="click-cleanup"}`
-    pub cleanup_failures: Counter,
+    pub cleanup: TaskMonitor,
+    pub streaming: TaskMonitor,
+    pub consuming: TaskMonitor,
+    pub queueing: TaskMonitor,
+    pub salts: TaskMonitor,
     stream_entries: Gauge,
 }
 
+/// A gauge whose value can be read back.
+#[derive(Clone, Debug)]
+pub struct Delay {
+    gauge: Gauge,
+    latest: Arc<Mutex<Duration>>,
+}
+
+impl Delay {
+    pub fn set(&self, delay: Duration) {
+        self.gauge.set(delay);
+        *self.latest.lock() = delay;
+    }
+}
+
 impl ClickMetrics {
+    /// How late the statistics are.
+    pub fn delay(&self) -> Duration {
+        Duration::max(*self.stream_delay.latest.lock(), *self.queue_delay.latest.lock())
+    }
+
     /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
@@ -56,14 +84,21 @@ impl ClickMetrics {
             "How late the statistics are: how long the oldest clicks have waited in Redis (`stream`), and in the \
              database (`queue`). Under load, up to 30 s are normal.",
         );
-        let delay = |stage| registry.gauge("stint_click_delay_seconds", &[("stage", stage)]);
+        let delay = |stage| Delay {
+            gauge: registry.gauge("stint_click_delay_seconds", &[("stage", stage)]),
+            latest: Arc::default(),
+        };
         let clicks = |outcome| registry.counter("stint_clicks_total", &[("outcome", outcome)]);
         let chunks = |outcome| registry.counter("stint_click_chunks_total", &[("outcome", outcome)]);
         Self {
             collected: clicks("collected"),
             shed: clicks("shed"),
-            counting_failures: registry.task_failures("click-counting"),
-            cleanup_failures: registry.task_failures("click-cleanup"),
+            counting: registry.task("click-counting", "count clicks"),
+            cleanup: registry.task("click-cleanup", "delete old statistics"),
+            streaming: registry.failures.monitor("send clicks to Redis"),
+            consuming: registry.failures.monitor("move clicks from Redis to the database"),
+            queueing: registry.failures.monitor("save clicks"),
+            salts: registry.failures.monitor("read the salts of visitors"),
             counted: clicks("counted"),
             streamed: chunks("streamed"),
             direct: chunks("direct"),

@@ -5,10 +5,12 @@ use std::time::Duration;
 use metrics::{Counter, Gauge};
 
 use super::{Family, Registry};
+use crate::failing::TaskMonitor;
 
 /// Metrics of the database's servers. Replicas are labelled with their number, from `"1"`, and their address.
 #[derive(Debug)]
 pub struct DatabaseMetrics {
+    pub replica_reads: TaskMonitor,
     registry: Registry,
     timeline: Gauge,
     changes: Counter,
@@ -54,6 +56,7 @@ impl DatabaseMetrics {
             "Open connections, by pool (`primary`, or the number of a replica) and state (`idle`, `used`).",
         );
         Self {
+            replica_reads: registry.failures.monitor("read from a replica"),
             timeline: registry.gauge("stint_db_primary_timeline", &[]),
             changes: registry.counter("stint_db_primary_changes_total", &[]),
             replicas: Family::default(),

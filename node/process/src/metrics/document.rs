@@ -64,7 +64,7 @@ fn register_all(registry: &Registry) {
     let _ = (CacheMetrics::new(registry), SnowflakeMetrics::new(registry), RespMetrics::new(registry));
     KeyMetrics::new(registry).count_issued(&links, NamespaceName::links, "admin", 0);
     let ids = IdMetrics::new(registry, "raft");
-    ids.set_headroom(&links, Duration::ZERO);
+    ids.set_headroom(&links, Duration::ZERO, false);
     ids.set_lane_used(Lane::Raft, 0);
     FallbackMetrics::new(registry).count_switch("raft", "redis");
     condition_metrics(registry);

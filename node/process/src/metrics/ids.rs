@@ -11,6 +11,7 @@ use stint_idgen::allocator::NamespaceName;
 use tokio::time::Instant;
 
 use super::{Family, Registry};
+use crate::failing::TaskMonitor;
 
 /// The latest headroom of each namespace and source. Gauges can't be read back.
 pub(super) type Headrooms = Arc<Mutex<BTreeMap<(NamespaceName, &'static str), Headroom>>>;
@@ -21,11 +22,14 @@ pub struct Headroom {
     pub lasts: Duration,
     /// Since when there have been none.
     pub empty_since: Option<Instant>,
+    /// Whether the source refuses the next block, or doesn't answer.
+    pub is_starved: bool,
 }
 
 /// Metrics of one source of IDs.
 #[derive(Clone, Debug)]
 pub struct IdMetrics {
+    pub refills: TaskMonitor,
     /// `stint_ids_issued_total{namespace="links"}`. This counter has its own field because every new link increments
     /// it.
     pub issued_to_links: Counter,
@@ -38,7 +42,7 @@ pub struct IdMetrics {
     registry: Registry,
     source: &'static str,
     issued: Arc<Family<NamespaceName, Counter>>,
-    headroom: Arc<Family<NamespaceName, Gauge>>,
+    headroom: Arc<Family<NamespaceName, [Gauge; 2]>>,
     lanes: Arc<Family<&'static str, Gauge>>,
 }
 
@@ -60,10 +64,15 @@ impl IdMetrics {
             "How long the reserved IDs last at the current rate, at most a day.",
         );
         registry.describe_gauge(
+            "stint_id_refill_failing",
+            "1 while the source refuses the next block of IDs, or doesn't answer.",
+        );
+        registry.describe_gauge(
             "stint_id_lane_used_ratio",
             "Used share of the lane's codes with 7 characters. Above 1, new codes have 8 characters.",
         );
         Self {
+            refills: registry.failures.monitor("reserve IDs"),
             issued_to_links: registry.counter("stint_ids_issued_total", &[("namespace", "links"), ("source", source)]),
             stalls: registry.counter("stint_id_stalls_total", &[]),
             refill_duration: registry.histogram("stint_id_refill_duration_seconds", &[]),
@@ -85,20 +94,21 @@ impl IdMetrics {
 
     /// `stint_id_headroom_seconds{namespace, source}`. The source is a label because a fallback has IDs of the same
     /// namespace.
-    pub fn set_headroom(&self, namespace: &NamespaceName, headroom: Duration) {
+    pub fn set_headroom(&self, namespace: &NamespaceName, headroom: Duration, is_starved: bool) {
         const DAY: Duration = Duration::from_hours(24);
         let headroom = headroom.min(DAY);
         let mut latest = self.registry.headroom.lock();
         let known = latest.entry((namespace.clone(), self.source)).or_default();
         known.lasts = headroom;
+        known.is_starved = is_starved;
         known.empty_since = headroom.is_zero().then(|| known.empty_since.unwrap_or_else(Instant::now));
         drop(latest);
-        self.headroom
-            .get(namespace.clone(), |name| {
-                let labels = [("namespace", name.as_str()), ("source", self.source)];
-                self.registry.gauge("stint_id_headroom_seconds", &labels)
-            })
-            .set(headroom.as_secs_f64());
+        let [seconds, failing] = self.headroom.get(namespace.clone(), |name| {
+            let labels = [("namespace", name.as_str()), ("source", self.source)];
+            ["stint_id_headroom_seconds", "stint_id_refill_failing"].map(|metric| self.registry.gauge(metric, &labels))
+        });
+        seconds.set(headroom);
+        failing.set(u8::from(is_starved));
     }
 
     /// `stint_id_lane_used_ratio{lane}`. Also logs a warning when generated codes will soon get longer.

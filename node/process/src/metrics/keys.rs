@@ -8,10 +8,12 @@ use parking_lot::RwLock;
 use stint_idgen::allocator::NamespaceName;
 
 use super::Registry;
+use crate::failing::TaskMonitor;
 
 /// Metrics of API keys.
 #[derive(Clone, Debug)]
 pub struct KeyMetrics {
+    pub file_reads: TaskMonitor,
     /// `stint_keys_file_broken`
     pub file_broken: Gauge,
     registry: Registry,
@@ -25,7 +27,12 @@ impl KeyMetrics {
         registry.describe_counter("stint_ids_issued_by_key_total", "Issued IDs, by the name of the API key.");
         let help = "1 if the file of API keys can't be used, so that the node keeps the keys that it read before.";
         let file_broken = registry.plain_gauge("stint_keys_file_broken", help);
-        Self { file_broken, registry: registry.clone(), issued: Arc::default() }
+        Self {
+            file_reads: registry.failures.monitor("read the file of API keys"),
+            file_broken,
+            registry: registry.clone(),
+            issued: Arc::default(),
+        }
     }
 
     /// `stint_ids_issued_by_key_total{namespace, key}`. `label` returns the namespace's name in metrics.

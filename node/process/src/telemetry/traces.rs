@@ -79,9 +79,11 @@ impl Traces {
         // If a request arrives with a trace, the caller has decided whether to keep it. Of the other traces, one in
         // `one_in` is kept.
         let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(1.0 / f64::from(config.one_in.max(1)))));
-        let provider = SdkTracerProvider::builder()
+        // The builder reads `OTEL_TRACES_SAMPLER` by itself.
+        let builder = SdkTracerProvider::builder();
+        let builder = if config.has_standard_sampler { builder } else { builder.with_sampler(sampler) };
+        let provider = builder
             .with_batch_exporter(exporter)
-            .with_sampler(sampler)
             .with_resource(Resource::builder().with_service_name(service).with_attributes(attributes).build())
             .build();
         let tracer = provider.tracer("stint");

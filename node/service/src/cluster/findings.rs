@@ -7,6 +7,7 @@ use std::time::Duration;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, Obstacle};
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
+use stint_process::failing::{Failing, Purpose};
 
 use super::{Contact, Member, MemberState, Overview, ReservedIds};
 use crate::namespaces::Rest;
@@ -17,6 +18,11 @@ const MIN_HEADROOM: Duration = Duration::from_secs(150);
 const MAX_BEHIND: u64 = 1_000;
 /// A healthy disk has room for several snapshots of the largest size, and their log.
 const MIN_FREE_BYTES: u64 = 200_000_000;
+
+/// Twice the delay that is normal under load.
+const MAX_CLICK_DELAY: Duration = Duration::from_mins(1);
+/// The database's time is only known to within the 2 s that a check may take.
+const MAX_CLOCK_OFFSET_MS: u64 = 5000;
 
 /// Something that an operator should look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +92,18 @@ pub enum Finding {
     LittleSpace { name: String, free_bytes: u64 },
     /// A server doesn't answer, or can't be read for another reason.
     ReplicaUnused { server: String, error: String },
+    /// The server that was the primary before a failover doesn't answer.
+    FormerPrimary { server: String, error: String },
+    /// These kinds of requests keep failing, with the same cause.
+    RequestsFail(Vec<Failing>),
+    /// These background tasks keep failing, with the same cause.
+    TasksFail(Vec<Failing>),
+    /// The oldest clicks have waited this long to be counted.
+    StatisticsLate(Duration),
+    /// The node's clock is this many milliseconds ahead of the database's. The number is negative if it is behind.
+    ClockOffset(i64),
+    /// An old snapshot keeps Postgres from reusing the space of deleted rows. The text says who holds it.
+    OldSnapshot(String),
     /// A replica is behind the primary, but is still read.
     ReplicaBehind(String),
     /// If one more synchronous replica fails, commits stop.
@@ -124,6 +142,7 @@ impl Finding {
                 | Self::PatternPaused(_)
                 | Self::Paused { .. }
                 | Self::TimeAhead(_)
+                | Self::RequestsFail(_)
         )
     }
 
@@ -139,9 +158,9 @@ impl Finding {
 }
 
 impl ReservedIds {
-    /// Whether they last for so short a time that the node probably gets no new ones.
+    /// Whether they will run out soon. Small blocks last only for seconds, which is fine while new ones arrive.
     pub fn are_few(&self) -> bool {
-        self.lasts < MIN_HEADROOM
+        self.is_starved && self.lasts < MIN_HEADROOM
     }
 }
 
@@ -158,6 +177,8 @@ impl Overview {
         let paused = &self.condition.paused;
         findings.extend(paused.first().map(|first| Finding::Paused { first: first.clone(), more: paused.len() - 1 }));
         findings.extend(self.time_ahead().map(Finding::TimeAhead));
+        let (tasks, requests) = self.failing.iter().cloned().partition(|it| it.purpose == Purpose::Background);
+        findings.extend(by_cause(requests).into_iter().map(Finding::RequestsFail));
         let used_up: BTreeSet<_> = self.all_namespaces().filter(|it| it.left() == 0).map(|it| &it.name).collect();
         findings.extend(self.few_ids(&used_up));
         findings.extend(self.failed_allocators());
@@ -170,6 +191,8 @@ impl Overview {
         let full = self.condition.patterns.iter().filter(|pattern| pattern.used_ratio() >= 1.0);
         findings.extend(full.map(|pattern| Finding::PatternFull(pattern.prefix.clone())));
         findings.extend(self.warnings.iter().cloned().map(Finding::Warning));
+        findings.extend(by_cause(tasks).into_iter().map(Finding::TasksFail));
+        findings.extend((self.click_delay > MAX_CLICK_DELAY).then_some(Finding::StatisticsLate(self.click_delay)));
         findings
     }
 
@@ -287,6 +310,19 @@ impl Overview {
     }
 }
 
+/// Groups the work whose errors end with the same cause, so that one outage is one finding.
+fn by_cause(failing: Vec<Failing>) -> Vec<Vec<Failing>> {
+    let mut groups: Vec<Vec<Failing>> = Vec::new();
+    for work in failing {
+        let cause = work.last_error.rsplit(": ").next();
+        match groups.iter_mut().find(|group| group[0].last_error.rsplit(": ").next() == cause) {
+            Some(group) => group.push(work),
+            None => groups.push(vec![work]),
+        }
+    }
+    groups
+}
+
 /// What is wrong with the database besides its obstacle.
 fn weak_spots(database: &Database) -> Vec<Finding> {
     let mut findings = Vec::from_iter(database.new_connections.clone().map(Finding::CannotStart));
@@ -296,6 +332,7 @@ fn weak_spots(database: &Database) -> Vec<Finding> {
             // Without a primary, any of these servers may be the missing one. The obstacle has their errors.
             Some(_) if database.primary.is_none() => {}
             Some(_) if replica.takes_writes => findings.push(Finding::SecondPrimary(server)),
+            Some(error) if replica.was_primary => findings.push(Finding::FormerPrimary { server, error }),
             Some(error) => findings.push(Finding::ReplicaUnused { server, error }),
             None => findings.extend(replica.is_behind().then_some(Finding::ReplicaBehind(server))),
         }
@@ -306,5 +343,9 @@ fn weak_spots(database: &Database) -> Vec<Finding> {
         findings.push(Finding::NoSpareStandby);
     }
     findings.extend(database.connections.filter(|budget| budget.is_short()).map(Finding::FewConnections));
+    findings.extend(
+        database.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_OFFSET_MS).map(Finding::ClockOffset),
+    );
+    findings.extend(database.old_snapshot.clone().map(Finding::OldSnapshot));
     findings
 }

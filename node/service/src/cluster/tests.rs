@@ -34,7 +34,13 @@ fn allocators(silent: &[u64]) -> ClusterStatus {
 }
 
 fn reserved(namespace: &str, lasts: Duration) -> ReservedIds {
-    ReservedIds { namespace: namespace.parse().unwrap(), from_allocators: true, lasts, are_used_up: lasts.is_zero() }
+    ReservedIds {
+        namespace: namespace.parse().unwrap(),
+        from_allocators: true,
+        is_starved: true,
+        lasts,
+        are_used_up: lasts.is_zero(),
+    }
 }
 
 fn pool(blocked: u16) -> PoolStatus {
@@ -52,8 +58,14 @@ fn obstacle(cause: Cause) -> Obstacle {
 }
 
 fn healthy() -> Overview {
-    let replica =
-        Replica { server: "db-2:5432".to_owned(), is_reachable: true, takes_writes: false, exclusion: None, lag: None };
+    let replica = Replica {
+        server: "db-2:5432".to_owned(),
+        is_reachable: true,
+        takes_writes: false,
+        was_primary: false,
+        exclusion: None,
+        lag: None,
+    };
     let primary = Some("db-1:5432".to_owned());
     Overview {
         database: Some(Database { can_read: true, primary, replicas: vec![replica], ..Database::default() }),

@@ -1,6 +1,7 @@
 //! What people do with Stint, and whether it works in a given state of the servers.
 
 use stint_model::domain::database::Database;
+use stint_process::failing::Purpose;
 
 use super::{Contact, Overview, ReservedIds};
 
@@ -40,7 +41,21 @@ impl Overview {
             [(Use::Redirects, redirects(database)), (Use::NewLinks, if can_create { Works::Yes } else { Works::No })]
         });
         let all = links.chain(self.contact.as_ref().map(|contact| (Use::Ids, self.ids(contact))));
-        all.map(|(usage, works)| (usage, if self.refusals.is_empty() { works } else { Works::No })).collect()
+        all.map(|(usage, works)| {
+            (usage, if self.refusals.is_empty() { self.in_practice(usage, works) } else { Works::No })
+        })
+        .collect()
+    }
+
+    /// Corrects what the state of the servers promises by what happens to requests.
+    fn in_practice(&self, usage: Use, works: Works) -> Works {
+        let purpose = match usage {
+            Use::Redirects => Purpose::Redirects,
+            Use::NewLinks => Purpose::NewLinks,
+            Use::Ids => Purpose::Ids,
+        };
+        let keeps_failing = self.failing.iter().any(|failing| failing.purpose == purpose);
+        if works == Works::Yes && keeps_failing { Works::Partly("requests keep failing") } else { works }
     }
 
     /// Whether a use fails completely. Many shorteners are never asked for IDs, so IDs count there only once a service

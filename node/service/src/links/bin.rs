@@ -10,6 +10,7 @@ use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::bin::Binned;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
 use stint_model::ports::record_store::{BinPage, BinQuery};
 
@@ -42,7 +43,7 @@ impl ManageLinks {
         after: Option<ListPosition>,
         limit: usize,
     ) -> Result<BinPage<Link>, ReadError> {
-        let query = BinQuery { owner: by.owner_of(whose)?, after, now: self.now(), limit };
+        let query = BinQuery { owner: by.owner_of(whose)?, after, now: self.agreed_time(), limit };
         let (records, store) = (Arc::clone(&self.records), Arc::clone(&self.store));
         let read = async move {
             let page = records.list_bin(query).await?;
@@ -87,15 +88,14 @@ impl ManageLinks {
         Ok(restored.showing_only(Some(link.content_or_blank().clone())))
     }
 
-    /// Erases some of the links whose time in the bin is over. Returns whether there were any.
-    pub(crate) async fn erase_expired(&self) -> Result<bool, StoreError> {
-        self.records.erase_expired(self.now()).await
+    fn agreed_time(&self) -> UnixMs {
+        self.create.retention.agreed().unwrap_or_else(|| self.now())
     }
 
     /// The records of a link, without content that only waits to be erased.
     pub(super) async fn records_of(&self, link: &Link) -> Result<Records, StoreError> {
         let Records { history, binned } = self.records.find_records(link.key).await?;
-        let binned = binned.filter(|binned| link.content.is_none() && self.now() < binned.kept_until());
+        let binned = binned.filter(|binned| link.content.is_none() && self.agreed_time() < binned.kept_until());
         Ok(Records { history, binned })
     }
 }

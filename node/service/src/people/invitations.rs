@@ -112,7 +112,7 @@ impl ManagePeople {
             _ if earlier.is_none() && open.len() >= MAX_INVITATIONS => return Err(PeopleError::TeamFull),
             _ => {}
         }
-        let (rank, now) = (member.is_none().then_some(rank), self.now());
+        let rank = member.is_none().then_some(rank);
         let (action, details) = match rank {
             Some(rank) => ("invitation.create", format!("{address} as {} in `{}`", rank.as_str(), team.name)),
             None => ("invitation.reset", address.to_string()),
@@ -122,9 +122,10 @@ impl ManagePeople {
             Credential::Person { id, .. } => Inviter::Person(*id),
         };
         let secret = Secret(hex::encode(random_128(&*self.entropy)));
-        let expires_at = if authority.is_from_provider { session_end } else { now.plus(LIFETIME) };
+        let expires_at = if authority.is_from_provider { session_end } else { self.retention.stamp().plus(LIFETIME) };
         let invitation = Invitation { hash: hash(&secret.0), team, address, rank, inviter, expires_at };
-        self.audit.record(by, action, details, self.store.put_invitation(&invitation, now)).await?;
+        let expired_up_to = self.retention.agreed().unwrap_or(UnixMs::from_clock(0));
+        self.audit.record(by, action, details, self.store.put_invitation(&invitation, expired_up_to)).await?;
         Ok((secret, invitation))
     }
 

@@ -46,7 +46,18 @@ impl Site {
         let keys = ConfiguredKeys { admin: Some(ApiKeyHash::of("admin")), file: None };
         let callers = IdentifyCallers::new(keys, None, Some(known.clone()));
         let audit = AuditLog { store: Some(store.audit), clock: clock.clone() };
-        Self { people: ManagePeople::new(store.people, known, callers, audit, Arc::new(OsEntropy)), clock, _dir: dir }
+        Self {
+            people: ManagePeople::new(
+                store.people,
+                known,
+                callers,
+                audit,
+                Arc::new(OsEntropy),
+                RetentionClock::embedded(clock.clone()),
+            ),
+            clock,
+            _dir: dir,
+        }
     }
 
     async fn identity(&self, credential: &Credential) -> Option<Arc<Identity>> {

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metrics::Counter;
 use parking_lot::Mutex;
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
@@ -17,8 +16,8 @@ use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::SumsOf;
-use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
+use stint_process::failing::TaskMonitor;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -65,24 +64,21 @@ impl Waiting {
 
 impl LinkStats {
     /// Makes the missing sums of busy tags; never returns.
-    pub async fn keep_sums(self, failures: Counter) {
-        let failed = |error: &ReadError| {
-            failures.increment(1);
-            tracing::warn!(error = %Chain(error), "can't add up the past clicks of a tag; its statistics may be slow");
-        };
+    pub async fn keep_sums(self, monitor: TaskMonitor) {
         let looking = async {
             sleep(LOOK_AFTER).await;
             loop {
-                self.add_popular_tags().await.unwrap_or_else(|error| failed(&error));
+                monitor.note_and_log(&self.add_popular_tags().await, &mut false);
                 sleep(LOOK_EVERY).await;
             }
         };
         let summing = async {
+            let mut was_failing = false;
             loop {
                 self.waiting.has_more.notified().await;
                 let tags = std::mem::take(&mut *self.waiting.tags.lock());
                 for (of, links) in tags {
-                    self.sum_missing_days(of, links).await.unwrap_or_else(|error| failed(&error));
+                    monitor.note_and_log(&self.sum_missing_days(of, links).await, &mut was_failing);
                 }
                 sleep(BETWEEN_ROUNDS).await;
             }

@@ -40,6 +40,7 @@ pub async fn follow_changes(
             Ok(false) => Some("the primary's timeline is changing".to_owned()),
             Err(error) => Some(Chain(error).to_string()),
         };
+        metrics.change_reads.note_error(failure.clone());
         match failure {
             None => {
                 last_read = began;

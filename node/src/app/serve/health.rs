@@ -1,10 +1,12 @@
 //! The health of a shortener, for `/readyz`. The node is ready as soon as it can follow links. Everything else that is
-//! missing is only a note, because a proxy that removes the node would remove its redirects too.
+//! missing is only a note, because a proxy that removes the node would remove its redirects too. The exception
+//! is a new node that most allocators refuse: a rollout must not replace working nodes with it.
 
 use std::sync::Arc;
 
 use stint_adapters::redis_server::{RedisServer, RedisState};
 use stint_model::domain::database::{self, Replica};
+use stint_model::ports::clock::Clock;
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};
 use stint_storage::postgres::servers::Servers;
 
@@ -24,6 +26,7 @@ struct Redis(RedisServer);
 pub(super) struct SharedStorage {
     pub(super) servers: Arc<Servers>,
     pub(super) keys: Arc<DeferredKeys>,
+    pub(super) clock: Arc<dyn Clock>,
 }
 
 /// The health of a node with these servers.
@@ -69,7 +72,7 @@ impl Component for Redis {
 
 impl LinkStorage for SharedStorage {
     fn database(&self) -> database::Database {
-        self.servers.database()
+        self.servers.database(&*self.clock)
     }
 
     fn awaits_link_keys(&self) -> bool {

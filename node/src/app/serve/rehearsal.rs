@@ -9,13 +9,16 @@ use stint_adapters::redis_server::RedisServer;
 use stint_allocator::disk::free_bytes;
 use stint_idgen::Lane;
 use stint_model::domain::database::{Cause, Database, Obstacle};
+use stint_model::ports::click_queue::ClickQueue as _;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{Allocator, Availability as _};
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::config::{Config, IdSourceKind, Role};
 use stint_process::lifecycle::Tasks;
 use stint_service::cluster::{Contact, Overview};
 use stint_service::fence::{self, FenceError, same_code_key};
 use stint_storage::postgres::PgStore;
+use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::Servers;
 use tokio::time::timeout;
 
@@ -99,7 +102,12 @@ impl Rehearsal<'_> {
             Err(error) if error.is_refusal() => return Err(error.into()),
             Err(_) => {}
         }
-        let database = self.found.database.insert(servers.database());
+        let servers = Arc::new(servers);
+        if let Ok(Some(backlog)) = PgClickStore::new(Arc::clone(&servers)).backlog().await {
+            self.found.click_delay =
+                RetentionClock::new(Arc::new(SystemClock), servers.clone()).stamp().since(backlog.since);
+        }
+        let database = self.found.database.insert(servers.database(&SystemClock));
         match &self.found.contact {
             Some(Contact::Works) => self.compare_lanes(&*allocator, servers).await?,
             Some(_) => {
@@ -110,9 +118,9 @@ impl Rehearsal<'_> {
         Ok(())
     }
 
-    async fn compare_lanes(&self, allocator: &dyn Allocator, servers: Servers) -> Result<(), FenceError> {
+    async fn compare_lanes(&self, allocator: &dyn Allocator, servers: Arc<Servers>) -> Result<(), FenceError> {
         let readers = Tasks::default();
-        let store = PgStore::new(Arc::new(servers), &readers);
+        let store = PgStore::new(servers, &readers);
         for source in self.config.ids.sources() {
             let lane = match source {
                 IdSourceKind::Raft => Lane::Raft,

@@ -17,15 +17,17 @@ use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::coordination::{Allocator, Availability};
 use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_model::ports::shared_cache::SharedCache;
 use stint_model::ports::spawn::Spawn;
 use stint_model::ports::timeline::TimelineRegister;
+use stint_process::cleanup::keep_clean;
 use stint_process::config::{Config, DatabaseUrl, IdSourceKind, RedisUrl, Role};
 use stint_process::lifecycle::Tasks;
 use stint_process::metrics::{CacheMetrics, DatabaseMetrics, IdMetrics, Registry};
 use stint_service::changes::FollowChanges;
 use stint_service::health::Allocators;
-use stint_service::tasks;
+use stint_service::tasks::OldChanges;
 use stint_service::tasks::changes::follow_changes;
 use stint_service::tiers::Tiers;
 use stint_storage::postgres::PgStore;
@@ -44,7 +46,7 @@ use crate::app::frontend::Ports;
 use crate::app::known_servers::Parts;
 use crate::app::limits::rate_limits;
 use crate::app::link_settings::LinkSettings;
-use crate::app::links::{LinkParts, check_public_host, link_api, local_cache, start_clicks};
+use crate::app::links::{LinkParts, check_public_host, link_api, local_cache};
 
 /// How long startup waits for the checks of the database before it continues without them.
 const CHECKED_WITHIN: Duration = Duration::from_secs(3);
@@ -97,12 +99,18 @@ pub(super) async fn start_shortener(
     };
     let keys = start_keys(sources.clone(), config, code_key.clone(), args.repair_ids, runtime).await?;
     let tiers = start_caches(config, sources, hints.changes, runtime);
-    start_cleanup(&store, &registry, &background, runtime);
+    let retention = RetentionClock::new(Arc::clone(&runtime.clock), servers.clone());
+    let monitor = registry.task("change-cleanup", "delete old changes");
+    background.start_endless("change cleanup", keep_clean(OldChanges(store.clone()), retention.clone(), monitor));
     let click_store: Arc<dyn ClickStore> = Arc::new(PgClickStore::new(Arc::clone(&servers)));
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
     let known = Parts {
-        storage: Some(Arc::new(SharedStorage { servers: Arc::clone(&servers), keys: Arc::clone(&keys) })),
+        storage: Some(Arc::new(SharedStorage {
+            servers: Arc::clone(&servers),
+            keys: Arc::clone(&keys),
+            clock: Arc::clone(&runtime.clock),
+        })),
         redis: redis.clone(),
         ..Parts::new(label, &registry, has_allocators.then(|| Arc::clone(&availability)))
     };
@@ -128,7 +136,9 @@ pub(super) async fn start_shortener(
         tiers,
         write_batches: WRITE_BATCHES,
         connections: config.database.pool_size,
-        clicks: start_clicks(config, &settings, redis, click_store.clone(), &registry, &background, runtime),
+        clicks: &config.clicks,
+        click_stream: redis,
+        retention,
         settings,
         click_store,
     };
@@ -141,16 +151,6 @@ pub(super) async fn start_shortener(
 pub(super) fn configured_code_key(config: &Config) -> anyhow::Result<CodeKey> {
     let code_key = config.codes.key.as_ref().context("there is no code key: set STINT_CODE_KEY")?;
     code_key.expose().parse().context("the code key (codes.key)")
-}
-
-/// Starts the tasks that delete old data from the database.
-fn start_cleanup(store: &Arc<PgStore>, registry: &Registry, background: &Tasks, runtime: &Runtime) {
-    let (stop, clock) = (background.stopping(), Arc::clone(&runtime.clock));
-    let failures = registry.task_failures("idempotency-cleanup");
-    let keys = tasks::forget_idempotency_keys(Arc::clone(store) as _, clock, failures, stop.clone());
-    background.start("idempotency cleanup", keys);
-    let failures = registry.task_failures("change-cleanup");
-    background.start("change cleanup", tasks::forget_old_changes(Arc::clone(store) as _, failures, stop));
 }
 
 /// What the operator lets replace the database, for this start only.
@@ -275,13 +275,14 @@ fn report_no_headroom(source: IdSourceKind, registry: &Registry) {
         // Snowflake IDs have no blocks. The metric of their lease starts at zero.
         IdSourceKind::Snowflake => return,
     };
-    IdMetrics::new(registry, source).set_headroom(&NamespaceName::links(), Duration::ZERO);
+    IdMetrics::new(registry, source).set_headroom(&NamespaceName::links(), Duration::ZERO, true);
 }
 
 /// The caches in front of the store, and the tasks that keep them up to date with the change record.
 fn start_caches(config: &Config, sources: IdSources, hints: Arc<Notify>, runtime: &Runtime) -> Tiers {
     let IdSources { store, redis, deployment, registry, background, .. } = sources;
     let (local, metrics) = (local_cache(config, runtime), CacheMetrics::new(&registry));
+    let has_redis = redis.is_some();
     let shared: Arc<dyn SharedCache> = match redis {
         None => Arc::new(NoSharedCache),
         Some(server) => {
@@ -293,9 +294,13 @@ fn start_caches(config: &Config, sources: IdSources, hints: Arc<Notify>, runtime
             Arc::new(cache)
         }
     };
-    let changes = FollowChanges::new(store, Arc::clone(&local), Arc::clone(&shared));
+    let changes = FollowChanges::new(store.clone(), Arc::clone(&local), Arc::clone(&shared));
     let progress = changes.progress();
     let following = follow_changes(changes, hints, metrics, Arc::clone(&runtime.clock), background.stopping());
     background.start("changes", following);
-    Tiers::with_shared_cache(local, shared, progress)
+    let tiers = Tiers::with_shared_cache(local, shared, progress);
+    if has_redis {
+        background.start_endless("popular links", tiers.clone().keep_popular_links_shared(store));
+    }
+    tiers
 }

@@ -15,19 +15,24 @@ use super::rows::stored;
 const PART_BITS: u32 = 4;
 /// A batch is closed when it costs this much. It then has about 230 subjects at most.
 const FULL_BATCH: usize = 32 << 10;
-/// The first byte of a batch's counts.
-const FORMAT: u8 = 1;
+/// The first byte of a batch's counts says whether they are added to the statistics, or subtracted after a reset.
+const ADDITION: u8 = 1;
+pub(super) const SUBTRACTION: u8 = 2;
 
-/// Returns the row for [`backlog`].
-pub(crate) const BACKLOG: &str = "SELECT at, (SELECT max(id) FROM click_queue) FROM click_queue ORDER BY id LIMIT 1";
-/// Returns the rows for [`batch`].
+/// Returns the row for [`backlog`], from the batch `$1` on.
+pub(crate) const BACKLOG: &str =
+    "SELECT id, at, (SELECT max(id) FROM click_queue) FROM click_queue WHERE id >= $1 ORDER BY id LIMIT 1";
+/// Returns the rows for [`batch`], from the batch `$2` on. The condition on `id` makes Postgres use the index. The table
+/// can have many empty pages, which it never gives back.
 pub(crate) const BATCHES: &str = "
     SELECT id, owner_id, part, cost FROM (
-        SELECT id, owner_id, part, cost, row_number() OVER (PARTITION BY owner_id ORDER BY id) AS place FROM click_queue
+        SELECT id, owner_id, part, cost, row_number() OVER (PARTITION BY owner_id ORDER BY id) AS place
+        FROM click_queue WHERE id >= $2
     ) AS placed WHERE place <= $1";
 pub(crate) const DROP_EXCESS: &str = "
     DELETE FROM click_queue WHERE id IN (
-        SELECT id FROM (SELECT id, sum(cost) OVER (PARTITION BY owner_id ORDER BY id) AS used FROM click_queue) AS running
+        SELECT id FROM (SELECT id, sum(cost) OVER (PARTITION BY owner_id ORDER BY id) AS used
+                        FROM click_queue WHERE id > 0 AND part >= 0) AS running
         WHERE used > $1 LIMIT 50000
     ) RETURNING clicks";
 pub(crate) const NOTE_RESET: &str = "
@@ -84,7 +89,19 @@ fn fill_batch(owner: Option<OwnerId>, part: i32, waiting: &mut impl Iterator<Ite
         owner: owner.map(|owner| owner.0),
         part,
         cost: cost.try_into().unwrap_or(i32::MAX),
-        counts: Count::write_all(&counts, vec![FORMAT]),
+        counts: Count::write_all(&counts, vec![ADDITION]),
+    }
+}
+
+/// A batch that subtracts each count from its groups. Its part is -1, so that it is never dropped as excess.
+pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
+    let cost: usize = counts.iter().map(|count| count.cost() * count.groups.others.len()).sum();
+    NewBatch {
+        clicks: 0,
+        owner: Some(owner.0),
+        part: -1,
+        cost: cost.try_into().unwrap_or(i32::MAX),
+        counts: Count::write_all(counts, vec![SUBTRACTION]),
     }
 }
 
@@ -97,10 +114,11 @@ fn part_of(subject: Subject) -> i32 {
 /// The counts of a batch.
 pub(crate) fn counts(id: i64, bytes: &[u8]) -> sqlx::Result<Vec<Count>> {
     let unreadable = || format!("row {id} of click_queue is damaged, or from a newer release");
-    bytes.strip_prefix(&[FORMAT]).and_then(Count::read_all).ok_or_else(|| sqlx::Error::Decode(unreadable().into()))
+    let counts = bytes.strip_prefix(&[ADDITION]).or_else(|| bytes.strip_prefix(&[SUBTRACTION]));
+    counts.and_then(Count::read_all).ok_or_else(|| sqlx::Error::Decode(unreadable().into()))
 }
 
-pub(crate) fn backlog((at, newest): (i64, i64)) -> Backlog {
+pub(crate) fn backlog((_, at, newest): (i64, i64, i64)) -> Backlog {
     Backlog { since: UnixMs::from_clock(at.unsigned_abs()), newest }
 }
 

@@ -40,7 +40,7 @@ impl TallyRow {
         }
     }
 
-    fn tally(&self) -> Tally {
+    pub(super) fn tally(&self) -> Tally {
         let (people, bots) = (self.clicks.unsigned_abs(), self.bots.unsigned_abs());
         Tally { people, bots, ..Tally::from_stored(Some(&self.visitors), Some(&self.details)) }
     }
@@ -63,17 +63,15 @@ pub(crate) fn merged_rows<'a>(added: &[Addition<'_>], held: &'a [TallyRow]) -> V
     added.iter().map(merge).collect()
 }
 
-/// What is left of the rows of `groups` without the clicks in the rows of one link. Rows without clicks are left out.
-pub(crate) fn remainder(groups: &[TallyRow], link: &[TallyRow]) -> Tallies {
-    let removed: HashMap<i32, Tally> = link.iter().map(|row| (row.period, row.tally())).collect();
+/// What is left of these rows without the `removed` clicks. Rows without clicks are left out.
+pub(crate) fn remainder(rows: &[TallyRow], removed: &Tallies) -> Tallies {
     let rest = |row: &TallyRow| {
+        let key = (Subject::from_number(row.key)?, row.period);
         let mut tally = row.tally();
-        if let Some(removed) = removed.get(&row.period) {
-            tally.subtract(removed);
-        }
-        (tally.people + tally.bots > 0).then_some(((Subject::from_number(row.key)?, row.period), tally))
+        tally.subtract(removed.get(&key)?);
+        (tally.people + tally.bots > 0).then_some((key, tally))
     };
-    groups.iter().filter_map(rest).collect()
+    rows.iter().filter_map(rest).collect()
 }
 
 /// The numbers of these subjects.

@@ -7,12 +7,11 @@ use std::task::Poll;
 
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::on_domain::OnDomain;
-use stint_model::domain::statistics::period::Day;
 use stint_model::ports::click_queue::ChunkId;
 use stint_model::ports::click_store::ClickStore;
 use stint_model::ports::link_store::{Edit, LinkChange, ListQuery};
 
-use super::clicks::count_all;
+use super::clicks::{count_all, reset};
 use super::queueing::enqueue;
 use super::searching::{found, index_all};
 use super::{Store, at, insert, key, limited, new};
@@ -31,7 +30,7 @@ enum Request {
     DivideChunk,
     CountClicks,
     DiscardQueuedClicks,
-    ResetDay,
+    ResetClicks,
 }
 
 const REQUESTS: [Request; 12] = [
@@ -46,17 +45,17 @@ const REQUESTS: [Request; 12] = [
     Request::DivideChunk,
     Request::CountClicks,
     Request::DiscardQueuedClicks,
-    Request::ResetDay,
+    Request::ResetClicks,
 ];
 
 impl Request {
     /// Gives the request something to do for the link with this number.
     async fn prepare(self, store: &dyn Store, clicks: &dyn ClickStore, number: u16) {
         insert(store, [limited(number.into(), 9)]).await;
-        if matches!(self, Self::CountClicks | Self::DiscardQueuedClicks | Self::ResetDay) {
+        if matches!(self, Self::CountClicks | Self::DiscardQueuedClicks | Self::ResetClicks) {
             enqueue(clicks, number, 1, [number.into()]).await;
         }
-        if matches!(self, Self::ResetDay) {
+        if matches!(self, Self::ResetClicks) {
             count_all(clicks).await;
         }
     }
@@ -76,11 +75,7 @@ impl Request {
             Self::QueueClicks => enqueue(clicks, number, 1, [link.get()]).await,
             Self::DivideChunk => assert!(clicks.divide_chunk(chunk(2), chunk(3), at(0)).await.unwrap()),
             Self::CountClicks => assert!(count_all(clicks).await > 0),
-            Self::DiscardQueuedClicks => clicks.discard_queued(link).await.unwrap(),
-            Self::ResetDay => {
-                let days = clicks.clicks(super::clicks::link(link.get()), Day(0)).await.unwrap().days;
-                clicks.remove_clicks(link, &[], days[0].0).await.unwrap();
-            }
+            Self::DiscardQueuedClicks | Self::ResetClicks => reset(clicks, link.get()).await,
         }
     }
 }

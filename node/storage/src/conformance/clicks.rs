@@ -1,6 +1,7 @@
 //! Clicks: each chunk is counted once, with everything that is known about its clicks.
 
 use stint_idgen::Key;
+use stint_model::domain::access::OwnerId;
 use stint_model::domain::statistics::count::Count;
 use stint_model::domain::statistics::period::{Day, Period, Quarter};
 use stint_model::domain::statistics::subject::Subject;
@@ -8,6 +9,7 @@ use stint_model::domain::statistics::tally::{History, Tally};
 use stint_model::domain::statistics::values::Kind;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Part};
+use stint_model::ports::click_store::{Reset, Sweep};
 
 use super::{at, key};
 
@@ -132,9 +134,9 @@ pub(crate) async fn old_chunk_numbers_are_deleted_and_new_ones_kept(store: &dyn 
     store.enqueue(std::slice::from_ref(&old), at(1000)).await.unwrap();
     store.enqueue(std::slice::from_ref(&new), at(2000)).await.unwrap();
     count_all(store).await;
-    assert_eq!(store.forget_chunks_before(at(1000), 9).await.unwrap(), 0);
-    assert_eq!(store.forget_chunks_before(at(1001), 9).await.unwrap(), 1);
-    assert_eq!(store.forget_chunks_before(at(1001), 9).await.unwrap(), 0);
+    assert_eq!(store.forget_chunks_before(at(1000), &mut sweep(9)).await.unwrap(), 0);
+    assert_eq!(store.forget_chunks_before(at(1001), &mut sweep(9)).await.unwrap(), 1);
+    assert_eq!(store.forget_chunks_before(at(1001), &mut sweep(9)).await.unwrap(), 0);
     assert_eq!(total(store, 5).await, 2, "counted clicks stay");
     assert_eq!(add(store, &[new]).await, 0);
     assert_eq!(add(store, &[old]).await, 1, "its number was deleted, so it counts again");
@@ -145,7 +147,7 @@ pub(crate) async fn a_chunk_number_is_kept_as_long_as_a_newer_one_in_the_same_ro
     store.enqueue(&[chunk(1, 2, &[(5, TODAY, 1)])], at(3000)).await.unwrap();
     store.enqueue(&[chunk(1, 3, &[(5, TODAY, 1)])], at(2000)).await.unwrap();
     count_all(store).await;
-    assert_eq!(store.forget_chunks_before(at(3000), 9).await.unwrap(), 0);
+    assert_eq!(store.forget_chunks_before(at(3000), &mut sweep(9)).await.unwrap(), 0);
     assert_eq!(add(store, &[chunk(1, 1, &[(5, TODAY, 1)])]).await, 0);
 }
 
@@ -196,15 +198,15 @@ pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(stor
 pub(crate) async fn old_counts_are_deleted_and_totals_kept(store: &dyn ClickStore) {
     let counts = [YESTERDAY, TODAY].map(|day| click(link(5), day.noon(), 1, "news.example")).to_vec();
     add(store, &[ClickChunk { id: ChunkId { process: 1, seq: 1 }, counts }]).await;
-    assert_eq!(store.forget_counts_before(YESTERDAY, YESTERDAY.noon(), 9).await.unwrap(), 0);
-    assert_eq!(store.forget_counts_before(YESTERDAY, TODAY.start(), 9).await.unwrap(), 1);
+    assert_eq!(store.forget_counts_before(YESTERDAY, YESTERDAY.noon(), &mut sweep(9)).await.unwrap(), 0);
+    assert_eq!(store.forget_counts_before(YESTERDAY, TODAY.start(), &mut sweep(9)).await.unwrap(), 1);
     let query = HistoryQuery {
         parts: [YESTERDAY, TODAY].map(whole).into(),
         ..HistoryQuery::of_days(vec![link(5)], YESTERDAY, TODAY)
     };
     let left = store.history(&query).await.unwrap();
     assert_eq!((left.days.len(), left.quarters.len()), (2, 1));
-    assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), 9).await.unwrap(), 1);
+    assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), &mut sweep(9)).await.unwrap(), 1);
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals { total: 2, days: vec![(TODAY, 1)] });
 }
 
@@ -223,8 +225,8 @@ pub(crate) async fn old_rows_are_deleted_in_batches_of_the_given_size(store: &dy
         add(store, &[ClickChunk { id: ChunkId { process: number.unsigned_abs().into(), seq: 1 }, counts }]).await;
     }
     for rows in [2, 1, 0] {
-        assert_eq!(store.forget_chunks_before(at(1), 2).await.unwrap(), rows);
-        assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), 2).await.unwrap(), 2 * rows);
+        assert_eq!(store.forget_chunks_before(at(1), &mut sweep(2)).await.unwrap(), rows);
+        assert_eq!(store.forget_counts_before(TODAY, TODAY.start(), &mut sweep(2)).await.unwrap(), 2 * rows);
     }
 }
 
@@ -237,4 +239,14 @@ pub(crate) async fn a_chunk_counts_either_whole_or_in_pieces(store: &dyn ClickSt
         assert!(store.divide_chunk(divided.id, mark(8), at(0)).await.unwrap());
         assert_eq!(add(store, std::slice::from_ref(&divided)).await, 0);
     }
+}
+
+pub(super) fn sweep(limit: u32) -> Sweep {
+    Sweep { limit, ..Sweep::default() }
+}
+
+/// Resets a link of owner 1, and leaves the subtractions in the queue.
+pub(super) async fn reset(store: &dyn ClickStore, number: i64) {
+    let reset = Reset { link: key(number), owner: OwnerId(1), domain: None, hand_overs: Vec::new(), at: at(0) };
+    store.reset(&reset).await.unwrap();
 }

@@ -8,8 +8,9 @@ use stint_model::domain::statistics::tally::Tally;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::click_store::ClickStore;
 
+use super::at;
+use super::clicks::reset;
 use super::clicks::{count_all, link};
-use super::{at, key};
 
 /// Appends a click on each of these links of an owner. They have the tag `sale`.
 pub(super) async fn enqueue(store: &dyn ClickStore, seq: u16, owner: i64, links: impl IntoIterator<Item = i64>) {
@@ -45,10 +46,10 @@ pub(crate) async fn queued_clicks_count_once_for_their_links_and_groups(store: &
 }
 
 pub(crate) async fn a_reset_discards_only_the_links_clicks_that_are_queued_by_then(store: &dyn ClickStore) {
-    store.discard_queued(key(2)).await.unwrap();
+    reset(store, 2).await;
     for seq in [1, 2] {
         enqueue(store, seq, 1, 1..=40).await;
-        store.discard_queued(key(1)).await.unwrap();
+        reset(store, 1).await;
     }
     enqueue(store, 3, 1, [1]).await;
     for batch in store.batches(99).await.unwrap().iter().rev() {

@@ -12,7 +12,7 @@ use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 use stint_model::ports::click_store::{ClickStore, Depth, HistoryQuery, SumsOf};
 
 use super::clicks::{add, link};
-use super::key;
+use super::clicks::{reset, sweep};
 use super::reports::{Dice, TODAY, morning_or_evening_before};
 
 const TAG: SumsOf = SumsOf(7);
@@ -57,14 +57,14 @@ pub(crate) async fn sums_change_no_report_while_links_and_clicks_change(store: &
     count(store, 0, (0..1500).map(|_| dice.click(TODAY, 45)).collect()).await;
     sum_up(store, &links).await;
     for round in 1..=90_u16 {
-        let (number, day) = (1 + i64::from(dice.below(8)), TODAY.back(dice.below(45).try_into().unwrap()));
+        let number = 1 + i64::from(dice.below(8));
         match round % 6 {
             0 => drop(sum_up(store, &links).await),
             1 => count(store, round.into(), (0..5).map(|_| dice.click(TODAY, 50)).collect()).await,
-            2 => store.remove_clicks(key(number), &[], day).await.unwrap(),
+            2 if round % 30 == 2 => reset(store, number).await,
             3 => {
                 let (day, quarter) = (TODAY.back(50 - round / 9), TODAY.back(45 - round / 4).start());
-                while store.forget_counts_before(day, quarter, 500).await.unwrap() > 0 {}
+                while store.forget_counts_before(day, quarter, &mut sweep(500)).await.unwrap() > 0 {}
             }
             5 if links.contains(&link(number)) => links.retain(|other| *other != link(number)),
             5 => links.push(link(number)),
@@ -94,7 +94,7 @@ pub(crate) async fn only_the_days_that_a_change_touches_are_added_up_again(store
 pub(crate) async fn a_reset_and_as_many_late_clicks_leave_no_sum_valid(store: &dyn ClickStore) {
     count(store, 1, vec![click(1, 2, "before")]).await;
     sum_up(store, &[link(1)]).await;
-    store.remove_clicks(key(1), &[], TODAY.back(2)).await.unwrap();
+    reset(store, 1).await;
     count(store, 2, vec![click(1, 2, "after")]).await;
     assert_eq!(referrers_of_last_week(store, &[link(1)]).await, [("after".to_owned(), 1)]);
 }
@@ -111,7 +111,7 @@ pub(crate) async fn sums_are_deleted_with_the_counts_of_their_days(store: &dyn C
     count(store, 1, vec![click(1, 3, "a")]).await;
     assert_eq!(sum_up(store, &[link(1)]).await, [1, 2, 3]);
     let mut deleted = 0;
-    while let more @ 1.. = store.forget_counts_before(TODAY.back(1), Day(0).start(), 500).await.unwrap() {
+    while let more @ 1.. = store.forget_counts_before(TODAY.back(1), Day(0).start(), &mut sweep(500)).await.unwrap() {
         deleted += more;
     }
     assert_eq!(deleted, 3, "the link's day, and two sums");

@@ -149,6 +149,8 @@ impl<'a> EditWrites<'a> {
             for row in std::iter::once(&self.before.key).chain(pointers) {
                 all.push(("UPDATE links SET owner_id = $2 WHERE key = $1", vec![number(row.get()), to]));
             }
+            let note = "INSERT INTO former_owners (key, version, owner_id) VALUES ($1, $2, $3)";
+            all.push((note, vec![link, number(self.before.version), owner]));
             all.push(("UPDATE click_totals SET owner_id = $2 WHERE key = $1", vec![link, to]));
             for tag in self.before.content_or_blank().tags.iter() {
                 let retag = "UPDATE link_tags SET owner_id = $2

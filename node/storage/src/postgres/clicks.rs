@@ -1,5 +1,6 @@
 //! The statistics of clicks in Postgres.
 
+mod cleanup;
 mod queue;
 mod reads;
 mod rows;
@@ -10,6 +11,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use sqlx::{PgPool, Postgres, Transaction};
 use stint_idgen::Key;
 use stint_model::domain::statistics::leaders::Leaders;
@@ -17,7 +19,7 @@ use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Reset, Salt, SumsOf, Sweep};
 use stint_model::ports::link_store::StoreError;
 
 use super::connection::was_rolled_back;
@@ -31,12 +33,13 @@ use crate::clicks::sums;
 #[derive(Debug)]
 pub struct PgClickStore {
     servers: Arc<Servers>,
+    queue_start: Mutex<Option<queue::QueueStart>>,
 }
 
 impl PgClickStore {
     /// Counts on the primary, and reads from a replica if there is one.
     pub const fn new(servers: Arc<Servers>) -> Self {
-        Self { servers }
+        Self { servers, queue_start: Mutex::new(None) }
     }
 
     /// Reads from a replica, or from the primary if there is none or it fails. Repeats this if a connection is dead.
@@ -58,24 +61,6 @@ impl PgClickStore {
         F: Future<Output = Result<T, sqlx::Error>>,
     {
         Ok(self.servers.write(operation, was_rolled_back, work).await?.1)
-    }
-
-    /// Runs each of `statements`, which delete up to `limit` rows below a number. Returns how many were deleted.
-    async fn forget(
-        &self,
-        operation: &'static str,
-        statements: &[(&'static str, i64)],
-        limit: u32,
-    ) -> Result<u64, StoreError> {
-        let primary = self.servers.writable_primary()?;
-        let mut deleted = 0;
-        for (statement, before) in statements {
-            let deleting = sqlx::query(*statement).bind(before).bind(i64::from(limit));
-            let done =
-                self.servers.run_on(&primary, deleting.execute(&primary.pool)).await.map_err(failed(operation))?;
-            deleted += done.rows_affected();
-        }
-        Ok(deleted)
     }
 }
 
@@ -140,11 +125,12 @@ impl ClickStore for PgClickStore {
         Ok(days.iter().map(|links| Leaders::from_stored(links)).collect())
     }
 
-    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
+    async fn reset(&self, reset: &Reset) -> Result<Vec<i64>, StoreError> {
         let remove = |pool: PgPool| async move {
             let mut transaction = begin_counting(&pool).await?;
-            rows::remove(&mut transaction, link, groups, day).await?;
-            transaction.commit().await
+            let batches = rows::reset(&mut transaction, reset).await?;
+            let ids = queue::append(&mut transaction, &batches, reset.at).await?;
+            transaction.commit().await.map(|()| ids)
         };
         self.write("reset a link's statistics", remove).await
     }
@@ -171,36 +157,14 @@ impl ClickStore for PgClickStore {
         self.servers.run_on(&primary, reading).await.map_err(failed("read the salts of visitors"))
     }
 
-    async fn forget_chunks_before(&self, moment: UnixMs, limit: u32) -> Result<u64, StoreError> {
-        let chunks = "DELETE FROM click_chunks WHERE (process, span) IN
-             (SELECT process, span FROM click_chunks WHERE at < $1 ORDER BY process, span LIMIT $2
-              FOR UPDATE SKIP LOCKED)";
-        self.forget("forget chunks of clicks", &[(chunks, moment.get())], limit).await
+    async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {
+        self.forget(&[cleanup::CHUNKS], moment.get(), sweep).await
     }
 
-    async fn forget_counts_before(&self, day: Day, quarter: Quarter, limit: u32) -> Result<u64, StoreError> {
-        let days = "DELETE FROM click_days WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM click_days WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        let quarters = "DELETE FROM click_quarters WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM click_quarters WHERE -quarter > -$1 ORDER BY -quarter DESC LIMIT $2
-              FOR UPDATE SKIP LOCKED))";
-        let leaders = "DELETE FROM click_leaders WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM click_leaders WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        // A sum has about as many bytes as a hundred other rows.
-        let sums = "DELETE FROM tag_sums WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM tag_sums WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 / 100 + 1 FOR UPDATE SKIP LOCKED))";
-        let quarters_of_sums = "UPDATE tag_sums SET quarters = NULL WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM tag_sums WHERE -day > -$1 AND quarters IS NOT NULL ORDER BY -day DESC LIMIT $2 / 100 + 1
-              FOR UPDATE SKIP LOCKED))";
-        // Only older releases fill these two tables.
-        let summed_days = "DELETE FROM summed_days WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM summed_days WHERE -day > -$1 ORDER BY -day DESC LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        let summed_links = "DELETE FROM summed_links WHERE ctid = ANY (ARRAY
-             (SELECT ctid FROM summed_links WHERE day < $1 LIMIT $2 FOR UPDATE SKIP LOCKED))";
-        let of_days = [days, leaders, sums, summed_days, summed_links].map(|statement| (statement, day.0.into()));
-        let of_quarters = [(quarters, quarter.0.into()), (quarters_of_sums, quarter.day().0.into())];
-        let statements = [&of_days[..], &of_quarters].concat();
-        self.forget("forget old clicks", &statements, limit).await
+    async fn forget_counts_before(&self, day: Day, quarter: Quarter, sweep: &mut Sweep) -> Result<u64, StoreError> {
+        let days = self.forget(&cleanup::DAYS, day.0.into(), sweep).await?;
+        let quarters = self.forget(&[cleanup::QUARTERS], quarter.0.into(), sweep).await?;
+        Ok(days + quarters + self.forget(&[cleanup::QUARTERS_OF_SUMS], quarter.day().0.into(), sweep).await?)
     }
 }
 

@@ -7,6 +7,7 @@
 use std::io;
 use std::time::Duration;
 
+use sqlx::AssertSqlSafe;
 use sqlx::postgres::{PgConnection, PgPoolOptions};
 
 /// How long the server may work on one statement. The slowest are batches of 512 links that wait for another batch's
@@ -20,20 +21,25 @@ const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a connection may be used. Replacing connections spreads them over all servers that a host name resolves to.
 const LARGEST_AGE: Duration = Duration::from_mins(30);
 
-/// Runs once on each new connection, in one message. The time limit for locks is shorter than the one for statements,
-/// so that the error shows the cause. Commits wait for the disk even if the server is configured otherwise:
-/// acknowledged writes must not be lost, and if a mark was lost, the same IDs would be issued twice.
-///
-/// Every statement has an index. Without `enable_seqscan = off`, Postgres would read small tables as a whole instead.
-/// It would continue to do so while the table grows, because it plans a statement only once for each connection. A
-/// compiled plan (`jit`) takes longer to make than these statements run.
-const SET_UP: &str = "
-    SET statement_timeout = '5s';
-    SET lock_timeout = '4s';
-    SET idle_in_transaction_session_timeout = '10s';
-    SET enable_seqscan = off;
-    SET jit = off;
-    SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
+/// What each session of a node needs, with the values as `pg_settings` shows them. Times are in milliseconds.
+pub(super) const SESSION_SETTINGS: [(&str, &str); 6] = [
+    ("statement_timeout", "5000"),
+    // Shorter than that of statements, so that the error shows the cause.
+    ("lock_timeout", "4000"),
+    // These two free the locks of a node that freezes: between two statements, or while it receives a large answer.
+    ("idle_in_transaction_session_timeout", "10000"),
+    ("tcp_user_timeout", "10000"),
+    // Every statement has an index. Postgres would read small tables as a whole instead, and continue to do so while
+    // they grow, because it plans a statement only once for each connection.
+    ("enable_seqscan", "off"),
+    // A compiled plan takes longer to make than these statements run.
+    ("jit", "off"),
+];
+
+/// Commits wait for the disk even if the server is configured otherwise: acknowledged writes must not be lost, and if a
+/// mark was lost, the same IDs would be issued twice.
+const DURABLE_COMMITS: &str =
+    "SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
 /// A connection pooler mixes up prepared statements.
 #[derive(Debug, thiserror::Error)]
@@ -57,7 +63,8 @@ pub(super) fn pool_options(largest: u32) -> PgPoolOptions {
 
 /// Prepares a new connection for use.
 pub(super) async fn set_up(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    sqlx::raw_sql(SET_UP).execute(connection).await.map(drop)
+    let settings = SESSION_SETTINGS.map(|(name, value)| format!("SET {name} = {value};")).concat();
+    sqlx::raw_sql(AssertSqlSafe(settings + DURABLE_COMMITS)).execute(connection).await.map(drop)
 }
 
 /// The error of a server that doesn't answer.

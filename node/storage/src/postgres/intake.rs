@@ -26,6 +26,7 @@ const BEGIN: &str = "
     BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL application_name = 'stint move';
     SET LOCAL lock_timeout = '60s';
+    SET LOCAL tcp_user_timeout = 0;
     SET LOCAL enable_seqscan = on;
     SET LOCAL bytea_output = hex;
     SELECT set_config(name, '0', true) FROM pg_settings

@@ -1,11 +1,12 @@
 //! Brings the schema on the primary up to date.
 
 mod apply;
+mod patience;
 
 use sqlx::Connection as _;
 
 use super::connection::code;
-use super::schema::{READING, SchemaError, explain, exposure, fitting, newest, tables_elsewhere};
+use super::schema::{READING, SchemaError, explain, exposure, fitting, narrow_encoding, newest, tables_elsewhere};
 use super::servers::{ProbeError, Writable, connect_writable};
 use crate::migrations;
 
@@ -34,18 +35,22 @@ pub enum MigrateError {
 
 /// Migrates the database at `url`. See [`migrate_primary`].
 pub async fn migrate(url: &str) -> Result<MigrateReport, MigrateError> {
-    migrate_primary(&[url]).await
+    migrate_primary(&[url], &|_| ()).await
 }
 
 /// Migrates the database on the server that accepts writes. If several processes do this at the same time, each
-/// migration is applied by one of them while the others wait.
+/// migration is applied by one of them while the others wait. `say` learns of sessions that hold a migration up.
 ///
 /// # Errors
 /// [`MigrateError`]. Each migration is applied completely or not at all.
-pub async fn migrate_primary(urls: &[&str]) -> Result<MigrateReport, MigrateError> {
+pub async fn migrate_primary(urls: &[&str], say: &(dyn Fn(&str) + Sync)) -> Result<MigrateReport, MigrateError> {
     let Writable { mut connection, database: server, mut warnings } =
         connect_writable(urls).await.map_err(MigrateError::NoPrimary)?;
     let before = fitting(&mut connection, &server).await?;
+    match narrow_encoding(&mut connection, &server).await {
+        Some(problem) if before.is_empty() => return Err(problem.into()),
+        problem => warnings.extend(problem.map(|problem| problem.to_string())),
+    }
     if let Some(schema) = tables_elsewhere(&mut connection).await.map_err(explain(&server, READING))? {
         warnings.push(format!(
             "the schema {schema} has Stint's tables too: this is a second deployment, without its links"
@@ -53,7 +58,7 @@ pub async fn migrate_primary(urls: &[&str]) -> Result<MigrateReport, MigrateErro
     }
     for migration in migrations::postgres().iter() {
         if before.iter().all(|made| made.version != migration.version) {
-            let applied = apply::apply(&mut connection, migration, before.is_empty()).await;
+            let applied = patience::apply_when_unblocked(&mut connection, migration, before.is_empty(), say).await;
             applied.map_err(|error| explain_migration(&server, error))?;
         }
     }

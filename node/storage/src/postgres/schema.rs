@@ -9,7 +9,7 @@ mod access;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 use sqlx::{Executor as _, FromRow as _};
 
-pub(super) use self::access::{exposure, lacking, tables_elsewhere};
+pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
 use super::connection::code;
 use super::refusal::is_permanent;
 use crate::migrations;
@@ -48,6 +48,11 @@ pub enum SchemaError {
         #[source]
         source: sqlx::Error,
     },
+    #[error(
+        "the database {server} has the encoding {encoding}, so it refuses titles and names in other alphabets: use one \
+         that was created with `ENCODING 'UTF8' TEMPLATE template0`"
+    )]
+    Encoding { server: String, encoding: String },
     /// There is no schema yet.
     #[error("the database {server} has no schema yet: run `stint migrate`")]
     Missing {
@@ -171,7 +176,7 @@ pub(super) async fn fitting(connection: &mut PgConnection, server: &str) -> Resu
     let Some(version) = newest(&applied) else { return Ok(applied) };
     let migrations = migrations::postgres();
     let differs = |made: &&Applied| {
-        migrations.iter().any(|known| known.version == made.version && *known.checksum != *made.checksum)
+        migrations.iter().any(|known| known.version == made.version && hex::encode(&known.checksum) != made.checksum)
     };
     if let Some(made) = applied.iter().find(differs) {
         return Err(SchemaError::Foreign { server: server.to_owned(), version: made.version });
@@ -183,6 +188,14 @@ pub(super) async fn fitting(connection: &mut PgConnection, server: &str) -> Resu
         return Err(SchemaError::Newer { server: server.to_owned(), version, known });
     }
     Ok(applied)
+}
+
+/// The problem of a database that can't store all text. `SQL_ASCII` stores any bytes.
+pub(super) async fn narrow_encoding(connection: &mut PgConnection, server: &str) -> Option<SchemaError> {
+    let row = connection.fetch_one(sqlx::raw_sql("SHOW server_encoding")).await.ok()?;
+    let (encoding,) = <(String,)>::from_row(&row).ok()?;
+    (encoding != "UTF8" && encoding != "SQL_ASCII")
+        .then(|| SchemaError::Encoding { server: server.to_owned(), encoding })
 }
 
 /// The oldest schema version whose nodes can work with this database.
@@ -197,8 +210,8 @@ async fn least_version(connection: &mut PgConnection) -> Result<Option<i64>, sql
 #[derive(sqlx_macros::FromRow)]
 pub(super) struct Applied {
     pub(super) version: i64,
-    /// The checksum of its text.
-    checksum: Vec<u8>,
+    /// The checksum of its text, in hexadecimal digits. Bytes would arrive in the form that `bytea_output` chooses.
+    checksum: String,
 }
 
 pub(super) fn newest(applied: &[Applied]) -> Option<i64> {
@@ -208,7 +221,9 @@ pub(super) fn newest(applied: &[Applied]) -> Option<i64> {
 /// The migrations that were applied, by number. Empty if there is no schema.
 async fn applied(connection: &mut PgConnection) -> Result<Vec<Applied>, sqlx::Error> {
     // Not prepared, so that it works through any pooler.
-    let query = sqlx::raw_sql("SELECT version, checksum FROM _sqlx_migrations WHERE success ORDER BY version");
+    let query = sqlx::raw_sql(
+        "SELECT version, encode(checksum, 'hex') AS checksum FROM _sqlx_migrations WHERE success ORDER BY version",
+    );
     match connection.fetch_all(query).await {
         // 42P01: the table doesn't exist.
         Err(error) if code(&error) == Some("42P01") => Ok(Vec::new()),

@@ -13,6 +13,7 @@ mod deployment_id;
 mod failed_writes;
 mod parameters;
 mod pool;
+mod pooler;
 mod primary;
 mod probe;
 mod probe_error;
@@ -22,6 +23,7 @@ mod replicas;
 mod restores;
 mod search_path;
 mod server;
+mod snapshots;
 mod standbys;
 mod startup_check;
 mod status;
@@ -50,6 +52,7 @@ use server::Server;
 use sqlx::postgres::{PgConnectOptions, PgPool};
 pub use status::{NoPrimary, ServersStatus};
 use stint_model::ports::link_store::StoreError;
+use stint_model::ports::retention_clock::DatabaseClock;
 use stint_model::ports::spawn::Spawn;
 use stint_process::metrics::DatabaseMetrics;
 pub use succession::Adopts;
@@ -244,6 +247,13 @@ impl Servers {
         rotation.get(turn.checked_rem(rotation.len())?).cloned()
     }
 
+    /// Notes how a statement on a replica ended. A slow one is no failure: the primary takes over long reports.
+    pub(super) fn note_replica_read(&self, error: Option<&sqlx::Error>) {
+        if let Some(metrics) = self.tracker.metrics.as_ref().filter(|_| !error.is_some_and(concerns_server)) {
+            metrics.replica_reads.note_error(error.map(ToString::to_string));
+        }
+    }
+
     /// Reports that a statement on the primary failed. The server is checked again immediately. If it is down or no
     /// longer accepts writes, there is no primary until it answers.
     pub(super) fn report_failure(&self, primary: &Primary, error: &sqlx::Error) {
@@ -264,6 +274,12 @@ impl Servers {
     /// The timeline of the primary, with notifications of changes. `None` while there is no primary.
     pub fn timelines(&self) -> channel::Receiver<Option<u32>> {
         self.tracker.timelines()
+    }
+}
+
+impl DatabaseClock for Servers {
+    fn database_ms(&self) -> Option<u64> {
+        self.tracker.state().database_ms()
     }
 }
 

@@ -132,6 +132,7 @@ impl Servers {
         work: impl Future<Output = Result<T, sqlx::Error>>,
     ) -> impl Future<Output = Result<T, sqlx::Error>> {
         within(if self.primary().is_ok() { REPLICA_ANSWERED_WITHIN } else { ANSWERED_WITHIN }, work)
+            .inspect(|answer| self.note_replica_read(answer.as_ref().err()))
     }
 }
 

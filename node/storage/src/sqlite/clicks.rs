@@ -13,7 +13,7 @@ use stint_model::domain::statistics::period::{Day, Quarter, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Reset, Salt, SumsOf, Sweep};
 use stint_model::ports::link_store::StoreError;
 
 use super::{SqliteStore, begin, failed};
@@ -82,13 +82,15 @@ impl ClickStore for SqliteStore {
         Ok(days.iter().map(|links| Leaders::from_stored(links)).collect())
     }
 
-    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
+    async fn reset(&self, reset: &Reset) -> Result<Vec<i64>, StoreError> {
+        let failed = failed("reset a link's statistics");
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin resetting a link's statistics");
-        rows::remove(&mut transaction, link, groups, day).await?;
-        transaction.commit().await.map_err(failed("reset a link's statistics"))?;
+        let batches = rows::reset(&mut transaction, reset).await.map_err(&failed)?;
+        let ids = queue::append(&mut transaction, batches, reset.at).await.map_err(&failed)?;
+        transaction.commit().await.map_err(failed)?;
         writer.done();
-        Ok(())
+        Ok(ids)
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
@@ -116,14 +118,14 @@ impl ClickStore for SqliteStore {
         Ok(salts)
     }
 
-    async fn forget_chunks_before(&self, moment: UnixMs, limit: u32) -> Result<u64, StoreError> {
+    async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {
         let mut writer = self.writer().await?;
         let done = sqlx::query(
             "DELETE FROM click_chunks WHERE (process, span) IN
              (SELECT process, span FROM click_chunks WHERE at < ? LIMIT ?)",
         )
         .bind(moment.get())
-        .bind(limit)
+        .bind(sweep.limit)
         .execute(&mut *writer)
         .await
         .map_err(failed("forget chunks of clicks"))?;
@@ -131,7 +133,7 @@ impl ClickStore for SqliteStore {
         Ok(done.rows_affected())
     }
 
-    async fn forget_counts_before(&self, day: Day, quarter: Quarter, limit: u32) -> Result<u64, StoreError> {
+    async fn forget_counts_before(&self, day: Day, quarter: Quarter, sweep: &mut Sweep) -> Result<u64, StoreError> {
         let statements = [
             (
                 "DELETE FROM click_days WHERE (key, day) IN
@@ -158,7 +160,7 @@ impl ClickStore for SqliteStore {
         let mut writer = self.writer().await?;
         let mut deleted = 0;
         for (statement, before) in statements {
-            let done = sqlx::query(statement).bind(before).bind(limit).execute(&mut *writer).await;
+            let done = sqlx::query(statement).bind(before).bind(sweep.limit).execute(&mut *writer).await;
             deleted += done.map_err(failed("forget old clicks"))?.rows_affected();
         }
         writer.done();

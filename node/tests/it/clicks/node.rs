@@ -20,10 +20,11 @@ use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Salt, SumsOf};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Reset, Salt, SumsOf, Sweep};
 use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::link_store::StoreError;
+use stint_model::ports::retention_clock::RetentionClock;
 use stint_process::lifecycle::Tasks;
 use stint_process::metrics::{ClickMetrics, Registry};
 use stint_storage::postgres::clicks::PgClickStore;
@@ -150,10 +151,6 @@ impl ClickQueue for Database {
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError> {
         self.store.drop_excess(max_cost).await
     }
-
-    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
-        self.store.discard_queued(link).await
-    }
 }
 
 #[async_trait]
@@ -191,20 +188,20 @@ impl ClickStore for Database {
         self.store.leaders(of, first, last).await
     }
 
-    async fn remove_clicks(&self, link: Key, groups: &[Subject], day: Day) -> Result<(), StoreError> {
-        self.store.remove_clicks(link, groups, day).await
+    async fn reset(&self, reset: &Reset) -> Result<Vec<i64>, StoreError> {
+        self.store.reset(reset).await
     }
 
     async fn visitor_salts(&self, day: Day, proposed: [Salt; 2]) -> Result<[Salt; 2], StoreError> {
         self.store.visitor_salts(day, proposed).await
     }
 
-    async fn forget_chunks_before(&self, moment: UnixMs, limit: u32) -> Result<u64, StoreError> {
-        self.store.forget_chunks_before(moment, limit).await
+    async fn forget_chunks_before(&self, moment: UnixMs, sweep: &mut Sweep) -> Result<u64, StoreError> {
+        self.store.forget_chunks_before(moment, sweep).await
     }
 
-    async fn forget_counts_before(&self, day: Day, quarter: Quarter, limit: u32) -> Result<u64, StoreError> {
-        self.store.forget_counts_before(day, quarter, limit).await
+    async fn forget_counts_before(&self, day: Day, quarter: Quarter, sweep: &mut Sweep) -> Result<u64, StoreError> {
+        self.store.forget_counts_before(day, quarter, sweep).await
     }
 }
 
@@ -239,7 +236,7 @@ impl Node {
                     .inspect(|server| server.set_deployment(stint_model::domain::deployment::DeploymentId(1))),
                 // Connections end with the runtime that opened them, so the node needs its own.
                 Database::connect(&database.url, Arc::clone(&database.fault)),
-                clock,
+                RetentionClock::embedded(clock),
                 Arc::new(OsEntropy),
                 &tasks,
                 ClickMetrics::new(&registry),

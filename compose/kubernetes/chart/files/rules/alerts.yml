@@ -238,11 +238,12 @@ groups:
   - name: stint-ids
     rules:
       # Normally, a node's reserved IDs last between half and one and a half times ids.headroom, which is 10 min. 150 s
-      # are half of this minimum, so the node has received no block for minutes. If the request rate suddenly rises
-      # fourfold, this also happens, for 75 s. If a node has several sources, the best one counts. A node that issues
-      # more than 33,000 IDs/s can't reserve enough for 150 s: raise ids.max_block, or lower this limit.
+      # are half of this minimum, so the node has received no block for minutes. Small blocks last for less, which is fine
+      # while new ones arrive. If a node has several sources, the best one counts.
       - alert: StintIdHeadroomLow
-        expr: max by (job, instance, namespace) (last_over_time(stint_id_headroom_seconds{namespace="links"}[45s])) < 150
+        expr: >-
+          max by (job, instance, namespace) (last_over_time(stint_id_headroom_seconds{namespace="links"}[45s])) < 150
+          unless min by (job, instance, namespace) (max_over_time(stint_id_refill_failing[45s])) == 0
         for: 90s
         labels: {severity: page}
         annotations:
@@ -254,7 +255,9 @@ groups:
 
       # Other namespaces may have reached their quota, which is not urgent.
       - alert: StintIdHeadroomLow
-        expr: max by (job, instance, namespace) (last_over_time(stint_id_headroom_seconds{namespace!="links"}[45s])) < 150
+        expr: >-
+          max by (job, instance, namespace) (last_over_time(stint_id_headroom_seconds{namespace!="links"}[45s])) < 150
+          unless min by (job, instance, namespace) (max_over_time(stint_id_refill_failing[45s])) == 0
         for: 5m
         labels: {severity: ticket}
         annotations:

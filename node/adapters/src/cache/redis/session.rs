@@ -114,6 +114,7 @@ impl Shared {
         let asking = command.query_async::<Vec<Option<Vec<u8>>>>(&mut connection);
         match within(self.server.timeouts().redirect, asking).await {
             Ok(mut values) => {
+                self.metrics.shared_reads.succeeded();
                 let bookmark = values.pop().flatten().and_then(|digits| str::from_utf8(&digits).ok()?.parse().ok());
                 if bookmark >= Some(expected) {
                     return Some(values);

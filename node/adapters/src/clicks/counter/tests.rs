@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::clock::SystemClock;
+use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::link_store::StoreError;
 use stint_process::metrics::Registry;
 
@@ -78,10 +77,6 @@ impl ClickQueue for SimulatedQueue {
     async fn drop_excess(&self, _: u32) -> Result<u64, StoreError> {
         unreachable!()
     }
-
-    async fn discard_queued(&self, _: Key) -> Result<(), StoreError> {
-        unreachable!()
-    }
 }
 
 /// Gives each part two batches a second for five minutes, and waits until all are counted.
@@ -91,7 +86,12 @@ async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
         transaction_time: TransactionTime { usual: Duration::from_secs(1), longest },
         seen: Mutex::default(),
     });
-    let counter = Counter::new(queue.clone(), 1, Arc::new(SystemClock), ClickMetrics::new(&Registry::new().unwrap()));
+    let counter = Counter::new(
+        queue.clone(),
+        1,
+        RetentionClock::embedded(Arc::new(SystemClock)),
+        ClickMetrics::new(&Registry::new().unwrap()),
+    );
     let (appended, stop) = (counter.appended.clone(), CancellationToken::new());
     let visiting = async {
         for step in 0..600 {

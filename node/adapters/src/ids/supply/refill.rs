@@ -74,7 +74,7 @@ impl Refill {
             // again.
             let asked = supply.asked.swap(false, Ordering::AcqRel);
             if self.wants_block() && supply.arrivals.borrow().ended.is_none() && (asked || !refused) {
-                let filled = self.fill().await;
+                let filled = self.fill(refused).await;
                 if matches!(supply.arrivals.borrow().ended, Some(Ended::Lost(_))) {
                     break;
                 }
@@ -88,7 +88,7 @@ impl Refill {
                 self.done.extend(self.filler.take_finished());
                 self.source.report_uses(supply.leftovers.release(&mut self.done)).await;
             }
-            measure(&supply, &mut self.demand, &*self.clock);
+            measure(&supply, &mut self.demand, &*self.clock, refused);
             if supply.arrivals.borrow().ended.as_ref().is_some_and(Ended::is_temporary) {
                 tokio::select! {
                     () = self.stop.cancelled() => break,
@@ -127,7 +127,7 @@ impl Refill {
 
     /// Gets one block. Repeats the request until it succeeds or is refused, or the node stops. Returns `false` if it
     /// was refused.
-    async fn fill(&mut self) -> bool {
+    async fn fill(&mut self, was_refused: bool) -> bool {
         let supply = Arc::clone(&self.supply);
         let options = &supply.options;
         let started = self.clock.monotonic();
@@ -136,7 +136,7 @@ impl Refill {
         let wanted = advance.max(supply.waiting.lacking(|| supply.remaining())).min(options.max_block);
         let mut pause = FIRST_PAUSE;
         while !self.stop.is_cancelled() {
-            measure(&supply, &mut self.demand, &*self.clock);
+            measure(&supply, &mut self.demand, &*self.clock, was_refused || pause > FIRST_PAUSE);
             let taken = tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => {
@@ -149,6 +149,9 @@ impl Refill {
                 never = keep_measuring(&supply, &mut self.demand, &*self.clock) => match never {},
             };
             supply.note_refusal(&taken);
+            if !matches!(taken, Err(NoBlock::Ended(_) | NoBlock::HeldBack(_))) {
+                supply.metrics.refills.note(&taken);
+            }
             match taken {
                 Ok(block) => {
                     self.filler.install(block).expect("the pool has room, and the block is not larger than requested");
@@ -201,16 +204,16 @@ impl Refill {
 }
 
 /// Measures how fast IDs are used, and how long the remaining ones last.
-fn measure(supply: &Supply, demand: &mut Demand, clock: &dyn Clock) {
+fn measure(supply: &Supply, demand: &mut Demand, clock: &dyn Clock, is_starved: bool) {
     demand.observe(supply.pool.claimed(), clock.monotonic());
     if !supply.is_one_of_many {
-        supply.metrics.set_headroom(&supply.namespace, demand.headroom(supply.remaining()));
+        supply.metrics.set_headroom(&supply.namespace, demand.headroom(supply.remaining()), is_starved);
     }
 }
 
 async fn keep_measuring(supply: &Supply, demand: &mut Demand, clock: &dyn Clock) -> Infallible {
     loop {
         sleep(MEASURED_EVERY).await;
-        measure(supply, demand, clock);
+        measure(supply, demand, clock, true);
     }
 }

@@ -6,8 +6,6 @@ use std::ops::Range;
 
 use crate::domain::timestamp::UnixMs;
 
-/// How many days the counts of quarter hours are kept. A day has up to 96 of them.
-pub const QUARTERS_KEPT: u16 = 100;
 const QUARTER_MS: i64 = 15 * 60 * 1000;
 const QUARTERS_A_DAY: i32 = 96;
 /// The quarter hour in which noon begins.

@@ -62,6 +62,12 @@ impl Subject {
         Self::tag(owner, &format!(",{tag}"))
     }
 
+    /// The clicks that a link got while it belonged to this owner. They are counted from the link's first hand-over on.
+    #[must_use]
+    pub fn while_owned_by(self, owner: OwnerId) -> Self {
+        Self::tag(owner, &format!(",,{}", self.0))
+    }
+
     /// The subjects for which a click on a link with these tags counts.
     pub fn tags_of_link(owner: OwnerId, tags: &[&str]) -> Vec<Self> {
         let mut seen = HashSet::new();

@@ -5,38 +5,39 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::{PgPool, Postgres, Transaction};
-use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
 use stint_model::ports::link_store::StoreError;
+use tokio::time::Instant;
 
 use super::{PgClickStore, begin_counting, rows};
 use crate::clicks::additions::Additions;
 use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
 use crate::clicks::queue;
 
+/// How often the queue is searched from its very beginning, for example for batches with low numbers after a failover.
+const WHOLE_QUEUE_EVERY: Duration = Duration::from_secs(10);
+/// A batch can become visible after others that got higher numbers.
+const LATE_BATCHES: i64 = 1000;
+
+/// Where to look for batches. While a dump runs, Postgres keeps all counted batches, and would read them each time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct QueueStart {
+    batch: i64,
+    found_at: Instant,
+}
+
 #[async_trait]
 impl ClickQueue for PgClickStore {
     async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError> {
-        let append = |pool: PgPool| async move {
+        let enqueue = |pool: PgPool| async move {
             let mut transaction = pool.begin().await?;
             let fresh = record_chunks(&mut transaction, &spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
             let batches = queue::new_batches(fresh_chunks(chunks, fresh));
-            sqlx::query(
-                "INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts)
-                 SELECT $1, * FROM unnest($2::bigint[], $3::bigint[], $4::integer[], $5::integer[], $6::bytea[])",
-            )
-            .bind(now.get())
-            .bind(batches.iter().map(|batch| batch.clicks).collect::<Vec<_>>())
-            .bind(batches.iter().map(|batch| batch.owner).collect::<Vec<_>>())
-            .bind(batches.iter().map(|batch| batch.part).collect::<Vec<_>>())
-            .bind(batches.iter().map(|batch| batch.cost).collect::<Vec<_>>())
-            .bind(batches.iter().map(|batch| &batch.counts[..]).collect::<Vec<_>>())
-            .execute(&mut *transaction)
-            .await?;
+            append(&mut transaction, &batches, now).await?;
             transaction.commit().await
         };
-        self.write("queue clicks", append).await
+        self.write("queue clicks", enqueue).await
     }
 
     async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
@@ -53,8 +54,16 @@ impl ClickQueue for PgClickStore {
     }
 
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
-        let find = |pool: PgPool| async move { sqlx::query_as(queue::BACKLOG).fetch_optional(&pool).await };
-        Ok(self.servers.read("look for queued clicks", find).await?.map(queue::backlog))
+        let known = self.queue_start.lock().filter(|start| start.found_at.elapsed() < WHOLE_QUEUE_EVERY);
+        let first = known.map_or(0, |start| start.batch);
+        let find = |pool: PgPool| async move { sqlx::query_as(queue::BACKLOG).bind(first).fetch_optional(&pool).await };
+        let found: Option<(i64, i64, i64)> = self.servers.read("look for queued clicks", find).await?;
+        if known.is_none()
+            && let Some((oldest, ..)) = found
+        {
+            *self.queue_start.lock() = Some(QueueStart { batch: oldest - LATE_BATCHES, found_at: Instant::now() });
+        }
+        Ok(found.map(queue::backlog))
     }
 
     async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
@@ -68,8 +77,9 @@ impl ClickQueue for PgClickStore {
     }
 
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
+        let first = self.queue_start.lock().map_or(0, |start| start.batch);
         let find = |pool: PgPool| async move {
-            sqlx::query_as(queue::BATCHES).bind(i64::from(per_owner)).fetch_all(&pool).await
+            sqlx::query_as(queue::BATCHES).bind(i64::from(per_owner)).bind(first).fetch_all(&pool).await
         };
         Ok(self.servers.read("list the queued clicks", find).await?.into_iter().map(queue::batch).collect())
     }
@@ -83,7 +93,9 @@ impl ClickQueue for PgClickStore {
             if !resets.is_empty() {
                 sqlx::query(queue::FORGET_RESETS).execute(&mut *transaction).await?;
             }
-            let additions = Additions::of(batches, resets).await?;
+            let mut additions = Additions::of(batches, resets).await?;
+            let find = sqlx::query_scalar("SELECT key FROM former_owners WHERE key = ANY($1)");
+            additions.count_by_owner(find.bind(additions.keys()).fetch_all(&mut *transaction).await?);
             rows::add(&mut transaction, &additions).await?;
             transaction.commit().await.map(|()| additions.clicks)
         };
@@ -102,15 +114,27 @@ impl ClickQueue for PgClickStore {
         };
         Ok(self.write("drop queued clicks", delete).await?.into_iter().map(i64::unsigned_abs).sum())
     }
+}
 
-    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
-        let note = |pool: PgPool| async move {
-            let mut transaction = begin_counting(&pool).await?;
-            sqlx::query(queue::NOTE_RESET).bind(link.get()).execute(&mut *transaction).await?;
-            transaction.commit().await
-        };
-        self.write("discard a link's queued clicks", note).await
-    }
+/// Returns the numbers of the batches.
+pub(super) async fn append(
+    transaction: &mut Transaction<'_, Postgres>,
+    batches: &[queue::NewBatch],
+    now: UnixMs,
+) -> sqlx::Result<Vec<i64>> {
+    sqlx::query_scalar(
+        "INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts)
+         SELECT $1, * FROM unnest($2::bigint[], $3::bigint[], $4::integer[], $5::integer[], $6::bytea[])
+         RETURNING id",
+    )
+    .bind(now.get())
+    .bind(batches.iter().map(|batch| batch.clicks).collect::<Vec<_>>())
+    .bind(batches.iter().map(|batch| batch.owner).collect::<Vec<_>>())
+    .bind(batches.iter().map(|batch| batch.part).collect::<Vec<_>>())
+    .bind(batches.iter().map(|batch| batch.cost).collect::<Vec<_>>())
+    .bind(batches.iter().map(|batch| &batch.counts[..]).collect::<Vec<_>>())
+    .fetch_all(&mut **transaction)
+    .await
 }
 
 /// Records the numbers of chunks. Returns which of them are new.

@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 
 use sqlx::{Postgres, Transaction};
-use stint_idgen::Key;
-use stint_model::domain::statistics::period::Day;
-use stint_model::domain::statistics::subject::Subject;
+use stint_model::ports::click_store::Reset;
 
 use crate::clicks::additions::{Additions, ByTable};
 use crate::clicks::leaders::Contenders;
+use crate::clicks::queue::{NOTE_RESET, NewBatch};
+use crate::clicks::reset::{FORMER_OWNERS, Owners};
 use crate::clicks::rows::{
     Addition, ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored,
 };
@@ -19,8 +19,10 @@ struct TallyTable {
     read: &'static str,
     /// Inserts rows, or replaces them if they are as they were read. Returns the keys and periods of those that it wrote.
     write: &'static str,
-    /// Deletes the rows of some subjects and periods, and returns them.
+    /// Deletes the rows that `read` returns, and returns them.
     take: &'static str,
+    /// Deletes all rows of some subjects, and returns them without their visitors.
+    take_all: &'static str,
 }
 
 #[rustfmt::skip]
@@ -53,9 +55,15 @@ macro_rules! tally_table {
                  TABLE replaced UNION ALL TABLE inserted"
             ),
             take: concat!(
-                "DELETE FROM ", $table, " WHERE key = ANY($1) AND ", $period, " BETWEEN $2 AND $3
-                 RETURNING key, ", $period, " AS period, clicks, bots, coalesce(visitors, '') AS visitors,
-                     coalesce(details, '') AS details"
+                "DELETE FROM ", $table, "
+                 WHERE (key, ", $period, ") IN (SELECT * FROM unnest($1::bigint[], $2::integer[]))
+                 RETURNING key, ", $period, " AS period, clicks, bots,
+                           coalesce(visitors, '') AS visitors, coalesce(details, '') AS details"
+            ),
+            take_all: concat!(
+                "DELETE FROM ", $table, " WHERE key = ANY($1)
+                 RETURNING key, ", $period, " AS period, clicks, bots,
+                           ''::bytea AS visitors, coalesce(details, '') AS details"
             ),
         }
     };
@@ -72,38 +80,35 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, added: &Add
     add_totals(transaction, &added.groups).await?;
     add_tallies(transaction, &DAYS, &added.groups.days).await?;
     add_tallies(transaction, &QUARTERS, &added.groups.quarters).await?;
+    subtract(transaction, &added.removed).await?;
     note_leaders(transaction, &Contenders::new(owners, &days)).await
 }
 
-/// Removes a link's total and its clicks of one day, also from the sums of `groups`.
-pub(super) async fn remove(
-    transaction: &mut Transaction<'_, Postgres>,
-    link: Key,
-    groups: &[Subject],
-    day: Day,
-) -> Result<(), sqlx::Error> {
-    let (own, groups, quarters) = ([link.get()], numbers(groups), (day.start().0, day.end().0 - 1));
-    sqlx::query("DELETE FROM click_totals WHERE key = $1").bind(link.get()).execute(&mut **transaction).await?;
-    let of_day = take(transaction, &DAYS, &own, (day.0, day.0)).await?;
-    let of_quarters = take(transaction, &QUARTERS, &own, quarters).await?;
-    let Some(clicks) = of_day.first().map(|row| row.clicks) else { return Ok(()) };
-    let subtract = "UPDATE click_totals SET clicks = greatest(clicks - $2, 0)
-                    WHERE key IN (SELECT key FROM click_totals WHERE key = ANY($1) ORDER BY key FOR UPDATE)";
-    sqlx::query(subtract).bind(&groups).bind(clicks).execute(&mut **transaction).await?;
-    for (table, periods, removed) in [(&DAYS, (day.0, day.0), of_day), (&QUARTERS, quarters, of_quarters)] {
-        let sums = take(transaction, table, &groups, periods).await?;
-        add_tallies(transaction, table, &remainder(&sums, &removed)).await?;
-    }
-    Ok(())
+/// Deletes a link's clicks. Returns the batches that subtract them from its groups.
+pub(super) async fn reset(transaction: &mut Transaction<'_, Postgres>, reset: &Reset) -> sqlx::Result<Vec<NewBatch>> {
+    let db = &mut **transaction;
+    sqlx::query(NOTE_RESET).bind(reset.link.get()).execute(&mut *db).await?;
+    let owners = Owners::new(reset, &sqlx::query_as(FORMER_OWNERS).bind(reset.link.get()).fetch_all(&mut *db).await?);
+    let subjects = numbers(&owners.subjects());
+    sqlx::query("DELETE FROM click_totals WHERE key = ANY($1)").bind(&subjects).execute(&mut *db).await?;
+    let days = sqlx::query_as(DAYS.take_all).bind(&subjects).fetch_all(&mut *db).await?;
+    let quarters = sqlx::query_as(QUARTERS.take_all).bind(&subjects).fetch_all(db).await?;
+    Ok(owners.subtractions(days, quarters))
 }
 
-async fn take(
-    transaction: &mut Transaction<'_, Postgres>,
-    table: &TallyTable,
-    subjects: &[i64],
-    (first, last): (i32, i32),
-) -> Result<Vec<TallyRow>, sqlx::Error> {
-    sqlx::query_as(table.take).bind(subjects).bind(first).bind(last).fetch_all(&mut **transaction).await
+async fn subtract(transaction: &mut Transaction<'_, Postgres>, removed: &ByTable) -> sqlx::Result<()> {
+    for (group, clicks) in &removed.totals {
+        let lower = sqlx::query("UPDATE click_totals SET clicks = greatest(clicks - $2, 0) WHERE key = $1");
+        lower.bind(group.number()).bind(stored(*clicks)).execute(&mut **transaction).await?;
+    }
+    for (table, tallies) in [(&DAYS, &removed.days), (&QUARTERS, &removed.quarters)] {
+        for some in additions(tallies).chunks(ROWS_AT_ONCE) {
+            let (keys, periods): (Vec<i64>, Vec<i32>) = some.iter().map(|(row, _)| *row).unzip();
+            let held = sqlx::query_as(table.take).bind(keys).bind(periods).fetch_all(&mut **transaction).await?;
+            add_tallies(transaction, table, &remainder(&held, tallies)).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn note_leaders(transaction: &mut Transaction<'_, Postgres>, links: &Contenders) -> Result<(), sqlx::Error> {

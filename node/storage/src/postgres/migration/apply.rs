@@ -8,13 +8,17 @@ use sqlx::{AssertSqlSafe, Executor as _, PgConnection};
 
 /// Waits until no other process migrates. The lock's number is "stint" in ASCII. A pooler may pass on the short time
 /// limits that a node has set for its own session.
+///
+/// While the migration waits for a table, all requests for that table wait behind it. So it waits only just long enough
+/// for Postgres to cancel an autovacuum, which happens after a second.
 const BEGIN: &str = "
     BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL application_name = 'stint migrate';
-    SET LOCAL statement_timeout TO DEFAULT;
-    SET LOCAL lock_timeout TO DEFAULT;
+    SET LOCAL statement_timeout = 0;
+    SET LOCAL lock_timeout = 0;
     SET LOCAL enable_seqscan = on;
-    SELECT pg_advisory_xact_lock(495874305652)";
+    SELECT pg_advisory_xact_lock(495874305652);
+    SET LOCAL lock_timeout = '1100ms'";
 
 /// The record of applied migrations, in the format of the driver, which earlier releases used.
 const RECORD: &str = "
@@ -36,7 +40,7 @@ const FIND_EXTENSIONS: &str = "
 
 /// Applies a migration, unless another process has done so. `is_first` says that the database may have no schema yet.
 ///
-/// After an error, the connection must be closed, because its transaction is still open.
+/// After an error, the transaction is still open.
 pub(super) async fn apply(connection: &mut PgConnection, migration: &Migration, is_first: bool) -> sqlx::Result<()> {
     connection.execute(sqlx::raw_sql(BEGIN)).await?;
     if is_first {

@@ -70,7 +70,7 @@ pub(in crate::postgres) async fn tables_elsewhere(connection: &mut PgConnection)
 }
 
 /// `query`, in which `tables` are the rows of `pg_class` for Stint's tables. Their schema may contain others.
-fn about_tables(query: &str) -> AssertSqlSafe<String> {
+pub(in crate::postgres) fn about_tables(query: &str) -> AssertSqlSafe<String> {
     let names = table_names().join(",");
     AssertSqlSafe(format!(
         "WITH tables AS (

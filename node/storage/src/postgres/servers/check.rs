@@ -23,7 +23,8 @@ SELECT pg_is_in_recovery() AS in_recovery,
        (pg_last_wal_receive_lsn() - '0/0')::bigint AS received,
        (SELECT received_tli FROM pg_stat_wal_receiver) AS following,
        CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END AS paused,
-       extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8 AS replay_age";
+       extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8 AS replay_age,
+           (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS unix_ms";
 
 /// The same for a server that doesn't show its log, such as Amazon Aurora. It counts as being on timeline 1.
 const CHECK_WITHOUT_LOG: &str = "/* stint check */
@@ -32,13 +33,19 @@ SELECT (SELECT system_identifier FROM pg_control_system()) AS system,
        current_setting('synchronous_standby_names') <> '' AS synchronous,
        CASE WHEN NOT pg_is_in_recovery() THEN '1' END AS timeline,
        NULL::bigint AS position, NULL::bigint AS received, NULL::integer AS following, false AS paused,
-       NULL::float8 AS replay_age";
+       NULL::float8 AS replay_age,
+           (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS unix_ms";
 
 /// The result of a check.
 #[derive(Clone, Debug)]
 pub(super) struct Check {
     /// When it began.
     pub(super) at: Instant,
+    pub(super) answered_at: Instant,
+    /// The server's clock.
+    pub(super) unix_ms: u64,
+    /// Who has held a snapshot for too long, if it is a primary.
+    pub(super) old_snapshot: Option<String>,
     /// The identity that a cluster shares with its replicas.
     pub(super) system: i64,
     /// What the server is.
@@ -163,6 +170,9 @@ pub(super) async fn check(connection: &mut PgConnection, shows_log: bool) -> sql
     let commits = if row.try_get("synchronous")? { Commits::Replicated } else { Commits::Local };
     Ok(Check {
         at,
+        answered_at: Instant::now(),
+        unix_ms: unsigned(row.try_get("unix_ms")?),
+        old_snapshot: None,
         system: row.try_get("system")?,
         role,
         shows_log,

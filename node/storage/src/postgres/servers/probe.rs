@@ -9,11 +9,12 @@ use super::allowance::Allowance;
 use super::check::{Check, Commits, Role, check, hides_log};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
+use super::snapshots::OldestSnapshot;
 use super::standbys;
 
 /// How long a check may take.
 const CHECK_DEADLINE: Duration = Duration::from_secs(2);
-/// How often a check includes the [`Allowance`].
+/// How often a check includes the [`Allowance`] and the [`OldestSnapshot`].
 const ALLOWANCE_EVERY: Duration = Duration::from_secs(10);
 
 /// Checks one server repeatedly.
@@ -27,6 +28,7 @@ pub(super) struct Probe<'a> {
     without_log: Option<i64>,
     allowance: Option<Allowance>,
     allowance_read: Option<Instant>,
+    snapshot: Option<OldestSnapshot>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
 }
@@ -40,6 +42,7 @@ impl<'a> Probe<'a> {
             without_log: None,
             allowance: None,
             allowance_read: None,
+            snapshot: None,
             refusal: None,
         }
     }
@@ -110,8 +113,10 @@ impl<'a> Probe<'a> {
         if self.allowance_read.is_none_or(|at| at.elapsed() >= ALLOWANCE_EVERY) {
             self.allowance_read = Some(Instant::now());
             self.allowance = Allowance::read(connection).await?;
+            self.snapshot = OldestSnapshot::read(connection, self.snapshot.as_ref()).await?;
         }
-        Ok(Check { allowance: self.allowance, refusal: self.refusal.clone(), ..found })
+        let old_snapshot = self.snapshot.as_ref().and_then(OldestSnapshot::complaint);
+        Ok(Check { old_snapshot, allowance: self.allowance, refusal: self.refusal.clone(), ..found })
     }
 
     /// Reads as much as the server shows.

@@ -116,14 +116,14 @@ impl Measure<'_> {
     }
 
     /// Why a replica with this lag must not be read.
-    pub(super) fn objection(&self, checked_at: Instant, progress: &Progress, lag: Duration) -> Option<String> {
+    pub(super) fn objection(&self, answered_at: Instant, progress: &Progress, lag: Duration) -> Option<String> {
         if let (Some(followed), Some(timeline)) = (progress.following, self.timeline)
             && followed < timeline
         {
             return Some(format!("it follows timeline {followed}, and the primary is on {timeline}"));
         }
         let primary = self.history.position();
-        if primary.is_some_and(|primary| progress.replayed > primary && self.history.seen > Some(checked_at)) {
+        if primary.is_some_and(|primary| progress.replayed > primary && self.history.seen > Some(answered_at)) {
             return Some("it is ahead of the primary, so it follows another server".to_owned());
         }
         let paused = if progress.paused { ", and replay is paused" } else { "" };

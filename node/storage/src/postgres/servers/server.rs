@@ -1,6 +1,7 @@
 //! One configured server: its address, how to connect to it, and the pools of connections to it.
 
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -31,6 +32,8 @@ pub(super) struct Server {
     pub(super) wake: Notify,
     /// What its URL says besides how to connect.
     pub(super) notes: Notes,
+    /// Whether it is known to be a pooler in transaction mode, whose clients share sessions.
+    pub(super) is_pooled: AtomicBool,
     options: PgConnectOptions,
     /// The address to use while looking up the name is slow.
     pinned: Mutex<Option<IpAddr>>,
@@ -58,6 +61,7 @@ impl Server {
             notes,
             options,
             pinned: Mutex::default(),
+            is_pooled: AtomicBool::new(false),
         })
     }
 

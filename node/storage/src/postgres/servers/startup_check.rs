@@ -7,10 +7,11 @@ use futures_util::future::join_all;
 use sqlx::{Connection, Executor, PgConnection};
 use tokio::time::timeout;
 
+use super::pooler;
 use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
-use crate::postgres::schema::{exposure, lacking};
+use crate::postgres::schema::{exposure, lacking, narrow_encoding};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
                              with max_prepared_statements above 0, or the server's own port";
@@ -44,8 +45,9 @@ pub(super) async fn startup_check(servers: &[Server]) -> Result<Remarks, ProbeEr
 /// Returns the warnings about a server that can be used.
 async fn check(server: &Server) -> Result<Vec<String>, ProbeError> {
     Probe::new(server).check_once().await?;
+    let is_pooled = server.may_be_primary && pooler::detect(server).await;
     let (mut one, two) = (probe::connect(server).await?, probe::connect(server).await?);
-    let warnings = timeout(CONNECT_DEADLINE, check_tables(server, &mut one)).await;
+    let warnings = timeout(CONNECT_DEADLINE, check_tables(server, is_pooled, &mut one)).await;
     let warnings = warnings.map_err(|_| ProbeError::slow(&server.name, "it didn't list its tables within 2 s"))??;
     match timeout(CONNECT_DEADLINE, keeps_statements(one, two)).await {
         Ok(Ok(true)) => Ok(warnings),
@@ -58,14 +60,22 @@ async fn check(server: &Server) -> Result<Vec<String>, ProbeError> {
     }
 }
 
-/// Checks that the URL leads to the right tables. Returns warnings about who can reach them.
-async fn check_tables(server: &Server, connection: &mut PgConnection) -> Result<Vec<String>, ProbeError> {
+/// Checks that the URL leads to the right tables. Returns warnings about privileges and settings.
+async fn check_tables(
+    server: &Server,
+    is_pooled: bool,
+    connection: &mut PgConnection,
+) -> Result<Vec<String>, ProbeError> {
     if let Some(path) = &server.notes.search_path {
         path.check(connection, &server.name).await?;
     }
     let mut warnings = Vec::from_iter(exposure(connection).await);
     if server.may_be_primary {
         warnings.extend(lacking(connection).await);
+        warnings.extend(narrow_encoding(connection, &server.notes.database).await.map(|problem| problem.to_string()));
+    }
+    if is_pooled {
+        warnings.extend(pooler::check_role(server, connection).await?);
     }
     Ok(warnings)
 }

@@ -1,6 +1,9 @@
 //! The state of the servers, for `/readyz`, the diagnosis and error messages.
 
+use std::sync::atomic::Ordering;
+
 use stint_model::domain::database::{Cause, Database, Obstacle, Replica, Standbys};
+use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
 use super::tracker::{Seen, State};
@@ -39,6 +42,7 @@ impl Servers {
             server: server.name.clone(),
             is_reachable: matches!(seen.check, Some(Ok(_))),
             takes_writes: matches!(seen.check, Some(Ok(Check { role: Role::Primary { writable: true, .. }, .. }))),
+            was_primary: seen.was_primary,
             lag: seen.lag,
             exclusion: seen.exclusion.clone(),
         };
@@ -52,7 +56,7 @@ impl Servers {
     }
 
     /// What this node can do with the database, and what is in the way.
-    pub fn database(&self) -> Database {
+    pub fn database(&self, clock: &dyn Clock) -> Database {
         let state = self.tracker.state();
         let ServersStatus { primary, replicas, problem, .. } = self.status_in(&state);
         let check = state.current.and_then(|index| state.seen[index].check.as_ref()?.as_ref().ok());
@@ -60,13 +64,20 @@ impl Servers {
         let last = state.last.and_then(|(index, _)| state.seen[index].check.as_ref());
         let slow = last.filter(|check| check.as_ref().is_err_and(ProbeError::is_slow)).map(|_| Cause::TooSlow);
         let cause = candidates.map(|(_, seen)| why_not_primary(seen)).chain(slow).min().unwrap_or(Cause::NoPrimary);
+        let is_pooled =
+            state.last.is_some_and(|(index, _)| self.tracker.servers[index].is_pooled.load(Ordering::Relaxed));
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
             obstacle: problem
                 .map(|detail| Obstacle { cause, detail })
                 .or_else(|| self.obstacle_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
-            connections: state.allowance.map(|allowance| allowance.budget(self.tracker.pool_size)),
+            clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
+            old_snapshot: check.and_then(|check| check.old_snapshot.clone()),
+            connections: state
+                .allowance
+                .filter(|_| !is_pooled)
+                .map(|allowance| allowance.budget(self.tracker.pool_size)),
             new_connections: check.and_then(|check| check.refusal.clone()),
             primary,
             replicas,

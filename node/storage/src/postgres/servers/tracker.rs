@@ -36,7 +36,7 @@ pub(super) struct Tracker {
     /// Notified after each check.
     pub(super) checked: Notify,
     max_lag: Duration,
-    metrics: Option<Arc<DatabaseMetrics>>,
+    pub(super) metrics: Option<Arc<DatabaseMetrics>>,
     state: Mutex<State>,
     primary: RwLock<Option<Arc<Primary>>>,
     commits: RwLock<Commits>,
@@ -67,6 +67,8 @@ pub(super) struct State {
     /// What the primary allowed at its last answer. It may explain why there is none now.
     pub(super) allowance: Option<Allowance>,
     history: History,
+    /// When the primary last told its time, and that time.
+    clock: Option<(Instant, u64)>,
 }
 
 /// What is known of one server.
@@ -76,6 +78,8 @@ pub(super) struct Seen {
     /// Why it isn't used as the primary, although it says that it is one.
     pub(super) refused: Option<Obstacle>,
     slow_checks: u32,
+    /// Whether it was the primary in use, and hasn't been a replica since.
+    pub(super) was_primary: bool,
     behind: Option<Behind>,
     /// Its lag, if it is a replica and the lag is known.
     pub(super) lag: Option<Duration>,
@@ -277,8 +281,12 @@ impl Tracker {
             }
         }
         if let Some(index) = *current {
-            seen[index] =
-                Seen { check: seen[index].check.take(), slow_checks: seen[index].slow_checks, ..Seen::default() };
+            seen[index] = Seen {
+                check: seen[index].check.take(),
+                slow_checks: seen[index].slow_checks,
+                was_primary: true,
+                ..Seen::default()
+            };
         }
         self.measure(state);
         *self.rotation.write() = rotation.into();
@@ -323,6 +331,12 @@ impl Tracker {
 }
 
 impl State {
+    /// The time by the clock of the last primary.
+    pub(super) fn database_ms(&self) -> Option<u64> {
+        let (told_at, unix_ms) = self.clock?;
+        Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
+    }
+
     /// Uses a server for reads until it can be written to.
     pub(super) fn hold_back(&mut self, candidate: Candidate) {
         self.held_back = Some(candidate).filter(|(_, lineage)| !self.foreign.contains(&lineage.system));
@@ -360,7 +374,8 @@ impl State {
                 Err("it is now a replica or a different primary".to_owned())
             }
             Some(Ok(Check { role: Role::Primary { writable: false, .. }, .. })) => Err("it is read-only".to_owned()),
-            Some(Ok(Check { at, role: Role::Primary { position, .. }, allowance, .. })) => {
+            Some(Ok(Check { at, answered_at, unix_ms, role: Role::Primary { position, .. }, allowance, .. })) => {
+                self.clock = Some((*answered_at, *unix_ms));
                 self.allowance = *allowance;
                 self.history.note(*at, *position);
                 Ok(())
@@ -403,13 +418,14 @@ impl Seen {
             self.behind = None;
             return measure.objection_to_primary(&check.role, has_primary);
         };
+        self.was_primary = false;
         if !check.shows_log {
             return Some("it doesn't show its write-ahead log, so its lag is unknown: name only the writer".to_owned());
         }
         let measured = measure.lag(progress, self.behind);
         self.behind = measured.behind;
         self.lag = Some(measured.lag);
-        measure.objection(check.at, progress, measured.lag)
+        measure.objection(check.answered_at, progress, measured.lag)
     }
 }
 

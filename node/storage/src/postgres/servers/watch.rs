@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use super::pooler;
 use super::probe::Probe;
 use super::tracker::Tracker;
 
@@ -31,7 +32,7 @@ pub(super) async fn watch(tracker: Arc<Tracker>, index: usize, stop: Cancellatio
             let check = probe.check().await;
             if let Some(budget) = check.as_ref().ok().and_then(|check| Some(check.allowance?.budget(tracker.pool_size)))
             {
-                if budget.is_short() && !was_short {
+                if budget.is_short() && !was_short && !pooler::detect(server).await {
                     tracing::warn!(server = %server.name, "{budget}: raise max_connections, or lower database.pool_size");
                 }
                 was_short = budget.is_short();

@@ -7,7 +7,7 @@ use stint_testbed::postgres::shared;
 use super::database;
 
 /// The large tables and their shard keys.
-const SHARD_KEYS: [(&str, &str); 16] = [
+const SHARD_KEYS: [(&str, &str); 17] = [
     // A redirect computes the key from the code. What belongs to a link stays with it.
     ("links", "key"),
     ("click_totals", "key"),
@@ -20,6 +20,7 @@ const SHARD_KEYS: [(&str, &str); 16] = [
     ("link_search", "key"),
     ("link_history", "key"),
     ("link_bin", "key"),
+    ("former_owners", "key"),
     // Reuse looks up one hash, and a redirect one alias.
     ("targets", "hash"),
     ("aliases", "alias"),

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::{Sqlite, Transaction};
-use stint_idgen::Key;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::{Backlog, Batch, ChunkId, ClickChunk, ClickQueue, TransactionTime};
 use stint_model::ports::link_store::StoreError;
@@ -24,18 +23,9 @@ impl ClickQueue for SqliteStore {
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin queueing clicks");
         let fresh = record_chunks(&mut transaction, spans(chunks.iter().map(|chunk| chunk.id)), now).await?;
-        for batch in queue::new_batches(fresh_chunks(chunks, fresh)) {
-            sqlx::query("INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts) VALUES (?, ?, ?, ?, ?, ?)")
-                .bind(now.get())
-                .bind(batch.clicks)
-                .bind(batch.owner)
-                .bind(batch.part)
-                .bind(batch.cost)
-                .bind(batch.counts)
-                .execute(&mut *transaction)
-                .await
-                .map_err(failed("queue clicks"))?;
-        }
+        append(&mut transaction, queue::new_batches(fresh_chunks(chunks, fresh)), now)
+            .await
+            .map_err(failed("queue clicks"))?;
         transaction.commit().await.map_err(failed("queue clicks"))?;
         writer.done();
         Ok(())
@@ -53,7 +43,7 @@ impl ClickQueue for SqliteStore {
     }
 
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
-        let found = sqlx::query_as(queue::BACKLOG).fetch_optional(&self.readers).await;
+        let found = sqlx::query_as(queue::BACKLOG).bind(0).fetch_optional(&self.readers).await;
         Ok(found.map_err(failed("look for queued clicks"))?.map(queue::backlog))
     }
 
@@ -63,7 +53,7 @@ impl ClickQueue for SqliteStore {
     }
 
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {
-        let found = sqlx::query_as(queue::BATCHES).bind(per_owner).fetch_all(&self.readers).await;
+        let found = sqlx::query_as(queue::BATCHES).bind(per_owner).bind(0).fetch_all(&self.readers).await;
         Ok(found.map_err(failed("list the queued clicks"))?.into_iter().map(queue::batch).collect())
     }
 
@@ -89,14 +79,21 @@ impl ClickQueue for SqliteStore {
         writer.done();
         Ok(clicks)
     }
+}
 
-    async fn discard_queued(&self, link: Key) -> Result<(), StoreError> {
-        let mut writer = self.writer().await?;
-        let note = sqlx::query(queue::NOTE_RESET).bind(link.get());
-        note.execute(&mut *writer).await.map_err(failed("discard a link's queued clicks"))?;
-        writer.done();
-        Ok(())
+/// Returns the numbers of the batches.
+pub(super) async fn append(
+    transaction: &mut Transaction<'_, Sqlite>,
+    batches: Vec<queue::NewBatch>,
+    now: UnixMs,
+) -> sqlx::Result<Vec<i64>> {
+    let mut ids = Vec::new();
+    for queue::NewBatch { clicks, owner, part, cost, counts } in batches {
+        let insert = "INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts) VALUES (?, ?, ?, ?, ?, ?)";
+        let insert = sqlx::query(insert).bind(now.get()).bind(clicks).bind(owner).bind(part).bind(cost).bind(counts);
+        ids.push(insert.execute(&mut **transaction).await?.last_insert_rowid());
     }
+    Ok(ids)
 }
 
 async fn take_batches(transaction: &mut Transaction<'_, Sqlite>, ids: &[i64]) -> sqlx::Result<Additions> {
@@ -106,7 +103,12 @@ async fn take_batches(transaction: &mut Transaction<'_, Sqlite>, ids: &[i64]) ->
     for statement in [queue::FORGET_RESETS, LOWER_RESETS] {
         sqlx::query(statement).execute(&mut **transaction).await?;
     }
-    Additions::of(batches, resets).await
+    let mut additions = Additions::of(batches, resets).await?;
+    let find = sqlx::query_scalar("SELECT key FROM former_owners WHERE key IN (SELECT value FROM json_each(?))");
+    additions.count_by_owner(
+        find.bind(serde_json::json!(additions.keys()).to_string()).fetch_all(&mut **transaction).await?,
+    );
+    Ok(additions)
 }
 
 /// Records the numbers of chunks. Returns which of them are new.

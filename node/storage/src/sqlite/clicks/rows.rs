@@ -1,13 +1,14 @@
 //! Changes the rows with counts, within a transaction.
 
 use sqlx::{Sqlite, Transaction};
-use stint_idgen::Key;
-use stint_model::domain::statistics::period::Day;
 use stint_model::domain::statistics::subject::Subject;
+use stint_model::ports::click_store::Reset;
 use stint_model::ports::link_store::StoreError;
 
 use crate::clicks::additions::{Additions, ByTable};
 use crate::clicks::leaders::Contenders;
+use crate::clicks::queue::{NOTE_RESET, NewBatch};
+use crate::clicks::reset::{FORMER_OWNERS, Owners};
 use crate::clicks::rows::{ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored};
 use crate::sqlite::failed;
 
@@ -17,8 +18,10 @@ struct TallyTable {
     read: &'static str,
     /// Inserts or replaces the rows from [`parameters`].
     write: &'static str,
-    /// Deletes the rows of the subjects in a JSON array, from one period to another, and returns them.
+    /// Deletes the rows that `read` returns, and returns them.
     take: &'static str,
+    /// Deletes all rows of some subjects, and returns them without their visitors.
+    take_all: &'static str,
 }
 
 // "WHERE true" keeps the parser from taking ON CONFLICT for a join's ON.
@@ -42,9 +45,14 @@ macro_rules! tally_table {
             ),
             take: concat!(
                 "DELETE FROM ", $table, "
-                 WHERE key IN (SELECT value FROM json_each(?1)) AND ", $period, " BETWEEN ?2 AND ?3
-                 RETURNING key, ", $period, " AS period, clicks, bots, coalesce(visitors, x'') AS visitors,
-                     coalesce(details, x'') AS details"
+                 WHERE (key, ", $period, ") IN (SELECT value ->> 0, value ->> 1 FROM json_each(?))
+                 RETURNING key, ", $period, " AS period, clicks, bots,
+                           coalesce(visitors, x'') AS visitors, coalesce(details, x'') AS details"
+            ),
+            take_all: concat!(
+                "DELETE FROM ", $table, " WHERE key IN (SELECT value FROM json_each(?))
+                 RETURNING key, ", $period, " AS period, clicks, bots,
+                           x'' AS visitors, coalesce(details, x'') AS details"
             ),
         }
     };
@@ -62,30 +70,44 @@ pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, added: &Addit
         add_tallies(transaction, &QUARTERS, &added.quarters).await?;
         contenders.get_or_insert_with(|| Contenders::new(owners, &days));
     }
+    subtract(transaction, &added.removed).await?;
     note_leaders(transaction, &contenders.unwrap_or_default()).await.map_err(failed("note the links with most clicks"))
 }
 
-/// Removes a link's total and its clicks of one day, also from the sums of `groups`.
-pub(super) async fn remove(
-    transaction: &mut Transaction<'_, Sqlite>,
-    link: Key,
-    groups: &[Subject],
-    day: Day,
-) -> Result<(), StoreError> {
-    let (own, groups, failed) = (json(&[Subject::link(link)]), json(groups), failed("reset a link's statistics"));
-    let delete = sqlx::query("DELETE FROM click_totals WHERE key = ?").bind(link.get());
-    delete.execute(&mut **transaction).await.map_err(&failed)?;
-    let mut clicks = None;
-    for (table, first, last) in [(&DAYS, day.0, day.0), (&QUARTERS, day.start().0, day.end().0 - 1)] {
-        let take = |subjects| sqlx::query_as::<_, TallyRow>(table.take).bind(subjects).bind(first).bind(last);
-        let removed = take(own.clone()).fetch_all(&mut **transaction).await.map_err(&failed)?;
-        let sums = take(groups.clone()).fetch_all(&mut **transaction).await.map_err(&failed)?;
-        add_tallies(transaction, table, &remainder(&sums, &removed)).await?;
-        clicks.get_or_insert(removed.first().map_or(0, |row| row.clicks));
+/// Deletes a link's clicks. Returns the batches that subtract them from its groups.
+pub(super) async fn reset(transaction: &mut Transaction<'_, Sqlite>, reset: &Reset) -> sqlx::Result<Vec<NewBatch>> {
+    let db = &mut **transaction;
+    sqlx::query(NOTE_RESET).bind(reset.link.get()).execute(&mut *db).await?;
+    let owners = Owners::new(reset, &sqlx::query_as(FORMER_OWNERS).bind(reset.link.get()).fetch_all(&mut *db).await?);
+    let subjects = json(&owners.subjects());
+    sqlx::query("DELETE FROM click_totals WHERE key IN (SELECT value FROM json_each(?))")
+        .bind(&subjects)
+        .execute(&mut *db)
+        .await?;
+    let days = sqlx::query_as(DAYS.take_all).bind(&subjects).fetch_all(&mut *db).await?;
+    let quarters = sqlx::query_as(QUARTERS.take_all).bind(&subjects).fetch_all(db).await?;
+    Ok(owners.subtractions(days, quarters))
+}
+
+async fn subtract(transaction: &mut Transaction<'_, Sqlite>, removed: &ByTable) -> Result<(), StoreError> {
+    for (group, clicks) in &removed.totals {
+        let lower = sqlx::query("UPDATE click_totals SET clicks = max(clicks - $2, 0) WHERE key = $1");
+        lower
+            .bind(group.number())
+            .bind(stored(*clicks))
+            .execute(&mut **transaction)
+            .await
+            .map_err(failed("lower a total"))?;
     }
-    let subtract =
-        "UPDATE click_totals SET clicks = max(clicks - ?2, 0) WHERE key IN (SELECT value FROM json_each(?1))";
-    sqlx::query(subtract).bind(groups).bind(clicks).execute(&mut **transaction).await.map(drop).map_err(failed)
+    for (table, tallies) in [(&DAYS, &removed.days), (&QUARTERS, &removed.quarters)] {
+        for some in additions(tallies).chunks(ROWS_AT_ONCE) {
+            let wanted = serde_json::json!(some.iter().map(|(row, _)| row).collect::<Vec<_>>()).to_string();
+            let take = sqlx::query_as(table.take).bind(wanted).fetch_all(&mut **transaction);
+            let held = take.await.map_err(failed("subtract clicks"))?;
+            add_tallies(transaction, table, &remainder(&held, tallies)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The numbers of subjects as a JSON array.

@@ -30,6 +30,9 @@ fn replica(replayed: u64) -> Result<Check, ProbeError> {
 fn check(role: Role) -> Check {
     Check {
         at: Instant::now(),
+        answered_at: Instant::now(),
+        unix_ms: 0,
+        old_snapshot: None,
         system: 7,
         role,
         shows_log: true,
@@ -141,4 +144,16 @@ async fn no_primary_is_chosen_before_all_possible_ones_were_checked() {
     let read_only = Role::Primary { timeline: 3, position: 50, writable: false };
     tracker.record(0, Ok(check(read_only)));
     assert_eq!(candidate(&tracker), None, "neither a read-only server nor one on an older timeline");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_is_ahead_only_of_a_primary_that_was_asked_after_the_replica_answered() {
+    let (tracker, began) = (with_primary(), Instant::now());
+    pass(1).await;
+    tracker.record(0, primary(1, 100));
+    tracker.record(2, replica(101).map(|check| Check { at: began, ..check }));
+    assert_eq!(tracker.rotation().len(), 1);
+    pass(1).await;
+    tracker.record(0, primary(1, 100));
+    assert!(tracker.rotation().is_empty());
 }

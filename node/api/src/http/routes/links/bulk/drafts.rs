@@ -7,6 +7,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, stream};
 use stint_import::Record;
 use stint_model::ports::trace::TraceContext;
+use stint_process::failing::{Purpose, Work};
 use stint_process::shares::{Party, Share};
 use stint_service::bulk::{self, Bulk, Draft, Row};
 use stint_service::create::{Author, CreateRequest};
@@ -17,6 +18,7 @@ use super::refusals::Refusals;
 use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_fields, parse_object};
+use crate::http::layers::BULK;
 use crate::http::routes::links::count;
 use crate::http::routes::links::wire::CreateLinkRequest;
 use crate::http::state::{Api, RequestId};
@@ -85,7 +87,8 @@ pub(super) async fn create_all(
             count(&api.link_metrics, Err(&problem));
             // Rows that fail because of the server usually have the same cause.
             if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
-                api.failures.note(&problem, request_id, TraceContext::current().as_ref());
+                let work = Work { purpose: Purpose::NewLinks, method: "POST", name: BULK };
+                api.failures.note(work, &problem, request_id, TraceContext::current().as_ref());
             }
             Outcome::Failed(refusals.keep(problem))
         }

@@ -1,0 +1,33 @@
+//! Finds out whether most allocators refuse a new node. A rollout of such nodes must stop while the old ones still run.
+
+use bytes::Bytes;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+
+use super::RemoteAllocator;
+use crate::channel::Channel;
+use crate::ports::error_chain::Chain;
+use crate::rpc::{RefusalKind, path};
+
+impl RemoteAllocator {
+    /// Updates [`Availability::admission`](crate::ports::coordination::Availability::admission). Allocators that are
+    /// down refuse nobody.
+    pub async fn check_admission(&self) {
+        if self.admission.lock().is_ok() {
+            return;
+        }
+        let channels = self.roster.lock().by_preference();
+        let majority = channels.len() / 2 + 1;
+        let mut answers: FuturesUnordered<_> = channels.iter().map(|channel| self.refusal_of(channel)).collect();
+        let mut refusals = Vec::new();
+        while refusals.len() < majority && refusals.len() + answers.len() >= majority {
+            refusals.extend(answers.next().await.flatten());
+        }
+        *self.admission.lock() = refusals.into_iter().nth(majority - 1).map_or(Ok(()), Err);
+    }
+
+    async fn refusal_of(&self, channel: &Channel) -> Option<String> {
+        channel.prepare().await;
+        let error = channel.call(path::LEADER, self.headers(), Bytes::new(), self.status_patience()).await.err()?;
+        matches!(error.refusal()?, RefusalKind::Secret | RefusalKind::Cluster).then(|| Chain(&error).to_string())
+    }
+}

@@ -1,0 +1,207 @@
+//! Knows which requests and background tasks keep failing, whatever the cause. The diagnosis reports them.
+//!
+//! Work *keeps failing* from its third failure on, until it has recovered or hasn't failed for a minute. It has recovered
+//! after five times as many successes in a row as there usually were between its failures. So one success ends a
+//! complete outage, but if every tenth request failed, it takes 46.
+
+#[cfg(test)]
+mod tests;
+
+use std::error::Error;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use metrics::Counter;
+use parking_lot::Mutex;
+use stint_model::ports::error_chain::Chain;
+use tokio::time::Instant;
+
+const MIN_FAILURES: u64 = 3;
+/// Tasks retry quickly, so they fail several times during a hiccup that nobody notices.
+const MIN_TASK_OUTAGE: Duration = Duration::from_secs(2);
+const RECOVERY_FACTOR: u64 = 5;
+/// Failures come in bursts, so successes prove nothing until this long after the last failure.
+const MIN_RECOVERY: Duration = Duration::from_secs(3);
+const REPORTED_FOR: Duration = Duration::from_mins(1);
+/// How long failures add up if the work doesn't recover. People may try an edit only every few minutes.
+const REMEMBERED_FOR: Duration = Duration::from_mins(10);
+const MAX_ERROR_BYTES: usize = 1000;
+
+/// What users miss when some work fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Redirects,
+    NewLinks,
+    Ids,
+    OtherRequests,
+    Background,
+}
+
+/// A kind of request, or a background task. Callers can't make up names, so their number is bounded.
+#[derive(Clone, Copy, Debug)]
+pub struct Work<'a> {
+    pub purpose: Purpose,
+    /// Such as `PATCH`. It is empty for a task.
+    pub method: &'static str,
+    /// A route, or what a task does, such as "count clicks".
+    pub name: &'a str,
+}
+
+/// Work that keeps failing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failing {
+    pub purpose: Purpose,
+    /// With the method, if there is one.
+    pub name: String,
+    pub failures: u64,
+    /// All attempts since the first failure.
+    pub attempts: u64,
+    /// It can name hosts and tables, so only operators may see it.
+    pub last_error: String,
+}
+
+/// The recent failures of one node. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct FailureTracker(Arc<[OfPurpose; 5]>);
+
+#[derive(Debug, Default)]
+struct OfPurpose {
+    /// Lets successes skip the lock while nothing fails.
+    has_series: AtomicBool,
+    series: Mutex<Vec<Series>>,
+}
+
+/// The failures of one kind of work.
+#[derive(Debug)]
+struct Series {
+    purpose: Purpose,
+    method: &'static str,
+    name: String,
+    first: Instant,
+    last: Instant,
+    failures: u64,
+    successes_between: u64,
+    successes_since: u64,
+    last_error: String,
+}
+
+/// Takes the outcomes of one background task.
+#[derive(Clone, Debug)]
+pub struct TaskMonitor {
+    tracker: FailureTracker,
+    /// What the task does, to follow "can't".
+    pub job: &'static str,
+    pub(crate) failures: Counter,
+}
+
+impl FailureTracker {
+    /// For the task that does `job`, such as "count clicks".
+    pub fn monitor(&self, job: &'static str) -> TaskMonitor {
+        TaskMonitor { tracker: self.clone(), job, failures: Counter::noop() }
+    }
+
+    pub fn failed(&self, work: Work<'_>, mut error: String) {
+        error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
+        self.update(work.purpose, |all| match all.iter_mut().find(|series| series.is_of(work)) {
+            Some(series) => {
+                series.last = Instant::now();
+                series.failures += 1;
+                series.successes_between += std::mem::take(&mut series.successes_since);
+                series.last_error = error;
+            }
+            None => all.push(Series::begin(work, error)),
+        });
+    }
+
+    #[inline]
+    pub fn succeeded(&self, work: Work<'_>) {
+        if self.0[work.purpose as usize].has_series.load(Ordering::Relaxed) {
+            self.update(work.purpose, |all| {
+                all.iter_mut().filter(|series| series.is_of(work)).for_each(|series| series.successes_since += 1);
+            });
+        }
+    }
+
+    /// Everything that keeps failing, in the order of [`Purpose`].
+    pub fn failing(&self) -> Vec<Failing> {
+        self.0.iter().flat_map(|of| of.series.lock().iter().filter_map(Series::report).collect::<Vec<_>>()).collect()
+    }
+
+    fn update(&self, purpose: Purpose, change: impl FnOnce(&mut Vec<Series>)) {
+        let OfPurpose { has_series, series } = &self.0[purpose as usize];
+        let mut all = series.lock();
+        all.retain(|series| series.last.elapsed() < if series.has_recovered() { REPORTED_FOR } else { REMEMBERED_FOR });
+        change(&mut all);
+        has_series.store(!all.is_empty(), Ordering::Relaxed);
+    }
+}
+
+impl Series {
+    fn begin(Work { purpose, method, name }: Work<'_>, last_error: String) -> Self {
+        let now = Instant::now();
+        let name = name.to_owned();
+        Self {
+            purpose,
+            method,
+            name,
+            first: now,
+            last: now,
+            failures: 1,
+            successes_between: 0,
+            successes_since: 0,
+            last_error,
+        }
+    }
+
+    fn is_of(&self, work: Work<'_>) -> bool {
+        self.method == work.method && self.name == work.name
+    }
+
+    fn has_recovered(&self) -> bool {
+        let needed = RECOVERY_FACTOR * self.successes_between / (self.failures - 1).max(1);
+        self.successes_since > needed && self.last.elapsed() >= MIN_RECOVERY
+    }
+
+    fn report(&self) -> Option<Failing> {
+        let is_hiccup = self.purpose == Purpose::Background && self.last - self.first < MIN_TASK_OUTAGE;
+        let is_over = self.last.elapsed() >= REPORTED_FOR || self.has_recovered();
+        (self.failures >= MIN_FAILURES && !is_hiccup && !is_over).then(|| Failing {
+            purpose: self.purpose,
+            name: format!("{} {}", self.method, self.name).trim().to_owned(),
+            failures: self.failures,
+            attempts: self.failures + self.successes_between + self.successes_since,
+            last_error: self.last_error.clone(),
+        })
+    }
+}
+
+impl TaskMonitor {
+    pub fn note<T, E: Error + 'static>(&self, outcome: &Result<T, E>) {
+        self.note_error(outcome.as_ref().err().map(|error| Chain(error).to_string()));
+    }
+
+    /// Notes an attempt, which has succeeded if there is no error.
+    pub fn note_error(&self, error: Option<String>) {
+        let work = Work { purpose: Purpose::Background, method: "", name: self.job };
+        let Some(error) = error else { return self.tracker.succeeded(work) };
+        self.failures.increment(1);
+        self.tracker.failed(work, error);
+    }
+
+    pub fn failed(&self, error: &(dyn Error + 'static)) {
+        self.note_error(Some(Chain(error).to_string()));
+    }
+
+    pub fn succeeded(&self) {
+        self.note_error(None);
+    }
+
+    /// Notes an outcome, and logs the first of several failures in a row.
+    pub fn note_and_log<T, E: Error + 'static>(&self, outcome: &Result<T, E>, was_failing: &mut bool) {
+        self.note(outcome);
+        if let (Err(error), false) = (outcome, std::mem::replace(was_failing, outcome.is_err())) {
+            tracing::warn!(error = %Chain(error), "can't {}; trying again", self.job);
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Counts roughly how often links were found in memory lately. Links can share a counter, and a hit can get lost.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use stint_idgen::Key;
+
+/// A prime, so that keys with a common step use all counters.
+const COUNTERS: u16 = 65_521;
+
+#[derive(Debug)]
+pub(super) struct Hits(Box<[AtomicU8]>);
+
+impl Hits {
+    pub(super) fn new() -> Self {
+        Self((0..COUNTERS).map(|_| AtomicU8::new(0)).collect())
+    }
+
+    /// A full counter is only read, so cores don't compete for that of a busy link.
+    pub(super) fn count(&self, key: Key) {
+        let counter = self.counter(key);
+        if let Some(more) = counter.load(Ordering::Relaxed).checked_add(1) {
+            counter.store(more, Ordering::Relaxed);
+        }
+    }
+
+    pub(super) fn of(&self, key: Key) -> u8 {
+        self.counter(key).load(Ordering::Relaxed)
+    }
+
+    pub(super) fn halve(&self) {
+        for counter in &self.0 {
+            counter.store(counter.load(Ordering::Relaxed) / 2, Ordering::Relaxed);
+        }
+    }
+
+    fn counter(&self, key: Key) -> &AtomicU8 {
+        &self.0[usize::try_from(key.get().unsigned_abs() % u64::from(COUNTERS)).unwrap_or(0)]
+    }
+}

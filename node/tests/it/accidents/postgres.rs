@@ -1,0 +1,105 @@
+//! Dumps, bloat, and unusual settings of Postgres.
+
+use std::process::Stdio;
+
+use sqlx::{Connection as _, PgConnection};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::time::timeout;
+
+use super::{comes_to, finds, sql};
+use crate::support::connecting::{assert_says, migrate, serve, stint};
+use crate::support::fleet::{Fleet, create};
+use crate::support::{DEADLINE, Postgres, command, last_line};
+
+/// Holds a snapshot and a lock, as `pg_dump` does.
+async fn begin_dump(url: &str) -> PgConnection {
+    let mut dump = PgConnection::connect(&format!("{url}?application_name=pg_dump")).await.unwrap();
+    sqlx::raw_sql("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM links").execute(&mut dump).await.unwrap();
+    dump
+}
+
+#[tokio::test]
+async fn a_migration_names_the_dump_that_blocks_it_and_lets_others_pass() {
+    let server = Postgres::start();
+    let url = server.url("postgres");
+    let mut node = PgConnection::connect(&url).await.unwrap();
+    // The next migration adds a column to `links`.
+    stint_storage::migrations::postgres().run_to(17, &mut node).await.unwrap();
+    let dump = begin_dump(&url).await;
+    let mut migration =
+        command(&["migrate"]).env("DATABASE_URL", &url).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(migration.stderr.take().unwrap()).lines();
+    let said = timeout(DEADLINE, lines.next_line()).await.unwrap().unwrap().unwrap();
+    assert_says(&said, &["migration 18 waits for pg_dump (pid "]);
+    sqlx::raw_sql("BEGIN; LOCK links IN ROW EXCLUSIVE MODE NOWAIT; COMMIT").execute(&mut node).await.unwrap();
+    drop(dump);
+    assert!(timeout(DEADLINE, migration.wait()).await.unwrap().unwrap().success());
+}
+
+#[tokio::test]
+async fn latin1_is_refused_and_escaped_bytes_work() {
+    let server = Postgres::start();
+    server.execute("CREATE DATABASE narrow ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
+    let narrow = server.url("narrow");
+    assert_says(&last_line(&stint("migrate", &narrow, &[]).await, 1), &["LATIN1", "ENCODING 'UTF8'"]);
+    stint_storage::migrations::postgres().run(&mut PgConnection::connect(&narrow).await.unwrap()).await.unwrap();
+    assert_says(&migrate(&narrow, &[]).await, &["warning", "LATIN1"]);
+    assert_says(&String::from_utf8_lossy(&stint("doctor", &narrow, &[]).await.stdout), &["LATIN1"]);
+
+    server.execute("ALTER DATABASE postgres SET bytea_output = escape");
+    migrate(&server.url("postgres"), &[]).await;
+    create(&serve(&server.url("postgres"), &[]).await.0.client(), "https://example.com/").await;
+}
+
+#[tokio::test]
+async fn counting_does_not_read_the_empty_pages_that_a_dump_has_left_in_the_queue() {
+    let fleet = Fleet::small(0).await;
+    sql(
+        &fleet,
+        "ALTER TABLE click_queue SET (autovacuum_enabled = false);
+         INSERT INTO click_queue (at, clicks, part, cost, counts)
+         SELECT 1, 0, 0, 1, repeat('x', 1900)::bytea FROM generate_series(1, 8000);
+         DELETE FROM click_queue",
+    );
+    sql(&fleet, "VACUUM ANALYZE click_queue");
+    let blocks = async || {
+        comes_to(&fleet, "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'", "1").await;
+        let read = "SELECT heap_blks_read + heap_blks_hit FROM pg_statio_user_tables WHERE relname = 'click_queue'";
+        sql(&fleet, read).parse::<u32>().unwrap()
+    };
+    let before = blocks().await;
+    let (node, _log) = serve(&fleet.database_url(), &[]).await;
+    node.client().location(&create(&node.client(), "https://example.com/").await).await;
+    comes_to(&fleet, "SELECT max(clicks) FROM click_totals", "1").await;
+    node.terminate().await;
+    let read = blocks().await - before;
+    assert!((1..500).contains(&read), "{read} of 2,000 blocks");
+}
+
+#[tokio::test]
+async fn during_a_dump_old_rows_are_read_once_and_the_doctor_names_the_snapshot() {
+    let fleet = Fleet::small(0).await;
+    sql(
+        &fleet,
+        "INSERT INTO click_quarters (key, clicks, bots, quarter)
+         SELECT 7, 1, 0, (TODAY - 3) * 96 - age FROM generate_series(1, 9000) AS age UNION SELECT 7, 1, 0, TODAY * 96;
+         INSERT INTO click_days (key, clicks, day) VALUES (7, 1, TODAY - 50);
+         INSERT INTO click_chunks SELECT md5((span % 3)::text)::uuid, span, 1, 1, 1 FROM generate_series(1, 9000) span",
+    );
+    let _dump = begin_dump(&fleet.database_url()).await;
+    sql(&fleet, "DO 'BEGIN FOR n IN 0..100000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END'");
+    let (node, _log) = serve(&fleet.database_url(), &[("STINT_CLICKS__KEEP_QUARTER_HOUR_DAYS", "3")]).await;
+    finds(&node.client(), &["old-snapshot", "pg_dump (pid "]).await;
+    // Without an index, so that these reads don't count below.
+    comes_to(
+        &fleet,
+        "SELECT sum(bots + 1) FROM (SELECT bots FROM click_quarters UNION ALL SELECT at FROM click_chunks) AS kept",
+        "1",
+    )
+    .await;
+    assert_eq!(sql(&fleet, "SELECT count(*) FROM click_days"), "1");
+    node.terminate().await;
+    let read = "SELECT sum(idx_tup_read) BETWEEN 18000 AND 40000 FROM pg_stat_user_indexes
+                WHERE relname IN ('click_quarters', 'click_chunks')";
+    comes_to(&fleet, read, "t").await;
+}
