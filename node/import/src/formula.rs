@@ -16,7 +16,7 @@ pub fn needs_quote(text: &str) -> bool {
 }
 
 /// Removes the quotes at the beginning of a cell and after its semicolons and line breaks.
-pub(super) fn unquote(cell: &str) -> String {
+pub(crate) fn unquote(cell: &str) -> String {
     let parts = cell
         .split_inclusive(CELL_ENDS)
         .map(|part| part.strip_prefix('\'').filter(|rest| needs_quote(rest)).unwrap_or(part));

@@ -17,17 +17,17 @@ impl Record {
         self.0.get(name)
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.get(name)?.as_str()
     }
 
     /// A field of a create request's `restore`.
-    pub(super) fn restored(&self, name: &str) -> Option<&Value> {
+    pub(crate) fn restored(&self, name: &str) -> Option<&Value> {
         self.get("restore")?.get(name)
     }
 
     /// Whether a create request only reserves the names of a deleted link.
-    pub(super) fn is_deleted(&self) -> bool {
+    pub(crate) fn is_deleted(&self) -> bool {
         self.restored("deleted") == Some(&Value::Bool(true))
     }
 

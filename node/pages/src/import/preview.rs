@@ -75,7 +75,7 @@ impl PreviewPage {
             Err(Obstacle::TooLarge) => (Some(super::Start::too_large()), None),
         };
         let is_about_column =
-            stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(_) | Remedy::Drop(_))));
+            stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(..) | Remedy::Drop(_))));
         let found = reading.ok().map(|reading| Found::new(&reading, &upload));
         Self { layout, upload, domains, obstacle, is_about_column, found }
     }

@@ -110,7 +110,7 @@ pub(super) fn advice(remedy: &Remedy) -> String {
         Remedy::DecimalMark => "Choose below how numbers are written.".to_owned(),
         Remedy::Folder => "Choose below whether folders are a part of the names.".to_owned(),
         Remedy::Format => "Choose below whether this is a list or a table.".to_owned(),
-        Remedy::Column(name) | Remedy::Key(name) | Remedy::Drop(name) => {
+        Remedy::Column(name, _) | Remedy::Key(name) | Remedy::Drop(name) => {
             format!("Choose below what the column “{}” becomes.", shown(name))
         }
         Remedy::Target(None) => "Enter the column with the long links below.".to_owned(),

@@ -1,0 +1,34 @@
+//! The parts of short URLs, as people write them.
+
+use std::borrow::Cow;
+
+use percent_encoding::percent_decode_str;
+use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::short_domain;
+
+/// The host in a text such as `Go.Example:8443` or `https://bücher.example/sale`, as the server spells it.
+pub fn host_in(text: &str) -> Option<String> {
+    let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split(['/', '?', '#']).next()?;
+    short_domain::host_in(authority).filter(|host| (1..=MAX_HOST_LENGTH).contains(&host.len()))
+}
+
+/// The host and the path of a short URL. It needs no scheme, and can be just a path.
+pub(crate) fn host_and_path(short_url: &str) -> (Option<&str>, &str) {
+    let (has_scheme, rest) = short_url.split_once("://").map_or((false, short_url), |(_, rest)| (true, rest));
+    let rest = rest.split(['?', '#']).next().unwrap_or_default();
+    let (first, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let ends_like_host = |(_, last): (&str, &str)| last.len() > 1 && last.starts_with(char::is_alphabetic);
+    let is_host = has_scheme || first.contains(':') || first.rsplit_once('.').is_some_and(ends_like_host);
+    if is_host { (Some(first), path.trim_matches('/')) } else { (None, rest.trim_matches('/')) }
+}
+
+pub(crate) fn decode(name: &str) -> Cow<'_, str> {
+    percent_decode_str(name).decode_utf8().unwrap_or(Cow::Borrowed(name))
+}
+
+/// Whether the whole text may be one URL.
+pub(crate) fn is_one_url(text: &str) -> bool {
+    let scheme = text.split_once("://").map(|(scheme, _)| scheme);
+    scheme.is_some_and(|scheme| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))
+        && !text.contains(char::is_whitespace)
+}

@@ -1,0 +1,220 @@
+//! The fields that a column can contain, and the headings that people and other shorteners give them.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// What a column contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    /// The target.
+    Url,
+    /// A name.
+    Alias,
+    /// Short URLs, whose paths are names.
+    ShortUrl,
+    /// Further names.
+    FormerCodes,
+    /// The generated code of a link that has an alias too.
+    DrawnCode,
+    /// A secret that follows the name in its short URL.
+    SecretKey,
+    /// The host of its short URL.
+    Domain,
+    /// The title.
+    Title,
+    /// The notes.
+    Notes,
+    /// The tags.
+    Tags,
+    /// When the link was created.
+    CreatedAt,
+    /// How often it was followed.
+    Clicks,
+    /// When it begins to work.
+    ValidFrom,
+    /// When it expires.
+    ExpiresAt,
+    /// How often it can be followed.
+    MaxVisits,
+    /// How much of that is used.
+    Visits,
+    /// Its password, the hash of it, or whether it has one.
+    Password,
+    /// Whether it is disabled, banned or archived.
+    Disabled,
+    /// The opposite.
+    Enabled,
+    /// Whether it was deleted.
+    Deleted,
+    /// A word such as `active` or `deleted`.
+    Status,
+    /// Whether it passes on the visitor's query.
+    ForwardQuery,
+    /// Whether it passes on a longer path.
+    ForwardPath,
+    /// Its rules, as JSON.
+    Rules,
+    /// The target for iPhones and iPads.
+    IosUrl,
+    /// The target for Android.
+    AndroidUrl,
+    /// A UTM parameter for the target. The heading says which.
+    Utm,
+    /// Whether it has options that the table lacks.
+    HasOptions,
+    /// Nothing that is imported.
+    Ignore,
+}
+
+/// A text is not the name of a [`Field`].
+#[derive(Debug, thiserror::Error)]
+#[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
+pub struct UnknownField;
+
+const FIELDS: [(Field, &str); 29] = [
+    (Field::Url, "url"),
+    (Field::Alias, "alias"),
+    (Field::ShortUrl, "short_url"),
+    (Field::FormerCodes, "former_codes"),
+    (Field::DrawnCode, "drawn_code"),
+    (Field::SecretKey, "secret_key"),
+    (Field::Domain, "domain"),
+    (Field::Title, "title"),
+    (Field::Notes, "notes"),
+    (Field::Tags, "tags"),
+    (Field::CreatedAt, "created_at"),
+    (Field::Clicks, "clicks"),
+    (Field::ValidFrom, "valid_from"),
+    (Field::ExpiresAt, "expires_at"),
+    (Field::MaxVisits, "max_visits"),
+    (Field::Visits, "visits"),
+    (Field::Password, "password"),
+    (Field::Disabled, "disabled"),
+    (Field::Enabled, "enabled"),
+    (Field::Deleted, "deleted"),
+    (Field::Status, "status"),
+    (Field::ForwardQuery, "forward_query"),
+    (Field::ForwardPath, "forward_path"),
+    (Field::Rules, "rules"),
+    (Field::IosUrl, "ios_url"),
+    (Field::AndroidUrl, "android_url"),
+    (Field::Utm, "utm"),
+    (Field::HasOptions, "has_options"),
+    (Field::Ignore, "ignore"),
+];
+
+/// The [`plain`] names of columns. Every column with one of the first names gets the field. Otherwise only one does:
+/// that with the earliest of the second names. So `url` is the target, unless there is also a `long_url`.
+pub(crate) const NAMES: [(Field, &str, &str); 28] = [
+    (
+        Field::Url,
+        "",
+        "longurl destinationurl destination targeturl target originalurl original redirectsto redirectto \
+         forwardsto url link longlink originallink destinationlink redirecturl finalurl landingpage landingpageurl \
+         dest",
+    ),
+    (
+        Field::Alias,
+        "alias customslug customalias custombackhalf code shortcode slug keyword backhalf slashtag shortid",
+        "key path address originalpath",
+    ),
+    (Field::ShortUrl, "customlink customlinks custombitlink custombitlinks customurl brandedlink", ""),
+    (Field::ShortUrl, "shorturl shortlink bitlink shortenedurl shortenedlink tinyurl", "short link url"),
+    (Field::FormerCodes, "formercodes othernames", ""),
+    (Field::DrawnCode, "", "drawncode"),
+    (Field::Domain, "", "shortdomain domain"),
+    (Field::Title, "", "title"),
+    (Field::Notes, "", "notes note comment comments remarks remark"),
+    (Field::Tags, "", "tags tag"),
+    (Field::CreatedAt, "", "createdat created datecreated creationdate createddate createdon timestamp"),
+    (
+        Field::Clicks,
+        "",
+        "clicks visitcount clickcount totalclicks visitssummarytotal visitscount hits engagements totalengagements",
+    ),
+    (Field::ValidFrom, "", "validfrom validsince metavalidsince startsat startdate activefrom"),
+    (
+        Field::ExpiresAt,
+        "",
+        "expiresat expires expirationdate expirydate validuntil metavaliduntil expirein expireat expireson expiry \
+         expiration expirationat enddate endsat validto activeuntil",
+    ),
+    (Field::MaxVisits, "", "maxvisits maxclicks visitlimit clicklimit clickslimit metamaxvisits"),
+    (Field::Visits, "", "visits"),
+    (Field::Password, "password passwordhash haspassword passwordprotected", ""),
+    (
+        Field::Disabled,
+        "disabled isdisabled disabledat banned isbanned archived isarchived archivedat blocked inactive suspended \
+         paused expired",
+        "",
+    ),
+    (Field::Enabled, "enabled isenabled active isactive", ""),
+    (Field::Deleted, "deleted isdeleted deletedat", ""),
+    (Field::Status, "status linkstatus", ""),
+    (Field::ForwardQuery, "", "forwardquery redirectwithquery"),
+    (Field::ForwardPath, "", "forwardpath"),
+    (Field::Rules, "", "rules"),
+    (Field::IosUrl, "", "iosurl"),
+    (Field::AndroidUrl, "", "androidurl"),
+    (
+        Field::Utm,
+        "utmsource utmmedium utmcampaign utmterm utmcontent utmid utmsourceplatform utmcreativeformat \
+         utmmarketingtactic",
+        "",
+    ),
+    (Field::HasOptions, "", "hasoptions"),
+];
+
+impl Field {
+    /// All fields.
+    pub fn all() -> impl Iterator<Item = Self> {
+        FIELDS.into_iter().map(|(field, _)| field)
+    }
+
+    /// What a column with this name contains if it is alone.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let name = plain(name);
+        let has = |names: &str| names.split_ascii_whitespace().any(|known| known == name);
+        NAMES.into_iter().find(|(_, all, one)| has(all) || has(one)).map(|(field, ..)| field)
+    }
+
+    pub(crate) const fn is_name(self) -> bool {
+        matches!(self, Self::Alias | Self::ShortUrl | Self::FormerCodes | Self::DrawnCode)
+    }
+}
+
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(FIELDS.iter().find(|(field, _)| field == self).map_or("", |(_, name)| name))
+    }
+}
+
+impl FromStr for Field {
+    type Err = UnknownField;
+
+    fn from_str(text: &str) -> Result<Self, UnknownField> {
+        FIELDS.into_iter().find(|(_, name)| *name == text).map(|(field, _)| field).ok_or(UnknownField)
+    }
+}
+
+/// A column's name in lower case, without punctuation and without a remark such as `(UTC)`.
+pub(crate) fn plain(name: &str) -> String {
+    let name = name.strip_suffix(')').and_then(|name| name.rsplit_once('(')).map_or(name, |(name, _)| name);
+    name.chars()
+        .filter(|c| !c.is_whitespace() && !"_-#.*:?\u{feff}".contains(*c))
+        .flat_map(char::to_lowercase)
+        .collect()
+}
+
+/// What the user has chosen for a column.
+pub(crate) fn chosen(choices: &[(String, Field)], name: &str) -> Option<Field> {
+    choices.iter().rfind(|(chosen, _)| plain(chosen) == plain(name)).map(|(_, field)| *field)
+}
+
+pub(crate) fn is_among(heading: &str, words: &str) -> bool {
+    words.split_ascii_whitespace().any(|word| word == heading)
+}
+
+pub(crate) fn has_part(heading: &str, parts: &str) -> bool {
+    parts.split_ascii_whitespace().any(|part| heading.contains(part))
+}

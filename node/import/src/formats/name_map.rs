@@ -1,0 +1,46 @@
+//! Recognises a JSON object whose keys are names, as in `{"fair": "https://example.com/fair"}`, and converts its
+//! entries to objects with named fields.
+
+use serde::de::DeserializeOwned;
+use serde_json::{Deserializer, Value};
+
+use crate::field::{Field, has_part, plain};
+
+/// How many entries decide.
+pub(super) const SAMPLE: usize = 16;
+
+/// The next value of the text, and what follows it and its separator.
+fn take<T: DeserializeOwned>(text: &str, separator: char) -> Option<(T, &str)> {
+    let mut values = Deserializer::from_str(text).into_iter();
+    let value = values.next()?.ok()?;
+    Some((value, text[values.byte_offset()..].trim_start().trim_start_matches(separator)))
+}
+
+/// Whether an object whose text begins so after its brace is such a map, and not one link.
+pub(super) fn is_map(fields: &[u8]) -> bool {
+    let is_url = |value: &Value| value.as_str().is_some_and(|text| text.contains("://"));
+    let text = String::from_utf8_lossy(fields);
+    let (mut rest, mut entries, mut urls, mut paths, mut headings) = (&*text, 0, 0, 0, 0);
+    while entries < SAMPLE
+        && let Some((key, after)) = take::<String>(rest, ':')
+        && let Some((value, after)) = take::<Value>(after, ',')
+    {
+        let is_target = |(name, value): (&String, &Value)| is_url(value) && Field::named(name) == Some(Field::Url);
+        urls += usize::from(is_url(&value) || value.as_object().is_some_and(|link| link.iter().any(is_target)));
+        paths += usize::from(value.as_str().is_some_and(|text| text.starts_with('/') && !text.contains("://")));
+        let is_heading = matches!(Field::named(&key), Some(Field::Url | Field::ShortUrl | Field::Alias));
+        headings += usize::from(is_heading || has_part(&plain(&key), "url href") || key == "from" || key == "to");
+        (rest, entries) = (after, entries + 1);
+    }
+    urls > 0 && (urls + paths) * 3 > entries * 2 && headings * 3 < entries
+}
+
+/// The link of an entry, from the texts of its key and its value.
+pub(super) fn link(key: &[u8], value: &[u8]) -> Vec<u8> {
+    let start = b"{\"custom_alias\":";
+    match value.strip_prefix(b"{").map(<[u8]>::trim_ascii_start) {
+        Some(b"}") => [&start[..], key, b"}"].concat(),
+        Some(fields) => [&start[..], key, b",", fields].concat(),
+        None => [&start[..], key, b",\"url\":", value, b"}"].concat(),
+    }
+}

@@ -1,0 +1,277 @@
+//! Detects the format of lines from the first ones: a list of URLs, JSON objects, or a table. An ambiguous input is
+//! refused.
+
+use std::borrow::Cow;
+use std::io;
+
+use stint_model::domain::hosts::is_shortener;
+
+use super::header::Header;
+use super::lines::{Line, LineReader};
+use super::settings::{Format, Settings};
+use super::spaced::{Spaced, is_redirect, may_have_name, pair};
+use super::table::{DELIMITERS, Table, cells};
+use super::text::{Charset, is_comment};
+use crate::address::{host_in, is_one_url};
+use crate::field::Field;
+use crate::hint::Hint;
+use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
+
+/// How many bytes to examine at most.
+const SAMPLE: usize = 64 << 10;
+/// How many lines a title can have if one of its cells is a URL.
+const TITLE_LINES: usize = 10;
+
+/// How lines are read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Shape {
+    /// One URL per line; `#` begins a comment.
+    Urls {
+        /// Whether the user chose this format. Then a line may contain a second URL.
+        named: bool,
+    },
+    /// One JSON object per line.
+    Ndjson,
+    /// CSV, and the line of its header row if there is text above it.
+    Table(Table, Option<u64>),
+    /// Cells that are separated by spaces.
+    Spaced(Spaced),
+}
+
+/// A line's number and text.
+type Sampled<'a> = (u64, &'a str);
+
+impl Shape {
+    /// Detects the format of `lines`. Afterwards, the next line is the first one to import.
+    pub(super) fn find(format: Format, settings: &Settings, lines: &mut LineReader) -> Result<Self, ReadError> {
+        let is_table = match format {
+            Format::Text => return Ok(Self::Urls { named: true }),
+            Format::Ndjson => return Ok(Self::Ndjson),
+            Format::Auto => !settings.columns.is_empty(),
+            _ => true,
+        };
+        let (numbered, named): (Vec<_>, Vec<_>) =
+            settings.columns.iter().cloned().partition(|(name, _)| name.parse::<u16>().is_ok());
+        let mut sample: Vec<(Line, String)> = Vec::new();
+        let (mut size, mut has_urls, mut found) = (0, false, None);
+        while found.is_none()
+            && size < SAMPLE
+            && let Some(line) = lines.next()?
+        {
+            let text = text_of(&line, settings);
+            if (!has_urls || sample.len() <= TITLE_LINES)
+                && Table::named_by(&text, &named, settings.recognise)
+                    .is_some_and(|(_, recognised)| !has_urls || recognised.imported_columns > 1)
+                && let Some((table, _)) = Table::named_by(&text, &settings.columns, settings.recognise)
+                && !is_title(&text, lines, settings)?
+            {
+                let has_title = sample.iter().any(|(_, text)| text.contains(char::is_alphanumeric) && !is_hint(text));
+                return Ok(Self::Table(table, has_title.then_some(line.number)));
+            }
+            // If the first line of a stream is enough, this doesn't wait for more.
+            found = match &*text {
+                text if format == Format::Auto
+                    && text.trim_start().starts_with('{')
+                    && sample.iter().all(|(line, _)| is_comment(&line.bytes)) =>
+                {
+                    Some(Self::Ndjson)
+                }
+                text if !is_table && is_one_url(text) && !text.contains(is_delimiter) => {
+                    Some(Self::Urls { named: false })
+                }
+                _ => None,
+            };
+            size += text.len();
+            has_urls |= text.split(is_delimiter).any(|cell| is_one_url(cell.trim_matches(['"', ' '])));
+            sample.push((line, text));
+        }
+        let rows = sample.iter().filter(|(_, text)| !text.trim_start().starts_with('#'));
+        let rows: Vec<Sampled<'_>> = rows.map(|(line, text)| (line.number, &**text)).collect();
+        let shape = found.map_or_else(|| without_names(&rows, is_table, &numbered, settings), Ok);
+        lines.put_back(sample.into_iter().map(|(line, _)| line));
+        let unit = if format == Format::Xlsx { "row" } else { "line" };
+        shape.map_err(|(line, refusal)| ReadError::Unclear(Box::new(Stop { place: format!("{unit} {line}"), refusal })))
+    }
+}
+
+fn text_of(line: &Line, settings: &Settings) -> String {
+    let text = Charset::new(settings.encoding).decode(&line.bytes);
+    text.unwrap_or_else(|_| String::from_utf8_lossy(&line.bytes)).trim_matches(' ').to_owned()
+}
+
+fn filled_cells(row: &str) -> usize {
+    cells(row, widest_delimiter(row)).iter().filter(|cell| !cell.trim().is_empty()).count()
+}
+
+/// Whether a line that is just a word such as `Link` stands above the real header row. It consumes no lines.
+fn is_title(text: &str, lines: &mut LineReader, settings: &Settings) -> io::Result<bool> {
+    let (mut read, mut is_title, mut has_headings) = (Vec::new(), false, false);
+    while !is_title
+        && read.len() < TITLE_LINES
+        && filled_cells(text) == 1
+        && let Some(line) = lines.next()?
+    {
+        let next = text_of(&line, settings);
+        read.push(line);
+        let is_wide = filled_cells(&next) > 1;
+        if next.contains("://") {
+            is_title = has_headings && is_wide;
+            break;
+        }
+        is_title =
+            (is_wide || read.len() == 1) && Table::named_by(&next, &settings.columns, settings.recognise).is_some();
+        has_headings = is_wide;
+    }
+    lines.put_back(read.into_iter());
+    Ok(is_title)
+}
+
+/// Whether a line with a URL is one of YAML, such as `fair: https://example.com/` or `- url: https://example.com/`.
+fn is_yaml(line: &str) -> bool {
+    line.trim_start().trim_start_matches("- ").split_once(": ").is_some_and(|(key, value)| {
+        !key.contains(|c: char| c == ' ' || is_delimiter(c)) && is_one_url(value.trim_matches([' ', '"', '\'']))
+    })
+}
+
+/// The shape of lines with spaces between their cells, if they are such.
+fn with_spaces(rows: &[Sampled<'_>], is_table: bool, settings: &Settings) -> Option<Result<Shape, (u64, Refusal)>> {
+    let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, &settings.columns))));
+    if is_redirect(rows.first()?.1) {
+        return spaced(true);
+    }
+    let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
+    let (line, first) = with_urls.clone().next()?;
+    if with_urls.clone().all(|(_, row)| is_yaml(row)) {
+        let cause = "the input is YAML; convert it to JSON, for example with `yq -o json`";
+        return Some(Err((*line, Refusal::invalid(cause))));
+    }
+    // A name after a URL can be the rest of that URL, so that needs the user's word.
+    let is_named = |row: &str| may_have_name(row) && !row.contains(is_delimiter);
+    let is_spaced =
+        pair(first).is_some_and(|(_, url)| first.ends_with(url)) || is_table && with_urls.any(|(_, row)| is_named(row));
+    if is_spaced { spaced(false) } else { None }
+}
+
+/// Whether the line tells Excel the separator.
+fn is_hint(line: &str) -> bool {
+    line.starts_with("sep=")
+}
+
+/// The format of rows without a known header row.
+fn without_names(
+    rows: &[Sampled<'_>],
+    is_table: bool,
+    numbered: &[(String, Field)],
+    settings: &Settings,
+) -> Result<Shape, (u64, Refusal)> {
+    if let Some(shape) = with_spaces(rows, is_table, settings).filter(|_| numbered.is_empty()) {
+        return shape;
+    }
+    let (above, rows) = rows.split_at(rows.iter().position(|(_, row)| row.contains("://")).unwrap_or(rows.len()));
+    let has_headings = |(_, row): &&Sampled<'_>| is_table || row.contains(is_delimiter);
+    let header = if rows.is_empty() { above.iter().find(has_headings) } else { above.iter().rfind(has_headings) };
+    if let Some((line, header)) = header {
+        return Err((*line, unknown_header(header, rows.first().map_or("", |(_, row)| row), &settings.short_hosts)));
+    }
+    let Some((line, first)) = rows.first() else { return Ok(Shape::Urls { named: false }) };
+    if numbered.iter().any(|(_, field)| *field == Field::Url) {
+        let delimiter = widest_delimiter(first);
+        let header = Header::new(&vec![""; cells(first, delimiter).len()], numbered);
+        return Ok(Shape::Table(Table { delimiter, header }, None));
+    }
+    let has_cells =
+        |row: &str| row.starts_with('"') || holds_two_urls(row) || row.contains(is_delimiter) && !is_one_url(row);
+    let is_table = is_table || rows.iter().any(|(_, row)| has_cells(row));
+    let regular: Vec<_> = DELIMITERS.into_iter().filter_map(|delimiter| Grid::read(rows, delimiter)).collect();
+    // A single cell counts as a row only if no delimiter splits the lines.
+    let is_row = |grid: &&Grid<'_>| grid.width() > 1 || is_table && regular.len() == DELIMITERS.len();
+    let widest = regular.iter().max_by_key(|grid| grid.width()).filter(is_row);
+    let refusal = match widest.map(Grid::table) {
+        Some(Some(table)) if is_table => return Ok(Shape::Table(table, None)),
+        None if !is_table => return Ok(Shape::Urls { named: false }),
+        _ if is_table => Refusal::invalid(Hint::NumberColumns.after(
+            "this looks like a table, but its columns have no names: add a header row such as short_url,url,title",
+        )),
+        _ => Refusal::invalid("this can be one URL or the cells of a table").with(Remedy::Format),
+    };
+    Err((*line, refusal))
+}
+
+fn widest_delimiter(row: &str) -> u8 {
+    DELIMITERS.into_iter().rev().max_by_key(|delimiter| cells(row, *delimiter).len()).unwrap_or(b',')
+}
+
+/// Why a header row isn't enough. `first` is the row below it.
+fn unknown_header(header: &str, first: &str, short_hosts: &[String]) -> Refusal {
+    let delimiter = widest_delimiter(header);
+    let names = cells(header, delimiter);
+    let is_target = |(name, cell): &(&Cow<'_, str>, Cow<'_, str>)| {
+        let is_short =
+            is_short_url(cell.trim()) || host_in(cell.trim()).is_some_and(|host| short_hosts.contains(&host));
+        is_one_url(cell.trim()) && !is_short && Field::named(name).is_none()
+    };
+    // Tables of redirects have the old address before the new one.
+    let guess = names.iter().zip(cells(first, delimiter)).rfind(is_target).map(|(name, _)| name.trim().to_owned());
+    let cause = format!("none of the columns {} is known as the target", quote(&names.join(", ")));
+    Refusal::invalid(cause).with(Remedy::Target(guess))
+}
+
+/// Rows that all have the same number of cells.
+struct Grid<'a> {
+    delimiter: u8,
+    rows: Vec<Vec<Cow<'a, str>>>,
+}
+
+impl<'a> Grid<'a> {
+    fn read(rows: &[Sampled<'a>], delimiter: u8) -> Option<Self> {
+        let rows: Vec<_> = rows.iter().map(|(_, row)| cells(row, delimiter)).collect();
+        rows.iter().all(|row| row.len() == rows[0].len()).then_some(Self { delimiter, rows })
+    }
+
+    fn width(&self) -> usize {
+        self.rows[0].len()
+    }
+
+    /// The table, if its cells show what the columns are: a target alone, or with a code or a short URL.
+    fn table(&self) -> Option<Table> {
+        use Field::{Alias, ShortUrl, Url};
+        let found = |column: usize| Some(((column + 1).to_string(), self.column(column)?));
+        let choices: Vec<_> = (0..self.width()).filter_map(found).collect();
+        let is_known =
+            matches!(choices[..], [(_, Url)] | [(_, Url), (_, Alias | ShortUrl)] | [(_, Alias | ShortUrl), (_, Url)]);
+        let header = Header::new(&vec![""; self.width()], &choices);
+        is_known.then_some(Table { delimiter: self.delimiter, header })
+    }
+
+    /// What a column contains, judged by its cells; `None` if it is empty.
+    fn column(&self, column: usize) -> Option<Field> {
+        let cells = || self.rows.iter().map(|row| row[column].trim()).filter(|cell| !cell.is_empty());
+        cells().next()?;
+        Some(match () {
+            () if cells().all(is_short_url) => Field::ShortUrl,
+            () if cells().all(is_one_url) => Field::Url,
+            // Numbers and dates look like codes, but rarely are.
+            () if cells().all(is_code) && cells().any(|cell| cell.contains(char::is_alphabetic)) => Field::Alias,
+            () => Field::Ignore,
+        })
+    }
+}
+
+fn is_delimiter(character: char) -> bool {
+    DELIMITERS.map(char::from).contains(&character)
+}
+
+/// Whether the URL is one of a well-known shortener. For other shorteners, the table needs a header row.
+fn is_short_url(text: &str) -> bool {
+    let host = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
+    host.is_some_and(is_shortener)
+}
+
+fn is_code(text: &str) -> bool {
+    text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-')
+}
+
+/// Whether a line in a list of URLs looks like several cells with one URL each.
+pub(super) fn holds_two_urls(line: &str) -> bool {
+    line.split(is_delimiter).flat_map(str::split_whitespace).filter(|cell| is_one_url(cell)).count() > 1
+}

@@ -1,0 +1,97 @@
+//! Lines whose cells are separated by spaces: the `_redirects` files of Netlify and Cloudflare Pages, and lists with a
+//! name beside each URL.
+
+use std::sync::Arc;
+
+use stint_model::domain::alias::is_well_formed;
+
+use super::header::{Header, column_names};
+use crate::address::is_one_url;
+use crate::field::Field;
+use crate::refusal::{Refusal, quote};
+
+const REDIRECTS: [&str; 5] = ["301", "302", "303", "307", "308"];
+
+/// How to read such lines.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Spaced {
+    pub(super) is_redirects: bool,
+    pub(super) header: Arc<Header>,
+}
+
+/// Whether the line is one of a `_redirects` file, such as `/old https://example.com/new 301`.
+pub(super) fn is_redirect(line: &str) -> bool {
+    let is_status = |word: &str| word.trim_end_matches('!').parse::<u16>().is_ok_and(|it| (200..500).contains(&it));
+    let is_place = |word: &str| word.starts_with('/') && !word.starts_with("//") || is_one_url(word);
+    match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [from, ..] if !is_place(from) || from.ends_with([',', ';', '|']) => false,
+        [from, to] => from.starts_with('/') && is_place(to),
+        [_, to, status, ..] => is_place(to) && is_status(status) || to.contains('=') && is_place(status),
+        _ => false,
+    }
+}
+
+/// The name and the URL of a line that has just these, in any order. Tabs make a table.
+pub(super) fn pair(line: &str) -> Option<(&str, &str)> {
+    let (first, second) = line.trim().split_once(' ').filter(|_| !line.contains('\t'))?;
+    let (name, url) = if is_one_url(first) { (second.trim_start(), first) } else { (first, second.trim_start()) };
+    (is_one_url(url) && is_well_formed(name) && name.contains(char::is_alphabetic)).then_some((name, url))
+}
+
+/// Whether a line can be a URL with a space, or a URL and its name. A query or a file's name often has a space.
+pub(super) fn may_have_name(line: &str) -> bool {
+    pair(line).is_some_and(|(name, url)| line.trim().starts_with(url) && !url.contains('?') && !name.contains('.'))
+}
+
+impl Spaced {
+    pub(super) fn new(is_redirects: bool, choices: &[(String, Field)]) -> Self {
+        let names: &[&str] = if is_redirects { &["source", "target", "forward_path"] } else { &["alias", "url"] };
+        let implied: &[Field] = if is_redirects { &[Field::ForwardQuery] } else { &[] };
+        Self {
+            is_redirects,
+            header: Arc::new(Header { names: column_names(names), choices: choices.to_vec(), implied }),
+        }
+    }
+
+    /// The cells of a line, and whether it loses a wildcard, as `/old/* https://example.com/` does.
+    pub(super) fn read<'a>(&self, line: &'a str) -> Result<([&'a str; 3], bool), Refusal> {
+        if self.is_redirects { redirect(line) } else { Ok((named(line)?, false)) }
+    }
+}
+
+fn named(line: &str) -> Result<[&str; 3], Refusal> {
+    match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [url] => Ok(["", url, ""]),
+        [url, name] if is_one_url(url) => Ok([name, url, ""]),
+        [name, url] => Ok([name, url, ""]),
+        _ => Err(Refusal::invalid("the line has more than a name and a URL; write a space in a URL as %20")),
+    }
+}
+
+/// The name, the target, and whether longer paths are passed on.
+fn redirect(line: &str) -> Result<([&str; 3], bool), Refusal> {
+    let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+    let (from, to) = match words[..] {
+        [from, to] => (from, to),
+        [from, to, status] if REDIRECTS.contains(&status.trim_end_matches('!')) => (from, to),
+        [_, _, status] if status.starts_with(char::is_numeric) => {
+            return Err(Refusal::invalid(format!("the status {} is no redirect", quote(status))));
+        }
+        [] | [_] => return Err(Refusal::new(422, "invalid-url", "the line needs a path and a target")),
+        _ => {
+            let cause = "the rule has conditions, which a link would lose; make it by hand, with rules of its own";
+            return Err(Refusal::invalid(cause));
+        }
+    };
+    let (folder, target) = (from.strip_suffix("/*"), to.strip_suffix("/:splat"));
+    let cells = match (folder, target) {
+        (Some(name), Some(target)) => [if name.is_empty() { "/" } else { name }, target, "yes"],
+        (Some(name), None) => [if name.is_empty() { "/" } else { name }, to, ""],
+        (None, _) => [from, to, ""],
+    };
+    if cells[0].contains('*') || cells[0].contains("/:") || cells[1].contains(":splat") {
+        let cause = "the rule has a placeholder; a link can only pass on a path, as from `/name/*` to `…/:splat`";
+        return Err(Refusal::invalid(cause));
+    }
+    Ok((cells, folder.is_some() && target.is_none()))
+}

@@ -1,0 +1,28 @@
+//! The third stage: records become create requests, and their results a summary.
+
+mod campaign;
+mod chains;
+mod convert;
+mod domains;
+mod draft;
+mod forecast;
+mod labels;
+mod names;
+mod notes;
+mod objects;
+mod options;
+mod preview;
+mod reader;
+mod row;
+mod summary;
+
+pub use chains::Chains;
+pub use chains::search::MAX_HOSTS;
+pub use domains::Domains;
+pub use notes::Note;
+pub use objects::Objects;
+pub use options::{Folder, Options};
+pub use preview::{Preview, preview};
+pub use reader::Reader;
+pub use row::{Outcome, Route, Row};
+pub use summary::{Layout, Summary};

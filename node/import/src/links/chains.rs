@@ -1,0 +1,105 @@
+//! Rows that point at the short URLs of other rows. The server refuses a target on its own domains, and one on the old
+//! shortener stops working with it. So such a row becomes a further name of the link at which its visitors arrive.
+//!
+//! Its request is that of this link, with its own names as further ones. Whichever row comes first creates the link, so
+//! each row has a result of its own, and an import can be continued at any row.
+//!
+//! **No row loses its protection, or gets around that of another.** A row with protection or a query of its own gets
+//! its own link to the final target, but only if the link at which it points is open to all.
+
+pub(super) mod resolve;
+pub(super) mod search;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+
+use super::notes::Note;
+use super::row::Row;
+use crate::record::Record;
+use crate::refusal::Refusal;
+
+/// What becomes of the rows that point at other rows.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Chains {
+    /// By the numbers of these rows.
+    verdicts: HashMap<u64, Verdict>,
+    /// For each row whose link gets further names, the first row that asks for this link.
+    first_rows: HashMap<u64, u64>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    NameOf(Arc<Link>),
+    /// It gets a link of its own to this URL.
+    Target(String),
+    Refused(Refusal),
+}
+
+/// A request of a row.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Link {
+    pub(super) line: u64,
+    pub(super) size: usize,
+    pub(super) request: Record,
+}
+
+impl Link {
+    fn of(row: &Row, request: &Record) -> Arc<Self> {
+        Arc::new(Self { line: row.line, size: row.size, request: request.clone() })
+    }
+
+    pub(super) fn with_target(&self, url: &str) -> Arc<Self> {
+        let mut request = self.request.clone();
+        request.set("url", url);
+        Arc::new(Self { line: self.line, size: self.size + url.len(), request })
+    }
+}
+
+impl Chains {
+    pub(super) fn is_empty(&self) -> bool {
+        self.verdicts.is_empty()
+    }
+
+    /// Changes a row that points at another one.
+    pub(super) fn apply(&self, mut row: Row) -> Row {
+        let is_later = |link: u64| self.first_rows.get(&link).is_some_and(|first| *first < row.line);
+        row.shares_link = is_later(row.line);
+        let Ok(Some(request)) = &mut row.link else { return row };
+        match self.verdicts.get(&row.line) {
+            None => {}
+            Some(Verdict::NameOf(link)) => {
+                let joined = with_names(&link.request, request);
+                row.pointer = Some(std::mem::replace(request, joined));
+                row.shares_link = is_later(link.line);
+                row.size += link.size;
+                row.notes = vec![Note::FurtherName];
+            }
+            Some(Verdict::Target(url)) => {
+                for request in [request].into_iter().chain(&mut row.siblings) {
+                    request.set("url", url.as_str());
+                    row.size += url.len();
+                }
+                row.notes.push(Note::FinalTarget);
+            }
+            Some(Verdict::Refused(refusal)) => {
+                row.pointer = Some(request.clone());
+                row.link = Err(Refusal { column: row.column_of("url"), ..refusal.clone() });
+            }
+        }
+        row
+    }
+}
+
+/// The request for `link`, with the names of `pointer` in place of its further ones, which its own row asks for.
+fn with_names(link: &Record, pointer: &Record) -> Record {
+    let mut request = link.clone();
+    let mut restore = if let Some(Value::Object(restore)) = request.take("restore") { restore } else { Map::new() };
+    let names = pointer.link_names().filter(|name| Some(*name) != link.text("alias"));
+    if restore.insert("former_codes".to_owned(), names.collect()).is_some() {
+        restore.remove("drawn_code");
+    }
+    request.set("restore", restore);
+    request
+}

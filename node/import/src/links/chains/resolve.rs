@@ -1,0 +1,158 @@
+//! Follows the rows that point at other rows to their ends, and decides what becomes of each.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use serde_json::Value;
+use stint_model::domain::link::max_former_codes;
+use stint_model::domain::target_url::around_query;
+
+use super::search::{Budget, Pointer, Search};
+use super::{Chains, Link, Verdict};
+use crate::links::campaign::overridden;
+use crate::links::options::Options;
+use crate::links::reader::Reader;
+use crate::record::Record;
+use crate::refusal::{ReadError, Refusal};
+
+/// The fields that keep some visitors from a link's target.
+const PROTECTION: [&str; 6] = ["password", "valid_from", "expires_at", "max_visits", "disabled", "rules"];
+
+/// Where the visitors of a row arrive.
+#[derive(Clone)]
+enum End {
+    Link(Arc<Link>),
+    Circle,
+    /// The row that they need has no link.
+    Nowhere,
+}
+
+/// Follows each pointer to its end, once.
+struct Resolver<'a> {
+    pointers: &'a BTreeMap<u64, Pointer>,
+    may_add_names: bool,
+    budget: Budget,
+    ends: HashMap<u64, End>,
+    /// How many names each link has got.
+    added: HashMap<u64, usize>,
+    chains: Chains,
+}
+
+fn is_protected(link: &Record) -> bool {
+    let is_set = |value: &Value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty());
+    PROTECTION.iter().filter_map(|field| link.get(field)).chain(link.restored("password_hash")).any(is_set)
+}
+
+/// Reads the input that `open` returns, up to twice.
+pub(crate) fn find_chains(
+    search: &Search,
+    open: impl Fn() -> Result<Reader, ReadError>,
+    options: &Options,
+) -> Result<Chains, ReadError> {
+    let mut budget = Budget::new(options);
+    let pointers = search.pointers(open, &options.domains, &mut budget)?;
+    let mut resolver = Resolver {
+        pointers: &pointers,
+        may_add_names: options.may_restore,
+        budget,
+        ends: HashMap::new(),
+        added: HashMap::new(),
+        chains: Chains::default(),
+    };
+    for pointer in pointers.values() {
+        resolver.follow(pointer);
+    }
+    Ok(resolver.chains)
+}
+
+impl Resolver<'_> {
+    fn follow(&mut self, start: &Pointer) {
+        let (pointers, mut path, mut passed) = (self.pointers, Vec::new(), HashSet::new());
+        let mut at = start;
+        let mut end = loop {
+            if let Some(end) = self.ends.get(&at.own.line) {
+                break end.clone();
+            }
+            if !passed.insert(at.own.line) {
+                break End::Circle;
+            }
+            path.push(at);
+            let Some(to) = at.to.as_ref().filter(|to| !to.request.is_deleted()) else { break End::Nowhere };
+            match pointers.get(&to.line) {
+                Some(next) => at = next,
+                None => break End::Link(Arc::clone(to)),
+            }
+        };
+        for pointer in path.into_iter().rev() {
+            // A row has a link on each of its domains, and they all lead to the same target.
+            if let (End::Link(link), Some(to)) = (&mut end, &pointer.to)
+                && link.line == to.line
+                && link.request.text("domain") != to.request.text("domain")
+            {
+                *link = to.with_target(link.request.text("url").unwrap_or_default());
+            }
+            end = self.decide(pointer, end);
+            self.ends.insert(pointer.own.line, end.clone());
+        }
+    }
+
+    /// Decides about a row whose target leads to `end`. Returns where the row's own names then lead.
+    fn decide(&mut self, pointer: &Pointer, end: End) -> End {
+        let (number, url) = (pointer.own.line, pointer.own.request.text("url").unwrap_or_default());
+        let is_circle = matches!(end, End::Circle);
+        let (problem, cause) = match end {
+            End::Link(link) if self.add_names(pointer, &link) => {
+                let first = self.chains.first_rows.entry(link.line).or_insert(link.line);
+                *first = number.min(*first);
+                self.chains.verdicts.insert(number, Verdict::NameOf(Arc::clone(&link)));
+                return End::Link(link);
+            }
+            End::Link(link) if !is_protected(&link.request) => {
+                let (_, query, fragment) = around_query(url);
+                let mut target = overridden(link.request.text("url").unwrap_or_default(), query);
+                // A browser keeps the fragment, unless the next URL has one.
+                target.push_str(if target.contains('#') { "" } else { fragment });
+                if !self.budget.take(2 * target.len() + pointer.own.size) {
+                    return End::Nowhere;
+                }
+                let own = pointer.own.with_target(&target);
+                self.chains.verdicts.insert(number, Verdict::Target(target));
+                return End::Link(own);
+            }
+            End::Circle => ("link-loop", "the row leads into a circle of short URLs, and never to a final target"),
+            // The old shortener still has the link.
+            _ if !pointer.is_internal => return End::Link(Arc::clone(&pointer.own)),
+            End::Link(_) => (
+                "link-loop",
+                "the row can't be a further name of the link at which it points, and a link of its own would lack \
+                 that link's protection; give it the final target",
+            ),
+            End::Nowhere if pointer.to.is_some() => ("link-loop", "the row at which it points is deleted or refused"),
+            End::Nowhere if url.starts_with('/') => {
+                ("invalid-url", "the target is only a path, and no row gives it a link; write the whole URL")
+            }
+            // The server knows whether it has such a link.
+            End::Nowhere => return End::Nowhere,
+        };
+        self.chains.verdicts.insert(number, Verdict::Refused(Refusal::new(422, problem, cause)));
+        if is_circle { End::Circle } else { End::Nowhere }
+    }
+
+    /// Counts the row's names as those of `link`, if they can be.
+    fn add_names(&mut self, pointer: &Pointer, link: &Link) -> bool {
+        let (own, other) = (&pointer.own.request, &link.request);
+        let (added, names) = (self.added.entry(link.line).or_default(), own.link_names().count());
+        let fits = self.may_add_names
+            && names > 0
+            && other.link_names().count().saturating_sub(1) + *added + names <= max_former_codes(false)
+            && !pointer.has_siblings
+            && !is_protected(own)
+            && !own.text("url").is_some_and(|url| url.contains(['?', '#']))
+            && own.text("domain") == other.text("domain")
+            && own.restored("team") == other.restored("team")
+            && other.get("alias").is_some()
+            && other.get("reuse") != Some(&Value::Bool(false));
+        *added += if fits { names } else { 0 };
+        fits
+    }
+}

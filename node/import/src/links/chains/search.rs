@@ -1,0 +1,190 @@
+//! Finds the rows that point at other rows, in limited memory. An input without any is read no further.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::target_url::{TargetUrl, around_query};
+
+use super::Link;
+use crate::address::decode;
+use crate::links::domains::Domains;
+use crate::links::options::Options;
+use crate::links::reader::Reader;
+use crate::links::row::Row;
+use crate::plan::products::Product;
+use crate::record::Record;
+use crate::refusal::ReadError;
+
+/// A file with more hosts has the domains of its targets in a column `domain`.
+pub const MAX_HOSTS: usize = 200;
+/// How many hosts of targets are remembered.
+const MAX_TARGET_HOSTS: usize = 50_000;
+/// The bytes that the rows of all chains may take, unless a workbook may take less. Further rows stay as they are.
+const MAX_MEMORY: u64 = 64 << 20;
+/// Roughly the bytes that a row takes besides its texts.
+const ROW_WEIGHT: u64 = 512;
+
+/// What the rows of an input have shown about chains.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Search {
+    /// Whether a target is a path, or on the server.
+    has_internal: bool,
+    /// The hosts of the short URLs, and those of the targets.
+    short_hosts: BTreeSet<String>,
+    target_hosts: HashSet<String>,
+}
+
+/// A row whose target is a short URL.
+pub(super) struct Pointer {
+    pub(super) own: Arc<Link>,
+    pub(super) has_siblings: bool,
+    /// Whether the server would refuse the target.
+    pub(super) is_internal: bool,
+    /// The link with that short URL.
+    pub(super) to: Option<Arc<Link>>,
+}
+
+/// The bytes that are left.
+pub(super) struct Budget(u64);
+
+/// A short URL.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Address {
+    /// A name on a domain of the server. The first domain is `None`.
+    Internal(Option<String>, String),
+    /// The host of the old shortener, and a path there.
+    Printed(String, String),
+}
+
+impl Budget {
+    pub(super) fn new(options: &Options) -> Self {
+        Self(options.max_unpacked.unwrap_or(MAX_MEMORY).min(MAX_MEMORY))
+    }
+
+    pub(super) fn take(&mut self, size: usize) -> bool {
+        self.0 = self.0.saturating_sub(ROW_WEIGHT + size as u64);
+        self.0 > 0
+    }
+}
+
+fn request(row: &Row) -> Option<&Record> {
+    row.link.as_ref().ok()?.as_ref()
+}
+
+/// The name in a target that is only a path.
+fn path_in(url: &str) -> Option<&str> {
+    Some(around_query(url).0.trim_matches('/')).filter(|_| url.starts_with('/') && !url.starts_with("//"))
+}
+
+fn printed(row: &Row) -> &[(String, String)] {
+    row.origin.as_ref().map_or(&[], |origin| &origin.printed)
+}
+
+/// The address of a name in this row. golink finds names in any case, and with any dashes.
+fn internal(row: &Row, domain: Option<&str>, name: &str) -> Address {
+    let is_golink = row.origin.as_ref().is_some_and(|origin| origin.mapping.product == Some(Product::Golink));
+    let name = if is_golink { name.to_lowercase().replace('-', "") } else { name.to_owned() };
+    Address::Internal(domain.map(str::to_owned), name)
+}
+
+/// The short URLs of a row, each with the request that keeps it.
+fn addresses(row: &Row) -> Vec<(Address, &Record)> {
+    let Some(first) = request(row) else { return Vec::new() };
+    let mut addresses = Vec::new();
+    for link in [first].into_iter().chain(&row.siblings) {
+        for name in link.link_names() {
+            addresses.push((internal(row, link.text("domain"), name), link));
+            let own = printed(row).iter().filter(|(_, path)| path.ends_with(name));
+            addresses.extend(own.map(|(host, path)| (Address::Printed(host.clone(), path.clone()), link)));
+        }
+    }
+    addresses
+}
+
+impl Search {
+    pub(crate) fn examine(&mut self, row: &Row, domains: &Domains) {
+        for (host, _) in printed(row) {
+            if self.short_hosts.len() < MAX_HOSTS && !self.short_hosts.contains(host) {
+                self.short_hosts.insert(host.clone());
+            }
+        }
+        let Some(url) = request(row).and_then(|link| link.text("url")) else { return };
+        self.has_internal |= path_in(url).is_some();
+        if let Some((host, _)) = url.parse::<TargetUrl>().ok().and_then(|url| url.authority()) {
+            self.has_internal |= domains.has(&host);
+            if self.target_hosts.len() < MAX_TARGET_HOSTS && host.len() <= MAX_HOST_LENGTH {
+                self.target_hosts.insert(host);
+            }
+        }
+    }
+
+    /// The rows that point at short URLs, by their numbers.
+    pub(super) fn pointers(
+        &self,
+        open: impl Fn() -> Result<Reader, ReadError>,
+        domains: &Domains,
+        budget: &mut Budget,
+    ) -> Result<BTreeMap<u64, Pointer>, ReadError> {
+        let is_target = |host: &String| self.target_hosts.len() >= MAX_TARGET_HOSTS || self.target_hosts.contains(host);
+        if !self.has_internal && !self.short_hosts.iter().any(is_target) {
+            return Ok(BTreeMap::new());
+        }
+        // The links at which they point need room too.
+        budget.0 /= 2;
+        let (mut found, mut half) = (Vec::<(Address, Pointer)>::new(), Budget(budget.0));
+        for row in open()? {
+            let row = row?;
+            let Some((link, address)) = request(&row).zip(self.target(&row, domains)) else { continue };
+            if !half.take(row.size) {
+                break;
+            }
+            let is_internal = matches!(address, Address::Internal(..));
+            let own = Link::of(&row, link);
+            found.push((address, Pointer { own, has_siblings: !row.siblings.is_empty(), is_internal, to: None }));
+        }
+        let links = if found.is_empty() { HashMap::new() } else { links_at(&found, open()?, budget)? };
+        let complete = |(address, pointer): (Address, Pointer)| {
+            // A table of redirects can lead from `http://a.example/x` to `https://a.example/x`.
+            let to = links.get(&address).filter(|to| pointer.is_internal || to.line != pointer.own.line).cloned();
+            (pointer.own.line, Pointer { to, ..pointer })
+        };
+        Ok(found.into_iter().map(complete).collect())
+    }
+
+    /// The row's target, if it can be the short URL of a row.
+    fn target(&self, row: &Row, domains: &Domains) -> Option<Address> {
+        let link = request(row)?;
+        let url = link.text("url")?;
+        if let Some(path) = path_in(url) {
+            return Some(internal(row, link.text("domain"), &decode(path)));
+        }
+        let url: TargetUrl = url.parse().ok()?;
+        if let Some((domain, name)) = domains.name_in(&url) {
+            return Some(internal(row, domain.as_deref(), &name));
+        }
+        let (host, _) = url.authority().filter(|(host, _)| self.short_hosts.contains(host))?;
+        Some(Address::Printed(host, decode(url.path().trim_matches('/')).into_owned()))
+    }
+}
+
+/// The first link with each address at which a row points.
+fn links_at(
+    pointers: &[(Address, Pointer)],
+    rows: Reader,
+    budget: &mut Budget,
+) -> Result<HashMap<Address, Arc<Link>>, ReadError> {
+    let mut wanted: HashSet<&Address> = pointers.iter().map(|(address, _)| address).collect();
+    let mut links = HashMap::new();
+    for row in rows {
+        let row = row?;
+        for (address, link) in addresses(&row) {
+            let is_usable = |url: &str| url.is_empty() || path_in(url).is_some() || url.parse::<TargetUrl>().is_ok();
+            if wanted.contains(&address) && link.text("url").is_some_and(is_usable) && budget.take(row.size) {
+                wanted.remove(&address);
+                links.insert(address, Link::of(&row, link));
+            }
+        }
+    }
+    Ok(links)
+}

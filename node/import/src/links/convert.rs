@@ -1,0 +1,309 @@
+//! Converts the cells of a row to a create request. Tables, workbooks, dumps and other products' JSON all end here.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+use stint_model::domain::disabled::Disabled;
+use stint_model::domain::link::MAX_RESTORED_CLICKS;
+
+use super::campaign;
+use super::domains::{Group, Placed};
+use super::draft::{Draft, unknown};
+use super::names::NameReader;
+use super::notes::Note;
+use super::options::Options;
+use super::row::{Origin, Row};
+use crate::field::{Field, plain};
+use crate::formula::unquote;
+use crate::plan::UNCALCULATED;
+use crate::plan::cells::{Unclear, count, flag, is_any, is_placeholder};
+use crate::plan::columns::{Column, Mapping};
+use crate::plan::dates::{Dates, is_never};
+use crate::plan::doubts::Today;
+use crate::plan::products::Product;
+use crate::plan::survey::Survey;
+use crate::record::Record;
+use crate::refusal::{Refusal, Remedy, quote};
+
+/// What a password adds to the size of a request. The server hashes them one after the other, which takes time.
+const PASSWORD_SIZE: usize = 8 << 10;
+
+/// Converts rows, and remembers what they have shown about the input.
+#[derive(Debug)]
+pub(super) struct Converter {
+    pub(super) options: Options,
+    pub(super) dates: Dates,
+    pub(super) names: NameReader,
+    pub(super) survey: Survey,
+    /// Whether a row had something that needs [`Options::may_restore`].
+    pub(super) has_history: bool,
+}
+
+impl Converter {
+    pub(super) fn new(options: &Options) -> Self {
+        Self {
+            options: options.clone(),
+            dates: options.date_reader(),
+            names: NameReader::default(),
+            survey: Survey::new(&options.columns, Today { dates: options.date_reader(), now: options.now }),
+            has_history: false,
+        }
+    }
+
+    /// Converts the row with the number `line`.
+    pub(super) fn row(&mut self, line: u64, mapping: &Arc<Mapping>, cells: &[Cow<'_, str>]) -> Row {
+        self.survey.use_columns(mapping);
+        let mut draft = Draft::default();
+        let placed = self.names.read(mapping, cells, &self.options, &mut draft.notes);
+        self.survey.examine(line, mapping, cells, placed.as_ref().ok().map(Placed::names).as_ref());
+        let is_uncalculated =
+            |(column, cell): &(&Column, &Cow<'_, str>)| column.field != Field::Ignore && *cell == UNCALCULATED;
+        if let Some((column, _)) = mapping.columns.iter().zip(cells).find(is_uncalculated) {
+            let cause = "the workbook lacks the result of the formula; open it in a spreadsheet program, and save it";
+            return Row::new(Err(Refusal::invalid(cause).in_column(&column.name)));
+        }
+        // All cells are read, because a later one may say that the link was deleted, or show the order of dates.
+        let mut refused: Option<Refusal> = None;
+        for (column, cell) in mapping.columns.iter().zip(cells) {
+            if let Err(refusal) = self.cell(&mut draft, column, cell, mapping.product)
+                && refused.as_ref().is_none_or(|first| first.remedy.is_none() && refusal.remedy.is_some())
+            {
+                refused = Some(refusal.in_column(&column.name));
+            }
+        }
+        draft.complete(mapping.implied);
+        self.count_visits(&mut draft, mapping, cells);
+        let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
+        let refused = refused.or(draft.lost_password.take().filter(|_| !has_password));
+        let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
+        let names = placed.as_ref().ok().and_then(|placed| placed.groups.first()).map(|group| &group.names);
+        let columns = names.and_then(|names| Some((names.first()?.0, names.last()?.0)));
+        let size = if draft.link.get("password").is_some() { PASSWORD_SIZE } else { 0 };
+        let (mut routes, mut printed) = (Vec::new(), Vec::new());
+        let mut links = placed.and_then(|placed| match refused {
+            Some(refusal) if !draft.is_deleted => Err(refusal),
+            _ => {
+                (routes, printed) = (placed.routes, placed.printed);
+                self.finish(&mut draft, mapping, placed.groups)
+            }
+        });
+        let siblings = links.as_mut().map(|links| links.split_off(links.len().min(1))).unwrap_or_default();
+        let request = links.map(|mut links| links.pop());
+        let size = size + siblings.iter().map(|link| size + link.to_string().len()).sum::<usize>();
+        draft.notes.sort_unstable();
+        draft.notes.dedup();
+        let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
+        Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
+    }
+
+    /// Shlink's database counts visits in other tables than that of the links.
+    fn count_visits(&self, draft: &mut Draft, mapping: &Mapping, cells: &[Cow<'_, str>]) {
+        if mapping.product != Some(Product::Shlink) || draft.clicks.or(draft.visits).is_some() {
+            return;
+        }
+        let Some(id) = mapping.find_named("id").and_then(|at| cells.get(at)) else { return };
+        draft.clicks = self.options.related.visits(id.trim());
+        if draft.clicks.is_none() && draft.link.get("max_visits").is_some() {
+            let cause = "the link would get back the visits that it has used, because the file doesn't count them; \
+                         dump the table `visits` too, or add a column `visits`";
+            draft.bad_count.get_or_insert_with(|| Refusal::invalid(cause));
+        }
+    }
+
+    fn cell(
+        &mut self,
+        draft: &mut Draft,
+        column: &Column,
+        text: &str,
+        product: Option<Product>,
+    ) -> Result<(), Refusal> {
+        let (cell, field) = (text.trim(), column.field);
+        if field == Field::Password && is_any(cell, &["none", "-", "--", "?", "TBD"]) {
+            draft.notes.push(Note::NoPassword);
+        }
+        let is_label =
+            matches!(field, Field::Title | Field::Tags) || field == Field::Notes && product == Some(Product::Stint);
+        if cell.is_empty()
+            || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
+        {
+            return Ok(());
+        }
+        let yes = || flag(cell).ok_or_else(|| unknown(cell, "yes or no", column));
+        match field {
+            Field::Url => draft.target(cell, product)?,
+            Field::IosUrl => draft.device_target("ios", cell),
+            Field::AndroidUrl => draft.device_target("android", cell),
+            Field::Utm => draft.campaign.push((campaign::parameter(&column.name), cell.to_owned())),
+            Field::Notes => draft.link_notes(text, product),
+            Field::Title => draft.title(text, product),
+            Field::Tags => draft.tags(cell, product),
+            Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
+            Field::Clicks | Field::Visits | Field::MaxVisits => self.number(draft, column, cell)?,
+            Field::Password => draft.password(cell, &column.name),
+            Field::Disabled => match Disabled::from_stored(&unquote(text)) {
+                Some(disabled) => draft.disable(if disabled.is_legal() { 451 } else { 410 }, disabled.reason()),
+                None if self.has_happened(cell, column)? => draft.disable(410, None),
+                None => {}
+            },
+            Field::Enabled if !yes()? => draft.disable(410, None),
+            Field::Deleted => draft.is_deleted |= self.has_happened(cell, column)?,
+            Field::Status => draft.status(cell, column)?,
+            Field::ForwardQuery | Field::ForwardPath if yes()? => draft.link.set(&field.to_string(), true),
+            Field::Rules if cell != "[]" => {
+                let rules: Vec<Value> = serde_json::from_str(&unquote(cell))
+                    .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
+                draft.link.set("rules", rules);
+            }
+            Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
+            Field::HasOptions if flag(cell) != Some(false) => {
+                return Err(Refusal::invalid(
+                    "the link would lose its password or other options; use `stint links export`",
+                ));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Yes, no, or the time at which it happened.
+    fn has_happened(&self, cell: &str, column: &Column) -> Result<bool, Refusal> {
+        match flag(cell) {
+            Some(yes) => Ok(yes),
+            None if is_never(cell) => Ok(false),
+            None if is_any(cell, &[&column.name]) => Ok(true),
+            None => match self.options.date_reader().read(cell) {
+                Ok(_) | Err(Unclear::Ambiguous) => Ok(true),
+                Err(Unclear::Unreadable) => Err(unknown(cell, "yes, no or a date", column)),
+            },
+        }
+    }
+
+    fn time(&mut self, draft: &mut Draft, field: Field, cell: &str) -> Result<(), Refusal> {
+        if is_never(cell) {
+            return Ok(());
+        }
+        let read = if field == Field::ExpiresAt { Dates::read_end } else { Dates::read };
+        match read(&mut self.dates, cell) {
+            Ok(moment) => {
+                draft.notes.extend(moment.lacks_zone.then_some(Note::NoTimeZone));
+                if field == Field::CreatedAt {
+                    draft.restore.insert("created_at".to_owned(), moment.text.into());
+                } else {
+                    draft.link.set(&field.to_string(), moment.text);
+                }
+            }
+            Err(Unclear::Ambiguous) => {
+                let cause = format!("{} can have the day or the month first", quote(cell));
+                return Err(Refusal::invalid(cause).with(Remedy::Dates));
+            }
+            Err(Unclear::Unreadable) if field == Field::CreatedAt => draft.notes.push(Note::BadDate),
+            Err(Unclear::Unreadable) => {
+                let cause = format!("{} is no date from 1970 to 9999; write it like 2031-12-31 23:59", quote(cell));
+                return Err(Refusal::invalid(cause));
+            }
+        }
+        Ok(())
+    }
+
+    fn number(&self, draft: &mut Draft, column: &Column, cell: &str) -> Result<(), Refusal> {
+        match (count(cell, self.options.decimal_mark), column.field) {
+            (Ok(number), Field::MaxVisits) => draft.link.set("max_visits", number),
+            (Ok(number), Field::Visits) => draft.visits = Some(number),
+            (Ok(number @ ..=MAX_RESTORED_CLICKS), _) => draft.clicks = Some(number),
+            (Err(Unclear::Ambiguous), _) => {
+                let cause = format!("the point in {} can mark a fraction or thousands", quote(cell));
+                return Err(Refusal::invalid(cause).with(Remedy::DecimalMark));
+            }
+            (_, Field::MaxVisits) if is_any(cell, &["unlimited", "none", "no", "never"]) => {}
+            (_, field) => {
+                let refusal = Refusal::invalid(format!("{} is no whole number", quote(cell)));
+                if field == Field::MaxVisits {
+                    return Err(refusal);
+                }
+                draft.bad_count = Some(refusal.in_column(&column.name));
+            }
+        }
+        Ok(())
+    }
+
+    /// A request for each domain. There is none if the row is skipped.
+    fn finish(&mut self, draft: &mut Draft, mapping: &Mapping, groups: Vec<Group>) -> Result<Vec<Record>, Refusal> {
+        let (mut link, mut restore) = (std::mem::take(&mut draft.link), std::mem::take(&mut draft.restore));
+        if draft.is_deleted {
+            let has_names = groups.iter().any(|group| !group.names.is_empty());
+            draft.notes = vec![if has_names { Note::Deleted } else { Note::Skipped }];
+            if !has_names {
+                return Ok(Vec::new());
+            }
+            link = Record::from_iter([("url", "".into())]);
+            restore.retain(|field, _| field == "created_at");
+            restore.insert("deleted".to_owned(), true.into());
+        } else if link.get("url").is_none() {
+            let column = mapping.find(Field::Url).map_or("url", |at| &mapping.columns[at].name);
+            return Err(Refusal::new(422, "invalid-url", "the row has no target").in_column(column));
+        } else {
+            let is_limited = link.get("max_visits").is_some();
+            if is_limited && groups.len() > 1 {
+                let cause = "the names are on several domains, whose links can't share a visit limit; give each domain \
+                             a row of its own";
+                return Err(Refusal::invalid(cause));
+            }
+            match draft.bad_count.take() {
+                // The link would get back the visits that it has used.
+                Some(refusal) if is_limited => return Err(refusal),
+                Some(_) => draft.notes.push(Note::BadClicks),
+                None => {}
+            }
+            let visits = draft.visits.or(draft.clicks).filter(|_| is_limited);
+            let counts = [("visits", visits), ("clicks", draft.clicks.filter(|clicks| *clicks > 0))];
+            restore.extend(counts.into_iter().filter_map(|(field, count)| Some((field.to_owned(), count?.into()))));
+        }
+        let has_history = restore.contains_key("created_at") || restore.contains_key("clicks");
+        self.has_history |= has_history || groups.iter().any(|group| group.names.len() > 1);
+        if has_history && !self.options.may_restore {
+            restore.retain(|field, _| field != "created_at" && field != "clicks");
+            draft.notes.push(Note::NoHistory);
+        }
+        draft.notes.extend((groups.len() > 1).then_some(Note::SeveralDomains));
+        let (copies, mut requests) = (std::iter::repeat_n((link, restore), groups.len()), Vec::new());
+        for (group, (link, mut restore)) in groups.into_iter().zip(copies) {
+            if !requests.is_empty() {
+                restore.remove("clicks");
+            }
+            requests.push(named(link, restore, group, mapping));
+        }
+        Ok(requests)
+    }
+}
+
+/// Shlink says whether a link has rules. Sink and Dub have a target for each country, as in `geo.DE`.
+fn tells_of_rule(column: &Column, cell: &str) -> bool {
+    flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" || column.name.starts_with("geo.")
+}
+
+/// Gives a link its domain and its names there.
+fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mapping: &Mapping) -> Record {
+    let Group { domain, mut names } = group;
+    if !names.is_empty() {
+        link.set("alias", names.remove(0).1);
+    }
+    if !names.is_empty() {
+        // A name like a generated code can be the link's own key, which saves the server a transaction. But all domains
+        // share the keys, so on a further one, that would take the name away from the first.
+        let is_code = |(at, name): &mut (usize, String)| {
+            (domain.is_none() || mapping.columns[*at].field == Field::DrawnCode)
+                && name.len() <= 10
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        };
+        restore.extend(names.pop_if(is_code).map(|(_, code)| ("drawn_code".to_owned(), code.into())));
+        restore.insert("former_codes".to_owned(), names.into_iter().map(|(_, name)| name).collect());
+    }
+    if let Some(domain) = domain {
+        link.set("domain", domain);
+    }
+    if link.get("alias").is_some() || !restore.is_empty() {
+        link.set("restore", restore);
+    }
+    link
+}

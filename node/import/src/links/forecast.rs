@@ -1,0 +1,146 @@
+//! Foresees what a server without links would answer to each row. It can't know which targets the operator refuses.
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::{BuildHasher, RandomState};
+
+use serde_json::Value;
+use stint_model::domain::target_url::TargetUrl;
+use stint_model::domain::timestamp::UnixMs;
+
+use super::names::check_on;
+use super::options::Options;
+use super::row::{Outcome, Row};
+use crate::field::is_among;
+use crate::record::Record;
+use crate::refusal::{Refusal, quote};
+
+const TAKEN: &str = "/docs/problems/alias-taken";
+/// The fields of a create request. The server refuses others.
+const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
+                      forward_query forward_path rules reuse restore";
+
+pub(super) struct Forecast<'a> {
+    options: &'a Options,
+    /// The link for the hash of each domain and name. Empty if duplicates aren't searched.
+    names: HashMap<u64, Link>,
+    hasher: RandomState,
+}
+
+/// The hashes of what the server compares if a name exists.
+#[derive(Clone, Copy)]
+struct Link {
+    /// The row that creates it.
+    line: u64,
+    /// `None` if it is deleted.
+    target: Option<u64>,
+    settings: u64,
+    /// The title, notes and tags. A request without one accepts any.
+    labels: [Option<u64>; 3],
+}
+
+fn time(link: &Record, field: &str) -> Option<UnixMs> {
+    link.text(field)?.parse().ok()
+}
+
+impl<'a> Forecast<'a> {
+    pub(super) fn new(options: &'a Options) -> Self {
+        Self { options, names: HashMap::new(), hasher: RandomState::new() }
+    }
+
+    pub(super) fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
+        let made = |status| Outcome::Made { status, code: String::new(), short_url: String::new() };
+        if let Some(name) = link.names().find(|name| !is_among(name, FIELDS)) {
+            return Outcome::Refused(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
+        }
+        let url = match self.check(link) {
+            Ok(url) => url,
+            Err((field, refusal)) => return Outcome::Refused(Refusal { column: row.column_of(field), ..refusal }),
+        };
+        if !self.options.finds_duplicates {
+            return made(201);
+        }
+        let taken = self.take_names(link, url.as_ref(), row.line, unit);
+        let mut outcome = taken.map_or_else(|cause| row.refused(409, TAKEN, Some("alias"), &cause), made);
+        if outcome.has_link() {
+            for sibling in &row.siblings {
+                if let Err(cause) = self.take_names(sibling, url.as_ref(), row.line, unit) {
+                    outcome = row.lacking(sibling, 409, TAKEN, &cause);
+                }
+            }
+        }
+        outcome
+    }
+
+    /// The target, unless the link is deleted. The error has the field for which the server refuses the link.
+    fn check(&self, link: &Record) -> Result<Option<TargetUrl>, (&'static str, Refusal)> {
+        let url = match link.text("url").unwrap_or_default().parse::<TargetUrl>() {
+            _ if link.is_deleted() => None,
+            url => Some(url.map_err(|error| ("url", Refusal::new(422, "invalid-url", error.to_string())))?),
+        };
+        // The server takes `60.0` as a whole number too.
+        let is_limit = |limit: &Value| limit.as_f64().is_some_and(|limit| limit >= 1.0 && limit.fract() == 0.0);
+        if link.get("max_visits").is_some_and(|limit| !limit.is_null() && !is_limit(limit)) {
+            return Err(("max_visits", Refusal::invalid("use a whole number from 1, or none for no limit")));
+        }
+        if let Some(alias) = link.text("alias") {
+            check_on(link.text("domain"), alias).map_err(|refusal| ("alias", refusal))?;
+        }
+        if url.as_ref().is_some_and(|url| self.options.domains.name_in(url).is_some()) {
+            let cause = "the target is on this service itself, and no row gives it a link; use the final target";
+            return Err(("url", Refusal::new(422, "link-loop", cause)));
+        }
+        let Some(expiry) = time(link, "expires_at") else { return Ok(url) };
+        if time(link, "valid_from") >= Some(expiry) {
+            return Err(("valid_from", Refusal::invalid("the link must start before it expires")));
+        }
+        if link.get("restore").is_none() && self.options.now >= Some(expiry) {
+            return Err(("expires_at", Refusal::invalid(format!("{expiry} is in the past; use a time in the future"))));
+        }
+        Ok(url)
+    }
+
+    /// 201 or 200, or why the link doesn't get a name.
+    fn take_names(&mut self, request: &Record, url: Option<&TargetUrl>, line: u64, unit: &str) -> Result<u16, String> {
+        let (mut names, domain) = (request.link_names(), request.text("domain"));
+        let Some(alias) = names.next() else { return Ok(201) };
+        let wanted = self.describe(request, url, line);
+        let found = *self.names.entry(self.hasher.hash_one((domain, alias))).or_insert(wanted);
+        let taken =
+            |name: &str, by: Link, how: &str| format!("{unit} {} has the name {} too{how}", by.line, quote(name));
+        if found.line != line {
+            let has_labels = wanted.labels.iter().zip(found.labels).all(|(own, its)| own.is_none() || *own == its);
+            match found.target {
+                None => return Err(taken(alias, found, ", for a deleted link")),
+                target if target != wanted.target => return Err(taken(alias, found, ", with another target")),
+                _ if found.settings != wanted.settings || !has_labels => {
+                    return Err(taken(alias, found, ", with other settings"));
+                }
+                _ => {}
+            }
+        }
+        // If one name is taken, the link still gets the others.
+        let mut status = Ok(if found.line == line { 201 } else { 200 });
+        for name in names {
+            let owner = *self.names.entry(self.hasher.hash_one((domain, name))).or_insert(found);
+            if owner.line != found.line && status.is_ok() {
+                status = Err(taken(name, owner, ""));
+            }
+        }
+        status
+    }
+
+    fn describe(&self, request: &Record, url: Option<&TargetUrl>, line: u64) -> Link {
+        let given = |field: &str| request.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
+        let values = ["max_visits", "password", "disabled", "forward_query", "forward_path", "rules"].map(given);
+        let times = ["valid_from", "expires_at"].map(|field| time(request, field));
+        let tags = request.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+        let tags = Some(tags.collect::<BTreeSet<_>>()).filter(|tags| !tags.is_empty());
+        let [title, notes] = ["title", "notes"].map(|field| request.text(field).map(|text| self.hasher.hash_one(text)));
+        Link {
+            line,
+            target: url.map(|url| self.hasher.hash_one(url)),
+            settings: self.hasher.hash_one((values, times, request.restored("password_hash"))),
+            labels: [title, notes, tags.map(|tags| self.hasher.hash_one(tags))],
+        }
+    }
+}

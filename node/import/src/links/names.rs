@@ -1,0 +1,204 @@
+//! Finds all names of a link in its row: codes, aliases and the paths of short URLs.
+
+use std::borrow::Cow;
+
+use stint_model::domain::alias::{Alias, AliasError, compose};
+use stint_model::domain::hosts::is_shortener;
+
+use super::domains::{Found, Placed};
+use super::notes::Note;
+use super::options::{Folder, Options};
+use crate::address::{decode, host_and_path, host_in};
+use crate::field::{Field, plain};
+use crate::plan::cells::{is_placeholder, list};
+use crate::plan::columns::Mapping;
+use crate::plan::products::Product;
+use crate::refusal::{Refusal, Remedy, quote};
+
+/// Reads names, and remembers whether all short URLs had the same folder.
+#[derive(Debug, Default)]
+pub(super) struct NameReader {
+    folder: Option<String>,
+    short_urls: u64,
+    folders_differ: bool,
+}
+
+impl NameReader {
+    /// [`Folder::Both`] if there were several short URLs, and all had the same folder.
+    pub(super) fn settled(&self) -> Option<Folder> {
+        let has_folder = self.folder.as_ref().is_some_and(|folder| !folder.is_empty());
+        (has_folder && self.short_urls > 1 && !self.folders_differ).then_some(Folder::Both)
+    }
+
+    /// Reads the names of a row. It is refused if one of them can't be kept.
+    pub(super) fn read(
+        &mut self,
+        mapping: &Mapping,
+        cells: &[Cow<'_, str>],
+        options: &Options,
+        notes: &mut Vec<Note>,
+    ) -> Result<Placed, Refusal> {
+        let (mut names, mut printed) = (Vec::<Found>::new(), Vec::new());
+        for &at in &mapping.names {
+            let (column, cell) = (&mapping.columns[at], cells.get(at).map_or("", |cell| cell.trim()));
+            // Stint puts a quote before a name such as `-sale`.
+            let cell = cell.strip_prefix('\'').unwrap_or(cell);
+            let is_drawn = column.field == Field::DrawnCode;
+            let is_list = matches!(column.field, Field::ShortUrl | Field::FormerCodes);
+            // A shortener has a name for each link, so `null` is one there.
+            let is_exact = mapping.product.is_some() && cell.starts_with(char::is_alphabetic) && !cell.contains('/');
+            if is_placeholder(cell) && (is_list || !is_exact) {
+                notes.push(Note::Placeholder);
+                continue;
+            }
+            let has_several = is_list && cell.contains([',', '|', ';', ' ', '\n', '[']) && !cell.contains('?');
+            let several = if has_several { list(cell, &[',', '|', ';', '\n']) } else { Vec::new() };
+            let one = Some(cell).filter(|cell| !has_several && !cell.is_empty());
+            for text in several.iter().map(String::as_str).chain(one) {
+                let found = self.names_in(text, column.field, mapping.product, &names, options, notes);
+                let host = host_and_path(text).0.filter(|_| is_url(text, column.field)).and_then(host_in);
+                printed.extend(host.clone().map(|host| (host, decode(host_and_path(text).1).into_owned())));
+                for name in found.map_err(|refusal| refusal.in_column(&column.name))? {
+                    if names.iter().all(|known| known.name != name || known.host != host) || is_drawn {
+                        names.push(Found { column: at, name, host: host.clone(), may_repeat: is_drawn });
+                    }
+                }
+            }
+        }
+        add_secret_key(mapping, cells, &mut names, notes)?;
+        let placed = options.domains.place(stated_host(mapping, cells, options)?.as_deref(), names)?;
+        for (at, name) in placed.groups.iter().filter(|group| group.domain.is_none()).flat_map(|group| &group.names) {
+            check_on(None, name).map_err(|refusal| refusal.in_column(&mapping.columns[*at].name))?;
+        }
+        let second = placed.groups.iter().find_map(|group| group.names.get(1));
+        if let Some((at, name)) = second.filter(|_| !options.may_restore) {
+            let column = &mapping.columns[*at].name;
+            let remedy = if notes.contains(&Note::BothFolders) { Remedy::Folder } else { Remedy::Key(column.clone()) };
+            let cause =
+                format!("without an API key that may restore links, the second name {} would be lost", quote(name));
+            return Err(Refusal::new(403, "forbidden", cause).in_column(column).with(remedy));
+        }
+        Ok(Placed { printed, ..placed })
+    }
+
+    fn names_in(
+        &mut self,
+        text: &str,
+        field: Field,
+        product: Option<Product>,
+        known: &[Found],
+        options: &Options,
+        notes: &mut Vec<Note>,
+    ) -> Result<Vec<String>, Refusal> {
+        let (host, path) = host_and_path(text);
+        let is_url = is_url(text, field);
+        let path = decode(if is_url { path } else { text.trim_matches('/') });
+        if path.is_empty() {
+            let cause = format!("{} is the shortener's front page, and has no name that a link can have", quote(text));
+            return Err(Refusal::new(422, "invalid-alias", cause));
+        }
+        if !is_url {
+            // pandas writes the numbers of a column with gaps as `4711.0`. But `2.0` can be a version.
+            let is_number = |text: &&str| text.parse::<u64>().is_ok() && product != Some(Product::Stint);
+            if let Some(number) = path.strip_suffix(".0").filter(is_number)
+                && (number.len() > 2 || options.may_restore)
+            {
+                notes.push(Note::WholeNumber);
+                return Some(&*path).filter(|_| number.len() <= 2).into_iter().chain([number]).map(check).collect();
+            }
+            return Ok(vec![check(&path)?]);
+        }
+        let is_end = |name: &str| path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));
+        let same: Vec<String> = known.iter().map(|known| known.name.clone()).filter(|name| is_end(name)).collect();
+        if !same.is_empty() && host.is_none_or(|host| !is_shortener(host)) {
+            return Ok(same);
+        }
+        let (folder, last) = path.rsplit_once('/').unwrap_or(("", &path));
+        let choice = options.folder.unwrap_or_else(|| match product {
+            // YOURLS has no slashes in names, and Stint writes such names into a column of their own.
+            Some(Product::Stint | Product::Yourls) => Folder::Drop,
+            Some(Product::Dub) => Folder::Keep,
+            _ => {
+                self.short_urls += 1;
+                self.folders_differ |= self.folder.get_or_insert_with(|| folder.to_owned()) != folder;
+                Folder::Keep
+            }
+        });
+        match choice {
+            Folder::Both if !folder.is_empty() => {
+                notes.push(Note::BothFolders);
+                Ok([check(last)?].into_iter().chain(check_on(None, &path).ok()).collect())
+            }
+            Folder::Keep | Folder::Both => Ok(vec![check(&path)?]),
+            Folder::Drop => Ok(vec![check(last)?]),
+        }
+    }
+}
+
+fn is_url(text: &str, field: Field) -> bool {
+    let (host, path) = host_and_path(text);
+    field == Field::ShortUrl || text.contains("://") || host.is_some_and(is_shortener) && !path.is_empty()
+}
+
+/// Polr's secret links work only as `name/secret`.
+fn add_secret_key(
+    mapping: &Mapping,
+    cells: &[Cow<'_, str>],
+    names: &mut [Found],
+    notes: &mut Vec<Note>,
+) -> Result<(), Refusal> {
+    let Some(at) = mapping.find(Field::SecretKey) else { return Ok(()) };
+    let secret = cells.get(at).map(|cell| cell.trim()).filter(|cell| !cell.is_empty() && !is_placeholder(cell));
+    let Some(secret) = secret else { return Ok(()) };
+    for Found { name, .. } in names {
+        *name = check(&format!("{name}/{secret}")).map_err(|refusal| refusal.in_column(&mapping.columns[at].name))?;
+        notes.push(Note::SecretKey);
+    }
+    Ok(())
+}
+
+/// The host in the row's column `domain`. In Stint's own table, it must be a domain here too.
+fn stated_host(mapping: &Mapping, cells: &[Cow<'_, str>], options: &Options) -> Result<Option<String>, Refusal> {
+    let Some(at) = mapping.find(Field::Domain) else { return Ok(None) };
+    // Shlink's tables can have `DEFAULT` for its first domain.
+    let cell = cells.get(at).map(|cell| cell.trim()).filter(|cell| !is_placeholder(cell) && *cell != "DEFAULT");
+    let column = &mapping.columns[at].name;
+    let host = match cell.filter(|cell| is_id(cell) && plain(column) == "domainid") {
+        Some(id) => Some(options.related.host(id).ok_or_else(|| unknown_domain(id, column))?),
+        None => cell.and_then(host_in),
+    };
+    if let Some(host) = host.as_ref().filter(|_| mapping.product == Some(Product::Stint)) {
+        options.domains.require(host).map_err(|refusal| refusal.in_column(column))?;
+    }
+    Ok(host)
+}
+
+/// Whether a cell isn't a host. pandas writes the numbers of a column with gaps as `1.0`.
+fn is_id(cell: &str) -> bool {
+    !cell.is_empty() && !cell.trim_end_matches(".0").contains('.')
+}
+
+fn unknown_domain(id: &str, column: &str) -> Refusal {
+    let cause = format!(
+        "the link is on the domain {}, whose host the file doesn't have; dump the table `domains` too, or write the \
+         hosts into this column",
+        quote(id)
+    );
+    Refusal::invalid(cause).in_column(column).with(Remedy::Drop(column.to_owned()))
+}
+
+/// Checks a name whose domain isn't known yet.
+fn check(name: &str) -> Result<String, Refusal> {
+    match name.parse::<Alias>() {
+        Ok(_) | Err(AliasError::Reserved) => Ok(compose(name).into_owned()),
+        Err(error) => Err(Refusal::of_name(name, error)),
+    }
+}
+
+/// Checks a name. Only the server knows which names are reserved on a further domain.
+pub(super) fn check_on(domain: Option<&str>, name: &str) -> Result<String, Refusal> {
+    if domain.is_none() {
+        name.parse::<Alias>().map_err(|error| Refusal::of_name(name, error))?;
+    }
+    check(name)
+}

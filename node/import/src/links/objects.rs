@@ -1,0 +1,241 @@
+//! Converts JSON objects to create requests. Those with Stint's own fields are sent as they are, so that the server
+//! refuses a misspelt field. Those of other products are read like the rows of a table.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde_json::{Map, Value};
+
+use super::convert::Converter;
+use super::labels::{fit_notes, fit_title};
+use super::notes::Note;
+use super::options::Options;
+use super::row::{Route, Row};
+use super::summary::Layout;
+use crate::address::host_in;
+use crate::field::{Field, chosen};
+use crate::plan::Format;
+use crate::plan::columns::Mapping;
+use crate::plan::products::Product;
+use crate::record::Record;
+use crate::refusal::{Refusal, Remedy};
+
+/// Fields of an exported link that only apply to its own deployment.
+const DEPLOYMENT_FIELDS: [&str; 3] = ["short_url", "owner_id", "version"];
+/// Fields of an exported link that can only be set when a link is restored.
+const RESTORE_FIELDS: [&str; 7] =
+    ["created_at", "visits", "deleted", "drawn_code", "former_codes", "password_hash", "clicks"];
+/// Fields that other products don't have in this form.
+const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_names", "former_codes", "drawn_code"];
+
+/// Converts objects, such as the links that the API of Shlink or YOURLS lists.
+#[derive(Debug)]
+pub struct Objects {
+    pub(super) converter: Converter,
+    /// The fields of the last object of another product, and what they contain.
+    last: Option<(Vec<String>, Arc<Mapping>)>,
+}
+
+impl Objects {
+    /// Begins an input.
+    pub fn new(options: &Options) -> Self {
+        Self { converter: Converter::new(options), last: None }
+    }
+
+    /// Converts the object with this number, starting with 1.
+    pub fn row(&mut self, number: u64, object: Record) -> Row {
+        let size = object.to_string().len();
+        self.convert(number, object, Format::Json).at(number, number, size)
+    }
+
+    /// What the objects so far were recognised as.
+    pub fn layout(&self) -> Layout {
+        self.describe(Format::Json, "JSON", "link")
+    }
+
+    pub(super) fn describe(&self, format: Format, kind: &str, unit: &'static str) -> Layout {
+        let source =
+            self.converter.survey.product.map_or_else(|| kind.to_owned(), |it| format!("{}, {kind}", it.name()));
+        Layout { format, source: source.into(), unit, columns: self.converter.survey.columns(), remarks: Vec::new() }
+    }
+
+    /// The row for a line of a list of URLs.
+    pub(super) fn of_url(&self, url: &str) -> Row {
+        let mut link = Record::from_iter([("url", url.into())]);
+        match self.place(&mut link) {
+            Ok(routes) => Row { routes, ..Row::new(Ok(Some(link))) },
+            Err(refusal) => Row::new(Err(refusal)),
+        }
+    }
+
+    /// Converts the text of an object.
+    pub(super) fn read(&mut self, number: u64, text: &str, format: Format) -> Row {
+        match serde_json::from_str(text) {
+            Ok(object) => self.convert(number, object, format),
+            Err(error) => {
+                // Each object is parsed on its own, so serde always reports line 1.
+                let detail = error.to_string().replace(" at line 1 column 0", "");
+                let (status, problem) = if error.is_data() { (422, "invalid-field") } else { (400, "malformed-body") };
+                Row::new(Err(Refusal::new(status, problem, detail.replace(" at line 1 column ", " at column "))))
+            }
+        }
+    }
+
+    fn convert(&mut self, number: u64, mut object: Record, format: Format) -> Row {
+        let is_column = |value: &Value| value.get("0").is_some();
+        if object.fields().any(|(name, value)| is_column(value) && Field::named(name) == Some(Field::Url)) {
+            let cause = "this is a table by columns; in pandas, write it with to_json(orient=\"records\")";
+            return Row::new(Err(Refusal::invalid(cause)));
+        }
+        if !self.converter.options.columns.is_empty() && object.get("owner_id").is_none() || !is_own(&object, format) {
+            return self.foreign(number, &object);
+        }
+        if object.get("owner_id").is_some() {
+            self.converter.survey.product.get_or_insert(Product::Stint);
+        }
+        let routes = match self.place(&mut object) {
+            Ok(routes) => routes,
+            Err(refusal) => return Row::new(Err(refusal)),
+        };
+        let mut notes = Vec::new();
+        let link = self.own(object, self.converter.options.keep_codes || format != Format::Ndjson, &mut notes);
+        Row { routes, notes, ..Row::new(link) }
+    }
+
+    /// Sets the domain of a link with Stint's own fields. If it names one, that must be a domain here too.
+    fn place(&self, record: &mut Record) -> Result<Vec<Route>, Refusal> {
+        let Options { domains, columns, .. } = &self.converter.options;
+        if chosen(columns, "domain") == Some(Field::Ignore) {
+            record.take("domain");
+        }
+        let host = |field: &str| record.get(field).and_then(Value::as_str).and_then(host_in);
+        let (stated, printed) = (host("domain"), host("short_url"));
+        match &stated {
+            Some(stated) => domains.require(stated)?,
+            // The server says what is wrong with it.
+            None if record.get("domain").is_some_and(|domain| !domain.is_null()) => return Ok(Vec::new()),
+            None => {}
+        }
+        let mut placed = domains.place(stated.or(printed).as_deref(), Vec::new())?;
+        match placed.groups.pop().and_then(|group| group.domain) {
+            Some(domain) => record.set("domain", domain),
+            None => drop(record.take("domain")),
+        }
+        Ok(placed.routes)
+    }
+
+    /// Converts an exported link into a create request; `None` for a deleted link whose code isn't kept. A link that
+    /// keeps its code also keeps its whole history. A link with a new code keeps its remaining visits, and its expiry
+    /// even if that has passed.
+    fn own(&mut self, mut record: Record, keep_codes: bool, notes: &mut Vec<Note>) -> Result<Option<Record>, Refusal> {
+        if record.take("has_password") == Some(Value::Bool(true))
+            && record.get("password_hash").or(record.get("password")).is_none()
+        {
+            let cause = "the link would lose its password; export it with a key that has the scope `links:write`";
+            return Err(Refusal::invalid(cause));
+        }
+        record.retain(|field, value| !DEPLOYMENT_FIELDS.contains(&field) && !value.is_null());
+        if let Some(mut title) = record.get("title").and_then(Value::as_str).map(str::to_owned) {
+            fit_title(&mut title, notes);
+            record.set("title", title);
+        }
+        match record.text("notes").map(|text| fit_notes(text, notes)) {
+            Some(Some(text)) => record.set("notes", text),
+            Some(None) => drop(record.take("notes")),
+            None => {}
+        }
+        let code = record.take("code");
+        let team = code.as_ref().and_then(|_| record.take("team"));
+        // A new link couldn't have an expiry that has passed, or a rule for a country that doesn't exist.
+        let needs_restore = code.is_some() && ["expires_at", "rules"].iter().any(|field| record.get(field).is_some());
+        notes.extend((code.is_some() && !keep_codes).then_some(Note::NewCode));
+        let code = code.filter(|_| keep_codes);
+        let take = |field: &&str| Some(((*field).to_owned(), record.take(field)?));
+        let mut restore: Map<String, Value> = RESTORE_FIELDS.iter().filter_map(take).collect();
+        if code.is_none() && restore.get("deleted") == Some(&Value::Bool(true)) {
+            *notes = vec![Note::Skipped];
+            return Ok(None);
+        }
+        let is_limited = record.get("max_visits").is_some();
+        restore
+            .retain(|field, _| if field == "visits" { is_limited } else { code.is_some() || field == "password_hash" });
+        if restore.contains_key("created_at") || restore.contains_key("clicks") {
+            self.converter.has_history = true;
+            if !self.converter.options.may_restore {
+                restore.remove("clicks");
+                notes.push(Note::NoHistory);
+            }
+        }
+        if self.converter.options.keep_teams {
+            let cause = "the line names no `team`; export it again with this version, or remove --keep-teams";
+            restore.insert("team".to_owned(), team.ok_or_else(|| Refusal::invalid(cause))?);
+        }
+        if code.is_some() || needs_restore || !restore.is_empty() {
+            if record.get("restore").is_some() {
+                let cause =
+                    "the line has both `restore` and fields of an export, such as `code`; remove one or the other";
+                return Err(Refusal::invalid(cause));
+            }
+            record.set("restore", restore);
+        }
+        if let Some(code) = code.filter(|_| record.get("alias").is_none()) {
+            record.set("alias", code);
+        }
+        Ok(Some(record))
+    }
+
+    fn foreign(&mut self, number: u64, object: &Record) -> Row {
+        let (mut names, mut cells) = (Vec::new(), Vec::new());
+        for (name, value) in object.fields() {
+            if let Value::Object(inner) = value {
+                names.extend(inner.keys().map(|inner| format!("{name}.{inner}")));
+                cells.extend(inner.values().map(cell));
+            } else {
+                names.push(name.to_owned());
+                cells.push(cell(value));
+            }
+        }
+        let mapping = match &self.last {
+            Some((last, mapping)) if *last == names => Arc::clone(mapping),
+            _ => {
+                let mapping = Arc::new(Mapping::new(&names, &self.converter.options.columns));
+                self.last = Some((names, Arc::clone(&mapping)));
+                mapping
+            }
+        };
+        let is_target = |(_, cell): &(_, &Cow<'_, str>)| cell.starts_with("http") && cell.contains("://");
+        let unknown =
+            mapping.columns.iter().zip(&cells).filter(|(column, _)| column.field == Field::Ignore).find(is_target);
+        if let Some((column, _)) = unknown.filter(|_| mapping.find(Field::Url).is_none()) {
+            let refusal = Refusal::new(422, "invalid-url", "no field is known as the target");
+            return Row::new(Err(refusal.with(Remedy::Target(Some(column.name.clone())))));
+        }
+        self.converter.row(number, &mapping, &cells)
+    }
+}
+
+/// Whether an object is a create request or an exported link. In NDJSON, it is unless it shows the opposite.
+fn is_own(object: &Record, format: Format) -> bool {
+    let has = |field: &str| object.get(field).is_some_and(|value| !value.is_null());
+    let is_foreign = |name: &str| {
+        let common = ["url", "alias", "code", "short_url", "title", "tags", "expires_at", "max_visits", "version"];
+        let is_known = common.iter().chain(&OWN_FIELDS).chain(&RESTORE_FIELDS).any(|known| *known == name);
+        !is_known && matches!(Field::named(name), Some(Field::Url | Field::Alias | Field::ShortUrl))
+    };
+    if object.names().any(is_foreign) {
+        return false;
+    }
+    // Without a code, these would be dropped.
+    let has_more = !has("code") && ["short_url", "created_at", "clicks"].into_iter().any(has);
+    OWN_FIELDS.into_iter().any(has)
+        || object.get("disabled").is_some_and(Value::is_object)
+        || format == Format::Ndjson && !has_more
+}
+
+fn cell(value: &Value) -> Cow<'_, str> {
+    match value {
+        Value::Null => "".into(),
+        Value::String(text) => text.into(),
+        other => other.to_string().into(),
+    }
+}

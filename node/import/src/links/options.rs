@@ -1,0 +1,84 @@
+//! What a user can choose about the reading of a file.
+
+use std::sync::Arc;
+
+use encoding_rs::Encoding;
+use jiff::tz::TimeZone;
+use stint_model::domain::timestamp::UnixMs;
+
+use super::chains::Chains;
+use super::domains::Domains;
+use crate::field::Field;
+use crate::plan::cells::DecimalMark;
+use crate::plan::dates::{DateOrder, Dates};
+use crate::plan::{Format, Related, Settings};
+
+/// How to read an input. What is `None` is detected, or gets a message if it can't be.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent choices")]
+pub struct Options {
+    /// The format.
+    pub format: Format,
+    /// Whether the links of Stint's own NDJSON keep their codes. Those of all other inputs always do.
+    pub keep_codes: bool,
+    /// Whether the links of Stint's own export go to the teams that they name.
+    pub keep_teams: bool,
+    /// Whether the API key can give a link a creation date, clicks and further names.
+    pub may_restore: bool,
+    /// How to read `03/04/2031`.
+    pub dates: Option<DateOrder>,
+    /// The zone of times that have none. By default, UTC.
+    pub time_zone: Option<TimeZone>,
+    /// How to read `1.000`.
+    pub decimal_mark: Option<DecimalMark>,
+    /// The encoding of text that isn't UTF-8.
+    pub encoding: Option<&'static Encoding>,
+    /// What the name of `https://example.com/go/sale` is.
+    pub folder: Option<Folder>,
+    /// What columns contain, by their names. In a table without a header row, the names are `1`, `2` and so on.
+    pub columns: Vec<(String, Field)>,
+    /// The sheet of a workbook. By default, the first one that has a URL.
+    pub sheet: Option<String>,
+    /// How many bytes a workbook may unpack to. By default, 512 MiB.
+    pub max_unpacked: Option<u64>,
+    /// Whether a preview refuses names that the input has twice. This takes memory for each name.
+    pub finds_duplicates: bool,
+    /// The short domains to which links can go.
+    pub domains: Domains,
+    /// The time of the import. Without it, all dates count as future ones.
+    pub now: Option<UnixMs>,
+    /// What the other tables of a dump say about its links. A preview sets it.
+    pub related: Arc<Related>,
+    /// What becomes of the rows that point at other rows. A preview sets it.
+    pub chains: Arc<Chains>,
+}
+
+/// What the name of `https://example.com/go/sale` is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Folder {
+    /// `go/sale`
+    Keep,
+    /// `sale`
+    Drop,
+    /// Both. If all short URLs have the same folder, it can be the shortener's address or a part of their names.
+    Both,
+}
+
+impl Options {
+    pub(super) fn date_reader(&self) -> Dates {
+        Dates::new(self.dates, self.time_zone.clone())
+    }
+
+    pub(super) fn for_format(&self) -> Settings {
+        let Domains { first, open, closed, .. } = &self.domains;
+        Settings {
+            format: self.format,
+            encoding: self.encoding,
+            sheet: self.sheet.clone(),
+            max_unpacked: self.max_unpacked,
+            columns: self.columns.clone(),
+            short_hosts: first.iter().chain(open).chain(closed).cloned().collect(),
+            recognise: crate::plan::columns::recognise,
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Reads the rows of an input one by one, each with its create request.
+
+use std::fmt;
+use std::io::Read;
+use std::sync::Arc;
+
+use stint_model::domain::target_url::TargetUrl;
+
+use super::convert::Converter;
+use super::notes::Note;
+use super::objects::Objects;
+use super::options::Options;
+use super::row::Row;
+use super::summary::Layout;
+use crate::hint::Hint;
+use crate::plan::mapped::MappedRecords;
+use crate::plan::{Content, Description, Position};
+use crate::refusal::{ReadError, Refusal, Stop};
+
+/// The rows of an input. It reads no further than it must, so the rows of a slow stream don't wait for later ones.
+pub struct Reader {
+    input: MappedRecords,
+    objects: Objects,
+    has_failed: bool,
+}
+
+impl Reader {
+    /// Recognises the input from its beginning.
+    ///
+    /// # Errors
+    /// [`ReadError`] if it can't be read, or can be read in several ways.
+    pub fn open(input: impl Read + Send + 'static, options: &Options) -> Result<Self, ReadError> {
+        let mut objects = Objects::new(options);
+        let mut input = MappedRecords::open(input, &options.for_format())?;
+        if let Some(mapping) = input.table_mapping() {
+            objects.converter.survey.use_columns(mapping);
+        }
+        Ok(Self { input, objects, has_failed: false })
+    }
+
+    /// What the input was recognised as. JSON and SQL show their columns only with their rows.
+    pub fn layout(&self) -> Layout {
+        let Description { format, kind, unit, remarks, encoding } = self.input.records.describe();
+        let mut layout = Layout { remarks, ..self.objects.describe(format, &kind, unit) };
+        if let Some(encoding) = encoding {
+            layout.source = Hint::OtherEncoding.after(format!("{}, in {}", layout.source, encoding.name()));
+        }
+        layout
+    }
+
+    /// The options, with those that the rows so far have settled.
+    pub(super) fn settled(&self) -> Options {
+        let Converter { options, dates, names, survey, .. } = &self.objects.converter;
+        Options {
+            dates: options.dates.or(dates.settled()),
+            folder: options.folder.or_else(|| names.settled()),
+            encoding: options.encoding.or_else(|| self.input.records.settled_encoding()),
+            columns: options.columns.iter().cloned().chain(survey.seconds.dropped()).collect(),
+            related: Arc::new(self.input.records.related()),
+            ..options.clone()
+        }
+    }
+
+    /// Why the import must not begin, if a column that isn't imported seems to have names or protection.
+    pub(super) fn doubt(&self) -> Option<Stop> {
+        self.objects.converter.survey.doubt().map(|(line, refusal)| self.stop(line, refusal))
+    }
+
+    pub(super) fn stop(&self, line: u64, refusal: Refusal) -> Stop {
+        Stop { place: format!("{} {line}", self.layout().unit), refusal }
+    }
+
+    pub(super) const fn has_history(&self) -> bool {
+        self.objects.converter.has_history
+    }
+
+    fn read(&mut self) -> Result<Option<Row>, ReadError> {
+        let (is_workbook, objects) = (self.input.records.is_workbook(), &mut self.objects);
+        self.input.next(|Position { number, end, size }, content| {
+            let row = match content {
+                Ok(Content::Cells { columns, cells, loses_wildcard }) => {
+                    let mut row = objects.converter.row(number, columns, &cells);
+                    row.notes.extend(loses_wildcard.then_some(Note::Wildcard));
+                    if is_workbook { explain_hyperlink(row) } else { row }
+                }
+                Ok(Content::Object(text, format)) => objects.read(number, text, format),
+                Ok(Content::Url(url)) => objects.of_url(url),
+                Ok(Content::Nothing) => Row::new(Ok(None)),
+                Err(refusal) => Row::new(Err(refusal)),
+            };
+            row.at(number, end, size)
+        })
+    }
+}
+
+impl Iterator for Reader {
+    type Item = Result<Row, ReadError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.has_failed {
+            return None;
+        }
+        let row = self.read();
+        self.has_failed = row.is_err();
+        Some(row.transpose()?.map(|row| self.objects.converter.options.chains.apply(row)))
+    }
+}
+
+impl fmt::Debug for Reader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Reader").field(&self.layout()).finish()
+    }
+}
+
+/// Refuses a row of a workbook whose target is a text such as "Our shop", which may have a hyperlink.
+fn explain_hyperlink(mut row: Row) -> Row {
+    let url = row.link.iter().flatten().find_map(|link| link.get("url")?.as_str());
+    if let Some(error) = url
+        .filter(|url| !url.is_empty() && !url.starts_with('/') && !url.contains("://"))
+        .and_then(|url| url.parse::<TargetUrl>().err())
+    {
+        let cause = format!("{error}; a cell's hyperlink isn't read, so write the address as its text");
+        row.link = Err(Refusal { column: row.column_of("url"), ..Refusal::new(422, "invalid-url", cause) });
+    }
+    row
+}

@@ -1,0 +1,201 @@
+//! A row of an input with its link, and the result of the row.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::notes::Note;
+use crate::field::Field;
+use crate::plan::columns::Mapping;
+use crate::record::Record;
+use crate::refusal::Refusal;
+
+/// A row of the input.
+#[derive(Debug, Clone)]
+pub struct Row {
+    /// The number of its first line, starting with 1. In JSON and SQL, the number of the link.
+    pub line: u64,
+    /// Where it ends in the input. It is higher for each row.
+    pub end: u64,
+    /// What it adds to a request, in bytes.
+    pub size: usize,
+    /// The create request. `None` if the row is skipped.
+    pub link: Result<Option<Record>, Refusal>,
+    /// The requests for its names on other domains than that of `link`.
+    pub siblings: Vec<Record>,
+    /// Where the names of its hosts go.
+    pub routes: Vec<Route>,
+    /// What the link doesn't keep as it was.
+    pub notes: Vec<Note>,
+    pub(super) origin: Option<Origin>,
+    /// What it was before it became a further name of another row's link.
+    pub(super) pointer: Option<Record>,
+    /// Whether an earlier row of the input has the same link, because one points at the other.
+    pub(super) shares_link: bool,
+}
+
+/// Where the names of a host go.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Route {
+    /// The host in the input. Empty for names without one.
+    pub host: String,
+    /// The host of the domain.
+    pub to: String,
+}
+
+/// The columns of a row.
+#[derive(Debug, Clone)]
+pub(super) struct Origin {
+    pub(super) mapping: Arc<Mapping>,
+    /// The columns of the link's first name and of its last one.
+    pub(super) names: Option<(usize, usize)>,
+    /// The target of a row that is refused.
+    pub(super) url: Option<String>,
+    /// The host and the path of each short URL in the row.
+    pub(super) printed: Vec<(String, String)>,
+}
+
+/// The result of a row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// The row has a link.
+    Made {
+        /// 201 for a new link, and 200 for one that existed.
+        status: u16,
+        /// Its code or alias.
+        code: String,
+        /// Its short URL.
+        short_url: String,
+    },
+    /// The row has none.
+    Refused(Refusal),
+}
+
+impl Row {
+    pub(super) fn new(link: Result<Option<Record>, Refusal>) -> Self {
+        Self {
+            line: 0,
+            end: 0,
+            size: 0,
+            link,
+            siblings: Vec::new(),
+            routes: Vec::new(),
+            notes: Vec::new(),
+            origin: None,
+            pointer: None,
+            shares_link: false,
+        }
+    }
+
+    /// Sets where the row is in the input.
+    pub(super) fn at(self, line: u64, end: u64, size: usize) -> Self {
+        Self { line, end, size: self.size + size, ..self }
+    }
+
+    /// The outcome if the server has a link for the row. A further name is shown in place of the link's first one.
+    pub fn made(&self, status: u16, code: String, short_url: String) -> Outcome {
+        let own = self.pointer.as_ref().and_then(|pointer| pointer.text("alias"));
+        match own.zip(short_url.strip_suffix(&code)) {
+            Some((name, base)) => Outcome::Made { status, code: name.to_owned(), short_url: format!("{base}{name}") },
+            None => Outcome::Made { status, code, short_url },
+        }
+    }
+
+    /// The outcome if the server refuses the link because of `field`. It names the field's column.
+    pub fn refused(&self, status: u16, kind: &str, field: Option<&str>, detail: &str) -> Outcome {
+        let column = field.and_then(|field| self.column_of(field));
+        let lacking = detail.split('`').nth(1).filter(|name| status == 409 && self.has_further_name(name));
+        let (cause, link_exists) = match self.field("alias").and_then(Value::as_str).zip(lacking) {
+            Some((alias, name)) if alias != name => {
+                (format!("the link exists as `{alias}`, but lacks the name `{name}`: {detail}"), true)
+            }
+            _ => (detail.to_owned(), false),
+        };
+        Outcome::Refused(Refusal {
+            status,
+            kind: kind.to_owned(),
+            column,
+            cause: cause.into(),
+            remedy: None,
+            link_exists,
+        })
+    }
+
+    /// The outcome if the server has created the link, but refuses one of its [`siblings`](Self::siblings).
+    pub fn lacking(&self, sibling: &Record, status: u16, kind: &str, detail: &str) -> Outcome {
+        let [alias, name] =
+            [self.field("alias"), sibling.get("alias")].map(|it| it.and_then(Value::as_str).unwrap_or_default());
+        let domain = sibling.get("domain").and_then(Value::as_str).unwrap_or("the first domain");
+        let cause = format!("the link exists as `{alias}`, but lacks the name `{name}` on {domain}: {detail}");
+        Outcome::Refused(Refusal {
+            status,
+            kind: kind.to_owned(),
+            column: None,
+            cause: cause.into(),
+            remedy: None,
+            link_exists: true,
+        })
+    }
+
+    fn field(&self, name: &str) -> Option<&Value> {
+        self.link.iter().flatten().find_map(|link| link.get(name))
+    }
+
+    /// The server adds these names after it has created the link.
+    fn has_further_name(&self, name: &str) -> bool {
+        self.field("restore").is_some_and(|restore| {
+            restore["former_codes"]
+                .as_array()
+                .is_some_and(|names| names.iter().chain([&restore["drawn_code"]]).any(|it| it == name))
+        })
+    }
+
+    pub(super) fn column_of(&self, field: &str) -> Option<String> {
+        let Origin { mapping, names, .. } = self.origin.as_ref()?;
+        let at = match field.trim_start_matches("restore.").split(['.', '[']).next()? {
+            // The server reports any of a link's names as `alias`.
+            "alias" | "former_codes" | "drawn_code" => {
+                let (first, last) = (*names)?;
+                let (first, last) = (&mapping.columns[first].name, &mapping.columns[last].name);
+                return Some(if first == last { first.clone() } else { format!("{first}\" or \"{last}") });
+            }
+            field => mapping.find(field.parse::<Field>().ok()?)?,
+        };
+        Some(mapping.columns[at].name.clone())
+    }
+
+    /// The row's entry in the results file.
+    pub fn entry(&self, outcome: &Outcome) -> Record {
+        let url = self.pointer.as_ref().map_or_else(|| self.field("url"), |pointer| pointer.get("url")).cloned();
+        let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
+        let line = Value::from(self.line);
+        let mut entry = match outcome {
+            Outcome::Made { status, code, short_url } => Record::from_iter([
+                ("line", line),
+                ("status", (*status).into()),
+                ("code", code.as_str().into()),
+                ("short_url", short_url.as_str().into()),
+                ("url", url),
+            ]),
+            Outcome::Refused(refusal) => Record::from_iter([
+                ("line", line),
+                ("status", refusal.status.into()),
+                ("type", refusal.kind.as_str().into()),
+                ("detail", refusal.to_string().into()),
+                ("url", url),
+            ]),
+        };
+        if let (Outcome::Refused(Refusal { link_exists: true, .. }), Some(alias)) = (outcome, self.field("alias")) {
+            entry.set("code", alias.clone());
+        }
+        entry
+    }
+}
+
+impl Outcome {
+    /// Whether the row's link exists, even if it lacks a name.
+    pub const fn has_link(&self) -> bool {
+        matches!(self, Self::Made { .. } | Self::Refused(Refusal { link_exists: true, .. }))
+    }
+}

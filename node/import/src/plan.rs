@@ -1,0 +1,17 @@
+//! The second stage: each column gets a field. Where headings and cells leave a doubt, the user is asked.
+
+pub(crate) mod cells;
+pub(crate) mod columns;
+pub(crate) mod dates;
+pub(crate) mod doubts;
+pub(crate) mod headings;
+pub(crate) mod mapped;
+pub(crate) mod products;
+pub(crate) mod seconds;
+pub(crate) mod survey;
+
+pub use crate::formats::database::Related;
+pub(crate) use crate::formats::records::{Content, Description, Position};
+pub use crate::formats::settings::Format;
+pub(crate) use crate::formats::settings::Settings;
+pub(crate) use crate::formats::xlsx::UNCALCULATED;

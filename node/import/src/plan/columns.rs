@@ -1,0 +1,154 @@
+//! Decides what each column contains, from the names that people and other shorteners give it.
+
+use super::products::Product;
+use crate::field::{Field, NAMES, chosen, plain};
+use crate::formats::header::column_names;
+use crate::formats::settings::Recognised;
+
+/// The names of a link, each with its column. The first one is its alias.
+pub(crate) type Names = Vec<(usize, String)>;
+
+/// A column, and what it becomes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Column {
+    /// Its name, or its number if it has none.
+    pub name: String,
+    /// What it contains.
+    pub field: Field,
+}
+
+/// The columns of a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Mapping {
+    pub(crate) columns: Vec<Column>,
+    /// The columns with names of links. The first name that a row has is its alias.
+    pub(crate) names: Vec<usize>,
+    pub(crate) product: Option<Product>,
+    /// For each column, whether it is known what it contains, even if it isn't imported.
+    pub(crate) is_decided: Vec<bool>,
+    /// The options that all links of the product have, although no column says so.
+    pub(crate) implied: &'static [Field],
+}
+
+/// Columns that get their fields one after the other.
+struct Assignment {
+    names: Vec<String>,
+    fields: Vec<Option<Field>>,
+    /// The columns, in the order in which they got a field.
+    order: Vec<usize>,
+}
+
+impl Assignment {
+    /// Gives the field to the first free column with this name. Returns whether there was one.
+    fn give(&mut self, name: &str, field: Field) -> bool {
+        let free = self.names.iter().zip(&self.fields).position(|(own, field)| own == name && field.is_none());
+        if let Some(at) = free {
+            self.fields[at] = Some(field);
+            self.order.push(at);
+        }
+        free.is_some()
+    }
+
+    fn has(&self, field: Field) -> bool {
+        self.fields.contains(&Some(field))
+    }
+
+    fn has_column(&self, name: &str) -> bool {
+        self.names.iter().any(|own| own == name)
+    }
+
+    fn replace(&mut self, old: Field, new: Field) {
+        self.fields.iter_mut().filter(|field| **field == Some(old)).for_each(|field| *field = Some(new));
+    }
+
+    /// Names that mean something only next to others.
+    fn complete(&mut self, product: Option<Product>) {
+        if !self.has(Field::Url) && self.has_column("from") && self.give("to", Field::Url) {
+            self.give("from", Field::ShortUrl);
+        }
+        let has_names = self.fields.iter().flatten().any(|field| field.is_name());
+        if !has_names && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
+            self.give("source", Field::Alias);
+        }
+        // Without its domain, a name would work at another address.
+        if self.has(Field::Alias) && !self.has(Field::Domain) && !self.has(Field::ShortUrl) {
+            self.give("domainid", Field::Domain);
+        }
+        if product == Some(Product::Kutt) && !self.has(Field::Title) {
+            self.give("description", Field::Title);
+        }
+        if !self.has(Field::Notes) {
+            self.give("description", Field::Notes);
+        }
+        if !self.has(Field::Clicks) {
+            self.replace(Field::Visits, Field::Clicks);
+        }
+        // A table of Stint with these columns has all options, or says which one it lacks.
+        if self.has(Field::Rules) && self.has(Field::Password) {
+            self.replace(Field::HasOptions, Field::Ignore);
+        }
+    }
+}
+
+impl Mapping {
+    /// Maps the columns with these names. The user's choices come first.
+    pub(crate) fn new(names: &[impl AsRef<str>], choices: &[(String, Field)]) -> Self {
+        let names = column_names(names);
+        let fields: Vec<_> = names.iter().map(|name| chosen(choices, name)).collect();
+        let order = (0..names.len()).filter(|at| fields[*at].is_some()).collect();
+        let by_user: Vec<Field> = fields.iter().flatten().copied().collect();
+        let mut found = Assignment { names: names.iter().map(|name| plain(name)).collect(), fields, order };
+        let product = Product::with_columns(|name| found.has_column(name) || names.iter().any(|own| own == name));
+        for (field, own) in product.map(Product::columns).unwrap_or_default() {
+            for name in own.split_ascii_whitespace().filter(|_| *field != Field::Url || !by_user.contains(field)) {
+                found.give(name, *field);
+            }
+        }
+        let given: Vec<Field> = found.fields.iter().flatten().copied().collect();
+        for (field, all, one) in NAMES {
+            let mut has_one = given.contains(&field);
+            for name in all.split_ascii_whitespace() {
+                while found.give(name, field) {
+                    has_one = true;
+                }
+            }
+            for name in one.split_ascii_whitespace() {
+                has_one = has_one || found.give(name, field);
+            }
+        }
+        found.complete(product);
+        let implied = product.map(|product| product.implied(|name| found.has_column(name))).unwrap_or_default();
+        let is_decided = found.fields.iter().map(Option::is_some).collect();
+        let Assignment { fields, order: mut ranked, .. } = found;
+        ranked.retain(|at| fields[*at].is_some_and(Field::is_name));
+        ranked.sort_by_key(|at| fields[*at]);
+        let column = |(name, field): (String, Option<Field>)| Column { name, field: field.unwrap_or(Field::Ignore) };
+        Self {
+            columns: names.into_iter().zip(fields).map(column).collect(),
+            names: ranked,
+            product,
+            is_decided,
+            implied,
+        }
+    }
+
+    /// The first column with this field.
+    pub(crate) fn find(&self, field: Field) -> Option<usize> {
+        self.columns.iter().position(|column| column.field == field)
+    }
+
+    /// The first column with this [`plain`] name.
+    pub(crate) fn find_named(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|column| plain(&column.name) == name)
+    }
+}
+
+/// Judges a possible header row, or the columns of a database table.
+pub(crate) fn recognise(names: &[String], choices: &[(String, Field)]) -> Recognised {
+    let mapping = Mapping::new(names, choices);
+    Recognised {
+        has_targets: mapping.find(Field::Url).is_some(),
+        has_names: !mapping.names.is_empty(),
+        imported_columns: mapping.columns.iter().filter(|column| column.field != Field::Ignore).count(),
+    }
+}

@@ -1,0 +1,214 @@
+//! Reads dates and times as spreadsheets, databases and people write them. It never guesses whether the day or the
+//! month comes first: the user chooses, or the other dates of the input show it.
+
+use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
+use stint_model::domain::time_zone;
+use stint_model::domain::timestamp::UnixMs;
+
+use super::cells::{Unclear, is_any};
+
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+/// The number that spreadsheets have for [`EPOCH`]. They count days.
+const EPOCH_SERIAL: f64 = 25_569.0;
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+/// The beginnings of words that a date can have without a meaning.
+const FILLERS: [&str; 9] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun", "at", "of"];
+
+/// The order of a date whose year comes last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DateOrder {
+    /// `31/12/2031`
+    DayFirst,
+    /// `12/31/2031`
+    MonthFirst,
+}
+
+/// A time that was read.
+pub(crate) struct Moment {
+    /// In RFC 3339.
+    pub(crate) text: String,
+    /// Whether UTC was assumed.
+    pub(crate) lacks_zone: bool,
+}
+
+/// Reads dates, and remembers which orders they had.
+#[derive(Debug, Clone)]
+pub(crate) struct Dates {
+    chosen_order: Option<DateOrder>,
+    /// For times that have none.
+    zone: Option<TimeZone>,
+    day_first: bool,
+    month_first: bool,
+    ambiguous: bool,
+}
+
+/// Whether the cell says that there is no such time. MySQL and Go write their lowest date for that.
+pub(crate) fn is_never(cell: &str) -> bool {
+    is_any(cell, &["never", "none", "no", "false", "0", "infinity"])
+        || ["0000-00-00", "0001-01-01"].iter().any(|zero| cell.starts_with(zero))
+}
+
+impl Dates {
+    pub(crate) const fn new(chosen_order: Option<DateOrder>, zone: Option<TimeZone>) -> Self {
+        Self { chosen_order, zone, day_first: false, month_first: false, ambiguous: false }
+    }
+
+    /// The order of the ambiguous dates, if all others agree on one.
+    pub(crate) const fn settled(&self) -> Option<DateOrder> {
+        match (self.ambiguous, self.day_first, self.month_first) {
+            (true, true, false) => Some(DateOrder::DayFirst),
+            (true, false, true) => Some(DateOrder::MonthFirst),
+            _ => None,
+        }
+    }
+
+    /// Reads a cell. A date without a time means the beginning of that day.
+    pub(crate) fn read(&mut self, cell: &str) -> Result<Moment, Unclear> {
+        self.read_with(cell, Time::midnight())
+    }
+
+    /// Reads a cell. A date without a time includes that day, as in the form for a link.
+    pub(crate) fn read_end(&mut self, cell: &str) -> Result<Moment, Unclear> {
+        self.read_with(cell, Time::constant(23, 59, 59, 999_000_000))
+    }
+
+    fn read_with(&mut self, cell: &str, usual: Time) -> Result<Moment, Unclear> {
+        if cell.parse::<UnixMs>().is_ok() {
+            return Ok(Moment { text: cell.to_owned(), lacks_zone: false });
+        }
+        let (local, zone) = if let Ok(number) = cell.replace(',', ".").parse() {
+            match from_number(cell, number).ok_or(Unclear::Unreadable)? {
+                (day, None) if day.time() == Time::midnight() => (day.date().to_datetime(usual), None),
+                moment => moment,
+            }
+        } else {
+            let (date, time) = split(cell);
+            let (time, zone) =
+                if time.is_empty() { (usual, None) } else { time_of(time).ok_or(Unclear::Unreadable)? };
+            (self.date(date)?.to_datetime(time), zone)
+        };
+        let zone = zone.or_else(|| self.zone.clone());
+        // jiff's timestamps end before the year 9999 does, which people write for "never".
+        let moment = zone.as_ref().and_then(|zone| zone.to_timestamp(local).ok());
+        let since = moment.map_or_else(|| local.duration_since(EPOCH), Timestamp::as_duration);
+        let moment = i64::try_from(since.as_millis()).ok().and_then(|ms| UnixMs::new(ms).ok());
+        Ok(Moment { text: moment.ok_or(Unclear::Unreadable)?.to_string(), lacks_zone: zone.is_none() })
+    }
+
+    fn date(&mut self, text: &str) -> Result<Date, Unclear> {
+        let (mut numbers, mut month) = (Vec::new(), None);
+        for word in text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()) {
+            let word = word.to_lowercase();
+            let digits = ["st", "nd", "rd", "th"].iter().find_map(|end| word.strip_suffix(end)).unwrap_or(&word);
+            if let Ok(number) = digits.parse::<i16>() {
+                numbers.push(number);
+            } else if let Some((named, _)) =
+                (1..).zip(MONTHS).find(|(_, name)| word.len() > 2 && name.starts_with(&word))
+            {
+                month = Some(named);
+            } else if !FILLERS.iter().any(|filler| word.starts_with(filler)) {
+                return Err(Unclear::Unreadable);
+            }
+        }
+        let (year, month, day) = match (month, &numbers[..]) {
+            (Some(month), &[year @ 1000..=9999, day] | &[day, year]) | (None, &[year @ 1000..=9999, month, day]) => {
+                (year, month, day)
+            }
+            // No country writes the month first with points.
+            (None, &[day, month @ ..=12, year]) if text.contains('.') => (year, month, day),
+            (None, &[first, second, year]) => match self.order(first, second)? {
+                DateOrder::DayFirst => (year, second, first),
+                DateOrder::MonthFirst => (year, first, second),
+            },
+            _ => return Err(Unclear::Unreadable),
+        };
+        let year = if year < 100 { year + 2000 } else { year };
+        let date = || Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok();
+        date().ok_or(Unclear::Unreadable)
+    }
+
+    fn order(&mut self, first: i16, second: i16) -> Result<DateOrder, Unclear> {
+        if let Some(order) = self.chosen_order {
+            return Ok(order);
+        }
+        match (first > 12, second > 12) {
+            (true, false) => self.day_first = true,
+            (false, true) => self.month_first = true,
+            (false, false) if first != second => {
+                self.ambiguous = true;
+                return Err(Unclear::Ambiguous);
+            }
+            _ => {}
+        }
+        Ok(if first > 12 { DateOrder::DayFirst } else { DateOrder::MonthFirst })
+    }
+}
+
+/// `20311231`, the day number of a spreadsheet, or Unix time in seconds or milliseconds.
+fn from_number(cell: &str, number: f64) -> Option<(DateTime, Option<TimeZone>)> {
+    let (seconds, zone) = match number {
+        _ if cell.len() == 8 && cell.bytes().all(|digit| digit.is_ascii_digit()) => {
+            return Some((cell.parse::<Date>().ok()?.into(), None));
+        }
+        30_000.0..100_000.0 => (((number - EPOCH_SERIAL) * 86_400.0).round(), None),
+        1e8..1e11 => (number, Some(TimeZone::UTC)),
+        1e11..1e14 => (number / 1000.0, Some(TimeZone::UTC)),
+        _ => return None,
+    };
+    let since = SignedDuration::from_millis(format!("{:.0}", seconds * 1000.0).parse().ok()?);
+    Some((EPOCH.checked_add(since).ok()?, zone))
+}
+
+/// The date, and the time with what follows it.
+fn split(cell: &str) -> (&str, &str) {
+    let Some((before, _)) = cell.split_once(':') else { return (cell, "") };
+    let date = before.trim_end_matches(|c: char| c.is_ascii_digit());
+    (date.trim_end_matches('T'), &cell[date.len()..])
+}
+
+/// Reads `23:59`, `11:59:00.5 PM` or `23:59:00 GMT+0100 (CET)`.
+fn time_of(text: &str) -> Option<(Time, Option<TimeZone>)> {
+    let (clock, rest) =
+        text.split_at(text.find(|c: char| !c.is_ascii_digit() && !":.,".contains(c)).unwrap_or(text.len()));
+    let time: Time = format!("{}{clock}", if clock.find(':') == Some(1) { "0" } else { "" }).parse().ok()?;
+    let rest = rest.split('(').next()?.trim().to_ascii_uppercase();
+    let (hour, rest) = match rest.split_at_checked(2) {
+        Some(("AM", rest)) if !rest.starts_with(char::is_alphabetic) => (time.hour() % 12, rest),
+        Some(("PM", rest)) => (time.hour() % 12 + 12, rest),
+        _ => (time.hour(), &*rest),
+    };
+    let zone = match rest.trim() {
+        "" => None,
+        zone => Some(zone_of(zone)?),
+    };
+    Some((time.with().hour(hour).build().ok()?, zone))
+}
+
+fn zone_of(text: &str) -> Option<TimeZone> {
+    // Go writes the name of the zone after its offset.
+    let number = if text.starts_with(['+', '-']) { text.split(' ').next()? } else { text };
+    let offset = number.replace("UTC", "").replace("GMT", "").replace([' ', ':'], "");
+    if offset.is_empty() || offset == "Z" {
+        return Some(TimeZone::UTC);
+    }
+    let Some(digits) = offset.strip_prefix(['+', '-']) else { return time_zone::find(text).ok() };
+    let number = i32::from(digits.parse::<u16>().ok()?);
+    let minutes = if digits.len() > 2 { number / 100 * 60 + number % 100 } else { number * 60 };
+    let sign = if offset.starts_with('-') { -60 } else { 60 };
+    Some(Offset::from_seconds(sign * minutes).ok()?.to_time_zone())
+}

@@ -1,0 +1,192 @@
+//! Watches a column that isn't imported, because it may have names, targets or protection under an unknown heading.
+
+use std::collections::HashSet;
+
+use stint_model::domain::alias::is_well_formed;
+use stint_model::domain::hosts::is_shortener;
+use stint_model::domain::timestamp::UnixMs;
+
+use super::cells::{Unclear, count, flag, is_placeholder};
+use super::columns::Names;
+use super::dates::{Dates, is_never};
+use super::headings::{Sign, fitting_fields, protection};
+use crate::address::{decode, host_and_path};
+use crate::field::{has_part, is_among, plain};
+use crate::refusal::{Refusal, Remedy, quote};
+
+/// How many cells of a column decide whether it has names.
+const SAMPLE: usize = 200;
+/// Whole headings that say what else their column has. `name` or `id` can follow.
+const OTHER: &str = "campaign category topic owner author creator createdby user customer country countrycode language \
+                     languagecode folder group channel medium team referrer referer uuid";
+/// Parts of headings that hint at something else than names.
+const UNLIKELY: &str = "note comment descr campaign categor owner author user customer utm qr zip postal country \
+                        language status promo coupon product sku image thumb icon refer uuid domain folder group byid \
+                        expiredurl contact channel medium team";
+/// Parts of headings of columns with names.
+const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
+/// The longest random text that is taken for a code without such a heading. Longer ones are the IDs of databases.
+const LONGEST_CODE: usize = 23;
+
+/// Tells past dates from future ones.
+#[derive(Debug)]
+pub(crate) struct Today {
+    pub(crate) dates: Dates,
+    pub(crate) now: Option<UnixMs>,
+}
+
+/// What a column's cells have shown so far.
+#[derive(Debug)]
+pub(crate) struct Doubt {
+    kind: Kind,
+    sign: Option<Sign>,
+    /// The first row that would lose its protection.
+    protected: Option<u64>,
+    /// The first name that would be lost, and its row.
+    first: Option<(u64, String)>,
+    /// The different cells that could be names, and how many cells were compared.
+    names: HashSet<String>,
+    cells: usize,
+    /// Whether one of them is more than a number or a host.
+    has_word: bool,
+    /// Whether a cell is a short URL of a well-known shortener.
+    is_certain: bool,
+    rival: Rival,
+}
+
+/// Whether a column has the real targets, while the one that is taken for them has short URLs.
+#[derive(Debug)]
+enum Rival {
+    Unseen,
+    /// The first row that looks so, and the host of the short URLs.
+    Since(u64, String),
+    No,
+}
+
+/// The host of a target that could be a short URL of a link with the names `kept`.
+pub(crate) fn short_host<'a>(target: &'a str, kept: &Names) -> Option<&'a str> {
+    let (host, path) = host_and_path(target);
+    let is_name = is_well_formed(path) && !path.contains(['/', '.']) && !target.contains('?');
+    host.filter(|_| is_name && kept.iter().all(|(_, name)| name == path))
+}
+
+/// What the heading says about names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Other,
+    Unlikely,
+    Naming,
+    Unknown,
+}
+
+/// Whether the cell is one of those that protect a link.
+fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
+    match sign {
+        Sign::Anything => flag(cell) != Some(false) && !is_never(cell),
+        Sign::AnythingButYes => flag(cell) != Some(true),
+        Sign::Yes => flag(cell) == Some(true),
+        Sign::Number => !matches!(count(cell, None), Ok(0) | Err(Unclear::Unreadable)),
+        Sign::Date | Sign::FutureDate => match today.dates.clone().read(cell) {
+            Ok(moment) => sign == Sign::Date || moment.text.parse::<UnixMs>().ok() > today.now,
+            Err(unclear) => unclear == Unclear::Ambiguous,
+        },
+    }
+}
+
+fn is_id(text: &str) -> bool {
+    let is_uuid = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    text.len() > LONGEST_CODE && (is_uuid || !text.contains(['-', '/']) && text.contains(char::is_numeric))
+}
+
+impl Doubt {
+    /// `is_decided` is for a column that is imported, or that the user or the product's schema has dropped.
+    pub(crate) fn new(heading: &str, is_decided: bool) -> Self {
+        let (sign, heading) = (protection(heading).filter(|_| !is_decided).map(|(sign, _)| sign), plain(heading));
+        let is_other = |end: &&str| heading.strip_suffix(*end).is_some_and(|start| is_among(start, OTHER));
+        let kind = match () {
+            () if is_decided || ["", "name", "id"].iter().any(is_other) => Kind::Other,
+            () if has_part(&heading, UNLIKELY) => Kind::Unlikely,
+            () if has_part(&heading, NAMING) => Kind::Naming,
+            () => Kind::Unknown,
+        };
+        let rival = if matches!(kind, Kind::Other | Kind::Unlikely) { Rival::No } else { Rival::Unseen };
+        let names = HashSet::new();
+        Self { kind, sign, protected: None, first: None, names, cells: 0, has_word: false, is_certain: false, rival }
+    }
+
+    /// Compares a cell with the [`short_host`] of its row's target.
+    pub(crate) fn compare(&mut self, line: u64, cell: &str, short_host: Option<&str>) {
+        if matches!(self.rival, Rival::No) || is_placeholder(cell) {
+            return;
+        }
+        let is_elsewhere = |short: &&str| {
+            cell.contains("://") && host_and_path(cell).0.is_some_and(|host| host != *short && !is_shortener(host))
+        };
+        match (&self.rival, short_host.filter(is_elsewhere)) {
+            (Rival::Unseen, Some(host)) => self.rival = Rival::Since(line, host.to_owned()),
+            (Rival::Since(_, first), Some(host)) if first == host => {}
+            _ => self.rival = Rival::No,
+        }
+    }
+
+    /// Looks at a cell of a row whose link keeps the names `kept`.
+    pub(crate) fn examine(&mut self, line: u64, cell: &str, kept: &Names, today: &Today) {
+        if self.protected.is_some() || is_placeholder(cell) {
+            return;
+        }
+        if self.sign.is_some_and(|sign| protects(sign, cell, today)) {
+            self.protected = Some(line);
+        }
+        let is_done = self.kind == Kind::Other || self.is_certain || self.cells >= SAMPLE;
+        if !is_done && flag(cell).is_none() && !is_never(cell) {
+            self.examine_name(line, cell, kept, today);
+        }
+    }
+
+    fn examine_name(&mut self, line: u64, cell: &str, kept: &Names, today: &Today) {
+        // `guide.html` looks like a host.
+        let (host, path) = Some(host_and_path(cell)).filter(|(host, _)| *host != Some(cell)).unwrap_or((None, cell));
+        let name = decode(path);
+        if kept.iter().any(|(_, kept)| *kept == name) {
+            return;
+        }
+        if host.is_some_and(is_shortener) && !name.is_empty() {
+            (self.is_certain, self.first) = (true, Some((line, cell.to_owned())));
+            return;
+        }
+        self.cells += 1;
+        let is_other_address = host.is_some() && (self.kind == Kind::Unlikely || name.contains('.'));
+        let fits = self.kind == Kind::Naming
+            || kept.is_empty() && !is_other_address && !is_id(&name) && !protects(Sign::Date, cell, today);
+        if fits && is_well_formed(&name) {
+            let is_page = name.rsplit_once('.').is_some_and(|(_, end)| is_among(end, "html htm php"));
+            let is_host = host_and_path(cell).0 == Some(cell) && !is_page;
+            self.has_word |= !is_host && (self.kind == Kind::Naming || name.contains(char::is_alphabetic));
+            self.first.get_or_insert_with(|| (line, cell.to_owned()));
+            self.names.insert(name.into_owned());
+        }
+    }
+
+    /// No two links have the same name. But real lists have some that repeat, or that Stint doesn't allow.
+    fn has_names(&self) -> bool {
+        let quarters = if self.names.len() >= SAMPLE / 10 { 2 } else { 3 };
+        self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
+    }
+
+    /// The first row that would lose something, if the column seems to have names or protection.
+    pub(crate) fn verdict(&self, heading: &str) -> Option<(u64, Refusal)> {
+        let remedy = Remedy::Column(heading.to_owned(), fitting_fields(heading));
+        if let Rival::Since(line, host) = &self.rival {
+            let cause =
+                format!("it may have the real targets, because those of all links look like short URLs of {host}");
+            return Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)));
+        }
+        let (line, cause) = if let Some(line) = self.protected {
+            (line, "it seems to protect the link, which would be open to all".to_owned())
+        } else {
+            let (line, cell) = self.first.as_ref().filter(|_| self.has_names())?;
+            (*line, format!("{} seems to be a name of the link, which would be lost", quote(cell)))
+        };
+        Some((line, Refusal::invalid(cause).in_column(heading).with(remedy)))
+    }
+}

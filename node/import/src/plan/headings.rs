@@ -1,0 +1,83 @@
+//! Headings that hint at protection, but aren't clear enough to import their columns without asking.
+
+use crate::field::{Field, has_part, is_among, plain};
+
+/// Parts of headings of columns with protection, and the fields that they can be.
+const PARTS: [(&str, &[Field]); 4] = [
+    ("passw protected", &[Field::Password]),
+    ("expir ablauf", &[Field::ExpiresAt]),
+    ("deleted", &[Field::Deleted]),
+    ("banned disabled archived", &[Field::Disabled]),
+];
+/// Whole headings of such columns. As one word of a longer heading, they count only with a fitting cell.
+const WORDS: [(&str, Sign, &[Field]); 5] = [
+    ("end ends ende endson endtime until deadline gültigbis gueltigbis enddatum", Sign::Date, &[Field::ExpiresAt]),
+    (
+        "start starts startson starttime golive golivedate launch launchdate gültigab gueltigab startdatum",
+        Sign::FutureDate,
+        &[Field::ValidFrom],
+    ),
+    ("passcode passphrase kennwort pwd secret", Sign::Anything, &[Field::Password]),
+    ("pin", Sign::Number, &[Field::Password]),
+    ("private isprivate hidden locked offline gesperrt deaktiviert", Sign::Yes, &[Field::Disabled]),
+];
+/// Whole headings of columns in which "no" protects a link.
+const OPENING: &str = "live islive public ispublic published online aktiv";
+/// Words that make a start or an end of a word such as `from` or `to`.
+const WORKING: &str = "valid good active available live visible gültig gueltig aktiv";
+
+/// The cells that protect a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sign {
+    /// All but "no" and "never".
+    Anything,
+    AnythingButYes,
+    Yes,
+    Number,
+    Date,
+    FutureDate,
+}
+
+/// The words of `Promo end`, `promo_end` or `promoEnd`, in lower case.
+pub(crate) fn words(heading: &str) -> Vec<String> {
+    let (mut spaced, mut after_small) = (String::new(), false);
+    for character in heading.chars() {
+        spaced.extend((after_small && character.is_uppercase()).then_some(' '));
+        spaced.extend(character.to_lowercase());
+        after_small = character.is_lowercase();
+    }
+    spaced.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// Which cells under this heading would protect a link, and the fields that they can be.
+pub(crate) fn protection(heading: &str) -> Option<(Sign, &'static [Field])> {
+    let (words, heading) = (words(heading), plain(heading));
+    // Who has banned a link, and where an expired one leads.
+    if heading.ends_with("byid") || heading == "expiredurl" {
+        return None;
+    }
+    if is_among(&heading, OPENING) {
+        return Some((Sign::AnythingButYes, &[Field::Enabled, Field::ValidFrom]));
+    }
+    let whole = WORDS.into_iter().find(|(known, ..)| is_among(&heading, known)).map(|(.., fields)| fields);
+    let part = || PARTS.into_iter().find(|(parts, _)| has_part(&heading, parts)).map(|(_, fields)| fields);
+    if let Some(fields) = whole.or_else(part) {
+        return Some((Sign::Anything, fields));
+    }
+    let has_word = |known: &str| words.iter().any(|word| is_among(word, known));
+    if has_word("max maximum limit") && has_part(&heading, "uses usage click visit view hit redirect scan") {
+        return Some((Sign::Number, &[Field::MaxVisits]));
+    }
+    if has_word(WORKING) && has_word("to till til through thru bis") {
+        return Some((Sign::Date, &[Field::ExpiresAt]));
+    }
+    if has_word(WORKING) && has_word("from after since ab") {
+        return Some((Sign::FutureDate, &[Field::ValidFrom]));
+    }
+    WORDS.into_iter().find(|(known, ..)| has_word(known)).map(|(_, sign, fields)| (sign, fields))
+}
+
+/// The fields that a column with this heading probably is.
+pub(crate) fn fitting_fields(heading: &str) -> &'static [Field] {
+    protection(heading).map_or(&[Field::Alias, Field::ShortUrl, Field::Url], |(_, fields)| fields)
+}

@@ -1,0 +1,84 @@
+//! Watches the columns `keyword` and `link` beside a column of names. They have second names in the files of shorteners,
+//! but advertising keywords or any addresses in people's own tables.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap};
+
+use stint_model::domain::alias::is_well_formed;
+use stint_model::domain::hosts::is_shortener;
+
+use super::cells::is_placeholder;
+use super::columns::Mapping;
+use crate::address::{decode, host_and_path};
+use crate::field::{Field, chosen, plain};
+
+/// How many cells decide.
+const SAMPLE: usize = 1000;
+
+/// What such columns have shown, by their headings.
+#[derive(Debug, Default)]
+pub(crate) struct Seconds {
+    columns: BTreeMap<String, Evidence>,
+    cells: usize,
+}
+
+#[derive(Debug, Default)]
+struct Evidence {
+    /// Each keyword, with the first name of its link.
+    keywords: HashMap<String, String>,
+    host: Option<String>,
+    /// How many more addresses are of any kind than are clearly short URLs of their links.
+    others: i32,
+    /// Whether a cell was unlike those of a shortener.
+    is_odd: bool,
+}
+
+impl Seconds {
+    /// Looks at a row.
+    pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], choices: &[(String, Field)]) {
+        let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
+        let Some((&first, others)) = mapping.names.split_first().filter(|_| self.cells < SAMPLE) else { return };
+        let Some(alias) = cell(first).filter(|_| mapping.columns[first].field == Field::Alias) else { return };
+        for &at in others {
+            let heading = &mapping.columns[at].name;
+            let Some(cell) = cell(at).filter(|_| chosen(choices, heading).is_none()) else { continue };
+            let name = plain(heading);
+            if matches!(&*name, "keyword" | "link" | "url") && name != plain(&mapping.columns[first].name) {
+                self.cells += 1;
+                let evidence = self.columns.entry(heading.clone()).or_default();
+                if name == "keyword" {
+                    evidence.keyword(cell, alias);
+                } else {
+                    evidence.address(cell, alias);
+                }
+            }
+        }
+    }
+
+    /// The choices that drop the columns without names.
+    pub(crate) fn dropped(&self) -> impl Iterator<Item = (String, Field)> {
+        let columns = self.columns.iter().filter(|(_, evidence)| evidence.is_odd && evidence.others >= 0);
+        columns.map(|(heading, _)| (heading.clone(), Field::Ignore))
+    }
+}
+
+impl Evidence {
+    fn keyword(&mut self, cell: &str, alias: &str) {
+        let owner = self.keywords.entry(cell.to_owned()).or_insert_with(|| alias.to_owned());
+        self.is_odd |= owner != alias || !is_well_formed(&decode(cell));
+    }
+
+    fn address(&mut self, cell: &str, alias: &str) {
+        let (host, path) = host_and_path(cell);
+        if host.is_some_and(is_shortener) || decode(path).ends_with(alias) {
+            self.others -= 1;
+            return;
+        }
+        self.others += 1;
+        let host = host.unwrap_or_default();
+        // A shortener has at most a folder before its codes.
+        self.is_odd |= self.host.get_or_insert_with(|| host.to_owned()) != host
+            || path.is_empty()
+            || path.matches('/').count() > 1;
+    }
+}
