@@ -93,6 +93,7 @@ fn summary(status: Verdict, uses: &[(Use, Works)], worst: &Advice) -> String {
         Some((Use::Ids, _)) => "IDs can’t be drawn:",
         None if status == Verdict::Fail => "Act now:",
         None if matches!(worst.kind, "task-fails" | "statistics-late") => "Requests work, but",
+        None if worst.fact.contains("will fail") => "Act soon:",
         None => "Everything works, but",
     };
     format!("{effect} {}.", worst.fact)

@@ -252,7 +252,16 @@ pub enum CoordinationError {
     },
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("no allocators are configured (cluster.allocators)")]
+pub(crate) struct NoAllocators;
+
 impl CoordinationError {
+    /// Whether the client has no address of an allocator. That is a setting, and not an outage.
+    pub fn is_unconfigured(&self) -> bool {
+        matches!(self, Self::Unavailable { source } if source.source().is_some_and(<dyn std::error::Error>::is::<NoAllocators>))
+    }
+
     pub(crate) fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::Unavailable { source: why.into() }
     }

@@ -15,6 +15,7 @@ use super::error::{NoAnswer, RemoteError, more_informative};
 use super::{PAUSE, RemoteAllocator};
 use crate::channel::{CallError, Channel};
 use crate::codec::decode_record;
+use crate::ports::coordination::NoAllocators;
 use crate::ports::error_chain::Chain;
 use crate::rpc::{LEADERLESS, RefusalKind, path};
 use crate::trail::Position;
@@ -63,7 +64,7 @@ impl RemoteAllocator {
                 return self.accept(&channel, seen, answer).map_err(|error| NoAnswer { error, may_have_worked });
             }
             if all_misconfigured || Instant::now() >= deadline {
-                let error = best_error.map_or(RemoteError::NotConfigured, RemoteError::Call);
+                let error = best_error.map_or(RemoteError::NotConfigured(NoAllocators), RemoteError::Call);
                 return Err(NoAnswer { error, may_have_worked });
             }
             sleep(PAUSE).await;

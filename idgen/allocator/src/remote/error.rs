@@ -1,7 +1,7 @@
 //! Why no allocator has answered a call.
 
 use crate::channel::CallError;
-use crate::ports::coordination::CoordinationError;
+use crate::ports::coordination::{CoordinationError, NoAllocators};
 use crate::rpc::RefusalKind;
 
 /// What went wrong with a call.
@@ -11,7 +11,7 @@ pub(super) enum RemoteError {
     #[error("no allocator answered")]
     Call(#[from] CallError),
     #[error("no allocators are configured (cluster.allocators)")]
-    NotConfigured,
+    NotConfigured(#[source] NoAllocators),
     #[error("the allocators belong to cluster {found}, not to {expected}: check cluster.allocators and cluster.id")]
     OtherCluster { found: String, expected: String },
     #[error("the answer can't be read: {0}")]
@@ -25,7 +25,7 @@ impl RemoteError {
             // rustls reports a certificate that it doesn't accept as invalid data.
             Self::Call(CallError::Dial { source, .. }) => source.kind() == std::io::ErrorKind::InvalidData,
             Self::Call(error) => error.refusal().is_some_and(RefusalKind::is_about_identity),
-            Self::NotConfigured | Self::Answer(_) => false,
+            Self::NotConfigured(_) | Self::Answer(_) => false,
         }
     }
 }

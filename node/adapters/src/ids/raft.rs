@@ -176,7 +176,11 @@ impl Context {
         if !self.breaker.admits(self.options.patience) {
             return Err(IdError::Stalled { waited: self.options.patience });
         }
-        let answer = question.await.inspect_err(|_| self.breaker.trip())?;
+        let answer = question.await.inspect_err(|error| {
+            if !error.is_unconfigured() {
+                self.breaker.trip();
+            }
+        })?;
         self.breaker.reset();
         Ok(answer)
     }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::trace::TraceContext;
 use stint_process::failing::{FailureTracker, Work};
@@ -46,8 +47,11 @@ impl Failures {
 
     /// If the server caused a problem, notes it for the diagnosis, and logs it unless it repeats an earlier one.
     pub fn note(&self, work: Work<'_>, problem: &Problem, request_id: &str, trace: Option<&TraceContext>) {
-        let is_callers_limit = problem.source().is_some_and(<dyn std::error::Error>::is::<Busy>);
-        if !problem.kind().status().is_server_error() || problem.kind() == ProblemKind::IdsOnly || is_callers_limit {
+        // A caller's own limit, or a feature that isn't set up, is no outage.
+        let is_expected = problem.source().is_some_and(|cause| {
+            cause.is::<Busy>() || cause.downcast_ref().is_some_and(CoordinationError::is_unconfigured)
+        });
+        if !problem.kind().status().is_server_error() || problem.kind() == ProblemKind::IdsOnly || is_expected {
             return;
         }
         self.tracker

@@ -153,6 +153,7 @@ fn settings(spec: &NamespaceSpec) -> String {
 impl From<CoordinationError> for Problem {
     fn from(error: CoordinationError) -> Self {
         let detail = match error {
+            _ if error.is_unconfigured() => "this needs allocators, and the node has none; see cluster.allocators",
             CoordinationError::Unavailable { .. } => "the allocators don't respond at the moment; nothing was changed",
             CoordinationError::OutcomeUnknown { .. } => "the allocators may have done this; you can safely repeat it",
         };

@@ -24,6 +24,8 @@ pub struct Database {
     pub clock_offset_ms: Option<i64>,
     /// Who holds the oldest snapshot on the primary, and for how long, if that is too long.
     pub old_snapshot: Option<String>,
+    /// Which settings the role lacks behind a pooler, with the cure.
+    pub pooler_warning: Option<String>,
 }
 
 /// A server that isn't the primary in use.

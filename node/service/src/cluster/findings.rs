@@ -190,7 +190,11 @@ impl Overview {
         findings.extend(self.full_periods());
         let full = self.condition.patterns.iter().filter(|pattern| pattern.used_ratio() >= 1.0);
         findings.extend(full.map(|pattern| Finding::PatternFull(pattern.prefix.clone())));
-        findings.extend(self.warnings.iter().cloned().map(Finding::Warning));
+        for warning in self.warnings.iter().cloned().map(Finding::Warning) {
+            if !findings.contains(&warning) {
+                findings.push(warning);
+            }
+        }
         findings.extend(by_cause(tasks).into_iter().map(Finding::TasksFail));
         findings.extend((self.click_delay > MAX_CLICK_DELAY).then_some(Finding::StatisticsLate(self.click_delay)));
         findings
@@ -346,6 +350,7 @@ fn weak_spots(database: &Database) -> Vec<Finding> {
     findings.extend(
         database.clock_offset_ms.filter(|ms| ms.unsigned_abs() > MAX_CLOCK_OFFSET_MS).map(Finding::ClockOffset),
     );
+    findings.extend(database.pooler_warning.clone().map(Finding::Warning));
     findings.extend(database.old_snapshot.clone().map(Finding::OldSnapshot));
     findings
 }

@@ -46,6 +46,7 @@ pub(super) struct Check {
     pub(super) unix_ms: u64,
     /// Who has held a snapshot for too long, if it is a primary.
     pub(super) old_snapshot: Option<String>,
+    pub(super) pooler_warning: Option<String>,
     /// The identity that a cluster shares with its replicas.
     pub(super) system: i64,
     /// What the server is.
@@ -173,6 +174,7 @@ pub(super) async fn check(connection: &mut PgConnection, shows_log: bool) -> sql
         answered_at: Instant::now(),
         unix_ms: unsigned(row.try_get("unix_ms")?),
         old_snapshot: None,
+        pooler_warning: None,
         system: row.try_get("system")?,
         role,
         shows_log,

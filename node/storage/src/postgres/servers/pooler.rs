@@ -53,8 +53,9 @@ pub(super) async fn check_role(server: &Server, connection: &mut PgConnection) -
     let value_of = |name: &str| defaults.get(name).map_or("", String::as_str);
     if value_of("synchronous_commit") == "off" {
         let reason = "behind a pooler in transaction mode, synchronous_commit stays off, so a crash could repeat IDs";
-        let remedy = "run `ALTER ROLE … SET synchronous_commit = on` for the nodes' role, then RECONNECT in the pooler";
-        return Err(ProbeError::refused(&server.name, reason, remedy));
+        let remedy =
+            format!("run `ALTER ROLE {} SET synchronous_commit = on`, then RECONNECT in the pooler", value_of("role"));
+        return Err(ProbeError::refused(&server.name, reason, &remedy));
     }
     let lacking = SESSION_SETTINGS.iter().filter(|(name, _)| matches!(value_of(name), "0" | "on"));
     let cure: Vec<_> =
@@ -65,4 +66,12 @@ pub(super) async fn check_role(server: &Server, connection: &mut PgConnection) -
             cure.join(" ")
         )
     }))
+}
+
+/// What [`check_role`] would tell a node that starts now.
+pub(super) async fn check_again(server: &Server, connection: &mut PgConnection) -> Option<String> {
+    if !server.is_pooled.load(Ordering::Relaxed) {
+        return None;
+    }
+    check_role(server, connection).await.unwrap_or_else(|error| error.is_refusal().then(|| error.to_string()))
 }

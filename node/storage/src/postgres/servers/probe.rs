@@ -10,7 +10,7 @@ use super::check::{Check, Commits, Role, check, hides_log};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use super::snapshots::OldestSnapshot;
-use super::standbys;
+use super::{pooler, standbys};
 
 /// How long a check may take.
 const CHECK_DEADLINE: Duration = Duration::from_secs(2);
@@ -29,6 +29,7 @@ pub(super) struct Probe<'a> {
     allowance: Option<Allowance>,
     allowance_read: Option<Instant>,
     snapshot: Option<OldestSnapshot>,
+    pooler_warning: Option<String>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
 }
@@ -43,6 +44,7 @@ impl<'a> Probe<'a> {
             allowance: None,
             allowance_read: None,
             snapshot: None,
+            pooler_warning: None,
             refusal: None,
         }
     }
@@ -114,9 +116,16 @@ impl<'a> Probe<'a> {
             self.allowance_read = Some(Instant::now());
             self.allowance = Allowance::read(connection).await?;
             self.snapshot = OldestSnapshot::read(connection, self.snapshot.as_ref()).await?;
+            self.pooler_warning = pooler::check_again(self.server, connection).await;
         }
         let old_snapshot = self.snapshot.as_ref().and_then(OldestSnapshot::complaint);
-        Ok(Check { old_snapshot, allowance: self.allowance, refusal: self.refusal.clone(), ..found })
+        Ok(Check {
+            old_snapshot,
+            pooler_warning: self.pooler_warning.clone(),
+            allowance: self.allowance,
+            refusal: self.refusal.clone(),
+            ..found
+        })
     }
 
     /// Reads as much as the server shows.
