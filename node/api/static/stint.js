@@ -3,6 +3,7 @@
 //   <button data-copy="text">                  copies the text
 //   <form data-inline>                         is submitted without loading the page again
 //   <form data-busy="text">                    shows the text on the pressed button until the next page is there
+//   <form data-unsaved="question">             once it is edited, asks before another form is sent
 //   <input type="file" data-max-size="bytes">  refuses a larger file, with the text in data-too-large
 //   <select data-submit>                       submits its form when the choice changes
 //   <input type="checkbox" data-tick="name">   ticks all boxes with this name in its form, until one is cleared
@@ -67,6 +68,12 @@ document.addEventListener("click", async (event) => {
     status.textContent = "";
     delete button.dataset.copied;
   }, 2000);
+});
+
+document.addEventListener("input", ({ target }) => target.form?.setAttribute("data-edited", ""));
+document.addEventListener("submit", (event) => {
+  const edited = document.querySelector("[data-unsaved][data-edited]");
+  if (edited && edited !== event.target && !confirm(edited.dataset.unsaved)) event.preventDefault();
 });
 
 document.addEventListener("submit", async (event) => {

@@ -103,6 +103,18 @@ impl Console<'_> {
         self.progress && std::io::IsTerminal::is_terminal(&std::io::stdin())
     }
 
+    /// Asks, and returns the typed line. The runtime's own threads would keep an interrupted process from ending.
+    async fn ask(&mut self, question: &str) -> anyhow::Result<String> {
+        write!(self.stderr, "{question} ").and_then(|()| self.stderr.flush())?;
+        let (sender, answer) = tokio::sync::oneshot::channel();
+        std::thread::spawn(move || drop(sender.send(io::stdin().lines().next())));
+        Ok(answer.await?.transpose()?.unwrap_or_default().trim().to_owned())
+    }
+
+    async fn confirm(&mut self, question: &str) -> anyhow::Result<bool> {
+        Ok(matches!(self.ask(&format!("{question} [y/N]")).await?.to_lowercase().as_str(), "y" | "yes"))
+    }
+
     fn print(&mut self, line: impl Display) -> anyhow::Result<()> {
         self.print_lines([line])
     }

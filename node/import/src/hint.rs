@@ -12,6 +12,8 @@ pub enum Hint {
     OtherEncoding,
     NoTimeZone,
     ChooseFolder,
+    ChooseSite,
+    Update,
 }
 
 /// The words for each hint, with the punctuation before them.
@@ -29,13 +31,13 @@ impl Hint {
         match self {
             Self::DetectFormat => "; leave out --format",
             Self::CellsOrOneUrl => "; use --format csv if they are cells, or --format text if they are one URL",
-            Self::NumberColumns => {
-                ", number them as in --column 1=url --column 2=alias, or use --format text if each line is one URL"
-            }
+            Self::NumberColumns => ", or use --format text if each line is one URL",
             Self::ChooseSheet => "; choose one with --sheet",
             Self::ChooseEncoding => ", or use --encoding",
             Self::OtherEncoding => " (--encoding sets another)",
             Self::NoTimeZone => ", without --time-zone",
+            Self::ChooseSite => ", or give such paths a host with --site https://example.com",
+            Self::Update => "; if the link is your team's, --update changes it or brings it back",
             Self::ChooseFolder => "; see --folder",
         }
     }

@@ -15,14 +15,16 @@ mod preview;
 mod reader;
 mod row;
 mod summary;
+mod update;
 
 pub use chains::Chains;
 pub use chains::search::MAX_HOSTS;
 pub use domains::Domains;
+pub use forecast::Forecast;
 pub use notes::Note;
 pub use objects::Objects;
 pub use options::{Folder, Options};
 pub use preview::{Preview, preview};
 pub use reader::Reader;
-pub use row::{Outcome, Route, Row};
+pub use row::{Change, Outcome, Route, Row};
 pub use summary::{Layout, Summary};

@@ -6,6 +6,7 @@ pub(crate) mod dates;
 pub(crate) mod doubts;
 pub(crate) mod headings;
 pub(crate) mod mapped;
+mod misfits;
 pub(crate) mod products;
 pub(crate) mod seconds;
 pub(crate) mod survey;

@@ -38,6 +38,20 @@ impl Record {
         self.get("alias").into_iter().chain(self.restored("drawn_code")).chain(further).filter_map(Value::as_str)
     }
 
+    /// The same create request, which the server only checks.
+    #[must_use]
+    pub fn as_dry_run(&self) -> Self {
+        let mut request = self.clone();
+        request.set_mode("dry_run", true);
+        request
+    }
+
+    pub(crate) fn set_mode(&mut self, name: &str, value: impl Into<Value>) {
+        let mut mode = self.take("mode").filter(Value::is_object).unwrap_or_default();
+        mode[name] = value.into();
+        self.set("mode", mode);
+    }
+
     /// Removes a field.
     pub fn take(&mut self, name: &str) -> Option<Value> {
         self.0.shift_remove(name)

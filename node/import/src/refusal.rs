@@ -46,6 +46,8 @@ pub enum Remedy {
     Drop(String),
     /// Which column has the targets. It is probably the one with this name.
     Target(Option<String>),
+    /// What the columns of a table without headings contain. These choices are the likely ones.
+    Numbers(Vec<(String, Field)>),
     /// Another API key, or doing without the column with this name.
     Key(String),
     /// Registering the short domain with this host, or doing without the domains of the input.
@@ -139,6 +141,27 @@ impl fmt::Display for Refusal {
     }
 }
 
+impl Remedy {
+    /// The choices that probably settle it. Empty if only the user can know.
+    pub fn suggestion(&self) -> Vec<(String, Field)> {
+        match self {
+            Self::Column(name, [field, ..]) => vec![(name.clone(), *field)],
+            Self::Target(Some(name)) => vec![(name.clone(), Field::Url)],
+            Self::Numbers(likely) => likely.clone(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The flags that make these choices, quoted for a shell.
+pub fn column_flags(choices: &[(String, Field)]) -> String {
+    choices.iter().map(|(name, field)| column_flag(name, field)).collect::<Vec<_>>().join(" ")
+}
+
+fn column_flag(name: &str, field: impl fmt::Display) -> String {
+    format!("--column '{}={field}'", name.replace('\'', r"'\''"))
+}
+
 /// In the words of the command.
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -152,16 +175,22 @@ impl fmt::Display for Remedy {
                     likely.iter().filter(|field| **field != Field::Ignore).map(Field::to_string).collect();
                 let examples =
                     if fields.is_empty() { String::new() } else { format!(" (such as {})", fields.join(" or ")) };
-                write!(f, "say what it contains with --column '{name}=FIELD'{examples}, ")?;
-                write!(f, "or drop it with --column '{name}=ignore'")
+                write!(f, "say what it contains with {}{examples}, ", column_flag(name, "FIELD"))?;
+                write!(f, "or drop it with {}", column_flag(name, "ignore"))
             }
-            Self::Drop(name) => write!(f, "to do without it, use --column '{name}=ignore'"),
+            Self::Numbers(likely) if likely.is_empty() => f.write_str("or number the targets' column: --column N=url"),
+            Self::Numbers(likely) => write!(f, "or number the columns: {}", column_flags(likely)),
+            Self::Drop(name) => write!(f, "to do without it, use {}", column_flag(name, "ignore")),
             Self::Target(name) => {
                 let name = name.as_deref().unwrap_or("NAME");
-                write!(f, "name that column `url`, or use for example --column '{name}=url'")
+                write!(f, "name that column `url`, or use for example {}", column_flag(name, "url"))
             }
             Self::Key(name) => {
-                write!(f, "use a key with the scope `links:write`, or drop the column with --column '{name}=ignore'")
+                write!(
+                    f,
+                    "use a key with the scope `links:write`, or drop the column with {}",
+                    column_flag(name, "ignore")
+                )
             }
             Self::Domain(host) => write!(
                 f,

@@ -26,6 +26,7 @@ use stint_model::ports::link_store::Expected;
 use stint_service::links::{LinkError, may_restore};
 
 use super::changes::{Event, events_after};
+use super::own_links;
 
 /// How many links a page shows.
 const PAGE: usize = 50;
@@ -114,7 +115,10 @@ async fn show(
     Query(filter): Query<Filter>,
 ) -> Result<Response, Problem> {
     let is_for_all = filter.owner == "all";
-    let (whose, after) = (if is_for_all { Whose::All } else { Whose::Own }, position(&api, filter.cursor.as_deref())?);
+    let (whose, after) = (
+        if is_for_all { Whose::All } else { own_links(&api, session.identity.caller) },
+        position(&api, filter.cursor.as_deref())?,
+    );
     let found = api.links.list_bin(&session.permit()?, whose, after, PAGE).await?;
     let teams = if is_for_all { team_names(&api, &session).await? } else { HashMap::new() };
     let row = |(link, binned): &(Link, Binned)| Row {

@@ -60,6 +60,8 @@ struct Submission {
     /// A random text, so that a form that is sent twice makes one link.
     once: String,
     csrf: String,
+    /// Not empty if the visitor wants a new link, although the team has one to the same target.
+    separate: String,
 }
 
 async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone) -> Result<Response, Problem> {
@@ -102,8 +104,10 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     if several.len() > 1 && submission.single.is_empty() {
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
     }
-    let creating =
-        async { create(&api, creator.author, &submission.headers(&fields), form.creation(&home.editor.zone)?).await };
+    let creating = async {
+        let request = form.creation(&home.editor.zone)?.by_person(!submission.separate.is_empty());
+        create(&api, creator.author, &submission.headers(&fields), request).await
+    };
     let outcome = match creating.await {
         Ok(outcome) => outcome,
         Err(problem) => {
@@ -119,7 +123,9 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         .as_ref()
         .is_some_and(|it| it.permit::<ReadLinks>().is_ok() && it.identity.caller.may_touch(outcome.link.owner))
     {
-        let list = format!("{}/ui/links?made={}#result", api.settings.base_path(), api.path_name(&outcome.link));
+        let existed = if outcome.created { "" } else { "&existed=yes" };
+        let list =
+            format!("{}/ui/links?made={}{existed}#result", api.settings.base_path(), api.path_name(&outcome.link));
         return Ok(Redirect::to(&list).into_response());
     }
     let made = Some(ShortLink::new(&api, &outcome.link).await?);

@@ -192,13 +192,18 @@ impl Visit {
         }
     }
 
-    async fn show(self, api: &Api, session: &Session) -> Result<Response, Problem> {
+    async fn show(mut self, api: &Api, session: &Session) -> Result<Response, Problem> {
         let layout = Layout::new(api, Some(session), Section::Ids);
         let supplies = api.namespaces.supplies(&session.identity, api.clock.unix_ms()).await?;
         let patterns = match session.permit::<Administer>() {
             Ok(admin) => api.patterns.list(&admin).await?,
             Err(_) => Vec::new(),
         };
+        if let Some(form) = self.new_quota.as_mut().filter(|_| self.quota_refusal.is_none()) {
+            let current =
+                supplies.iter().find(|supply| supply.name.as_str() == form.namespace).and_then(|supply| supply.quota);
+            form.quota = current.map(|quota| quota.to_string()).unwrap_or_default();
+        }
         let shown = kinds::thin_out(&supplies);
         let mut by_name = shown.clone();
         by_name.sort_unstable_by(|one, other| one.name.cmp(&other.name));

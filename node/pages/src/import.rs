@@ -7,7 +7,7 @@ mod preview;
 mod reading;
 mod results;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use askama::Template;
@@ -81,12 +81,14 @@ async fn submit(State(api): State<Arc<Api>>, request: Request) -> Response {
 /// The short domains, and on which of them the team can create links.
 fn domains(api: &Api, caller: Caller) -> Domains {
     let (usable, mut open, mut closed) = (open_hosts(api, caller), BTreeSet::new(), BTreeSet::new());
+    let mut other_hosts = BTreeMap::new();
     for domain in api.short_domains.all() {
+        other_hosts.extend(domain.other_hosts.iter().map(|other| (other.host.clone(), domain.host.clone())));
         let hosts = if usable.contains(&domain.host) { &mut open } else { &mut closed };
         hosts.extend(domain.other_hosts.iter().map(|other| &other.host).chain([&domain.host]).cloned());
     }
     let (first, public_url) = (api.short_domains.public_host().to_owned(), api.settings.public_url.clone());
-    Domains { first: Some(first), public_url: Some(public_url), open, closed, default: None }
+    Domains { first: Some(first), public_url: Some(public_url), open, closed, other_hosts, default: None }
 }
 
 /// Shows the preview, or imports the links if the visitor has seen it.
@@ -110,7 +112,9 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     let (known, now) = (domains.clone(), UnixMs::from_clock(api.clock.unix_ms()));
     let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
         Err(Obstacle::TooLarge) => return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large()),
-        Err(Obstacle::Unreadable { cause, names_setting: false }) if upload.choices.fields().is_empty() => {
+        Err(Obstacle::Unreadable { cause, names_setting: false })
+            if upload.choices.fields().iter().all(|(name, _)| *name == "update") =>
+        {
             return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, cause);
         }
         reading => reading,
@@ -118,9 +122,14 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     // A workbook can have far more than its size.
     account::charge_body(&api.capacity.memory, reading.as_ref().map_or(0, Reading::weight))?;
     match reading {
-        Ok(reading) if reading.stop.is_none() && upload.confirmed == upload.choices.fingerprint() => {
+        Ok(reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {
             Ok(page(StatusCode::OK, &results::import(api, layout(), creator, &request_id, upload, &reading).await))
         }
-        reading => Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading))),
+        mut reading => {
+            if let Some(reading) = reading.as_mut().ok().filter(|reading| reading.doubts.is_empty()) {
+                results::dry_run(api, creator, &request_id, reading).await;
+            }
+            Ok(page(StatusCode::OK, &PreviewPage::new(layout(), upload, domains, reading)))
+        }
     }
 }

@@ -19,6 +19,7 @@ use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::state::Api;
 use stint_model::domain::access::{ApiKey, Scope, Scopes};
 use stint_model::domain::label::Title;
+use stint_model::domain::person::Person;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::key_store::KeyRecord;
 use stint_service::keys::of_teams::{TeamKeyError, may_give, version};
@@ -187,7 +188,8 @@ fn expiry(api: &Api, until: &str) -> Result<Option<UnixMs>, &'static str> {
 impl KeysPage {
     async fn load(api: &Api, session: &Session, form: NewKeyForm) -> Result<Self, Problem> {
         let by = session.permit()?;
-        let keys = api.keys.of_team(&by).await?.into_iter().map(KeyRow::from).collect();
+        let people = visible_people(api, session).await?;
+        let keys = api.keys.of_team(&by).await?.into_iter().map(|key| KeyRow::with_maker(key, &people)).collect();
         let scopes = SCOPES.into_iter().filter(|(scope, _)| may_give(&by, Scopes::only(*scope)));
         let is_ticked = |scope: Scope| form.scope.iter().any(|ticked| ticked == scope.as_str());
         let scopes = scopes.map(|(scope, text)| (scope.as_str(), text, is_ticked(scope))).collect();
@@ -198,7 +200,8 @@ impl KeysPage {
 
 impl KeyPage {
     async fn load(api: &Api, session: &Session, id: i64) -> Result<Self, Problem> {
-        let key = api.keys.find_in_team(&session.permit()?, id).await?.into();
+        let key = api.keys.find_in_team(&session.permit()?, id).await?;
+        let key = KeyRow::with_maker(key, &visible_people(api, session).await?);
         Ok(Self {
             layout: Layout::new(api, Some(session), Section::People),
             key,
@@ -206,6 +209,26 @@ impl KeyPage {
             until_error: None,
             stale: None,
         })
+    }
+}
+
+async fn visible_people(api: &Api, session: &Session) -> Result<Vec<Person>, Problem> {
+    Ok(match session.permit() {
+        Ok(operator) => api.people.everybody(&operator).await?,
+        Err(_) => api.people.members(&session.permit()?).await?,
+    })
+}
+
+impl KeyRow {
+    fn with_maker(record: KeyRecord, people: &[Person]) -> Self {
+        let maker = match record.made_by {
+            Some(id) => {
+                people.iter().find(|person| person.id == id).map_or("somebody outside this team", Person::label)
+            }
+            None => "the admin key, or somebody who was removed",
+        };
+        let row = Self::from(record);
+        Self { dates: format!("{} Made by {maker}.", row.dates), ..row }
     }
 }
 

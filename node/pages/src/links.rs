@@ -29,7 +29,7 @@ use stint_service::lists::MAX_TAGS_IN_USE;
 use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
-use super::qr::{ShortLink, obstacle};
+use super::qr::{Existing, ShortLink, obstacle};
 
 /// How many links a page shows.
 const PAGE: usize = 50;
@@ -126,7 +126,11 @@ async fn list(api: &Api, session: &Session, zone: &Zone, filter: Filter) -> Resu
     let tags: BTreeMap<_, _> = tags.map(|(tag, is_chosen)| (caseless(tag), (tag.clone(), is_chosen))).collect();
     let made = match filter.made.as_str() {
         "" => None,
-        code => Some(ShortLink::new(api, &find(api, code, &reader).await?).await?),
+        code => {
+            let link = find(api, code, &reader).await?;
+            let existing = (!filter.existed.is_empty()).then(|| Existing::new(api, &link));
+            Some(ShortLink { existing, ..ShortLink::new(api, &link).await? })
+        }
     };
     let links = LinksPage {
         layout: Layout::new(api, Some(session), Section::Links),

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use stint_api::http::error::Problem;
-use stint_api::http::html::format::{sentence, without_scheme};
+use stint_api::http::html::format::{day, sentence, without_scheme};
 use stint_api::http::routes::links::qr::{DEFAULT_MARGIN, MAX_MARGIN};
 use stint_api::http::state::Api;
 use stint_model::domain::color::DarkColor;
@@ -16,6 +16,26 @@ pub(super) struct ShortLink {
     /// The URL as people write it.
     pub(super) short: String,
     pub(super) qr: QrCode,
+    pub(super) existing: Option<Existing>,
+}
+
+/// A link that the visitor got in place of a new one.
+pub(super) struct Existing {
+    pub(super) created: String,
+    pub(super) target: String,
+    /// Empty for the first domain.
+    pub(super) host: String,
+}
+
+impl Existing {
+    pub(super) fn new(api: &Api, link: &Link) -> Self {
+        let domain = link.domain().and_then(|id| api.short_domains.by_id(id));
+        Self {
+            created: day(link.created_at),
+            target: link.content_or_blank().url.as_str().to_owned(),
+            host: domain.map(|domain| domain.host.clone()).unwrap_or_default(),
+        }
+    }
 }
 
 pub(super) struct QrCode {
@@ -62,7 +82,7 @@ impl ShortLink {
             margin,
             error: chosen.and_then(Result::err).map(|error| sentence(&error.to_string())),
         };
-        Ok(Self { short: without_scheme(&url).to_owned(), code, url, qr })
+        Ok(Self { short: without_scheme(&url).to_owned(), code, url, qr, existing: None })
     }
 }
 

@@ -18,6 +18,7 @@ use stint_api::http::limits::Sender;
 use stint_api::http::routes::follow::admit;
 use stint_api::http::routes::reports::{ReportReason, ReportRequest, report};
 use stint_api::http::state::Api;
+use stint_model::domain::short_domain::NameSet;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
@@ -58,10 +59,10 @@ async fn send(
     admit(&api, sender).await?;
     let form: ReportForm = parse_fields(&read_fields(&api, &parts.headers, body, SMALL_FORM).await?)?;
     let in_url = form.link.parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
-    let (domain, path) = in_url.unwrap_or_else(|| (None, form.link.trim().to_owned()));
+    let (names, path) = in_url.unwrap_or_else(|| (NameSet::FIRST, form.link.trim().to_owned()));
     let path = path.trim_end_matches('+');
     let comment = Some(form.comment.trim().to_owned()).filter(|comment| !comment.is_empty());
-    let problem = match report(&api, sender, domain, path, ReportRequest { reason: form.reason, comment }).await {
+    let problem = match report(&api, sender, names, path, ReportRequest { reason: form.reason, comment }).await {
         Err(problem) if problem.kind() == ProblemKind::RateLimited || problem.kind().status().is_server_error() => {
             return Err(problem);
         }

@@ -14,7 +14,7 @@ use stint_api::http::html::format::{clicks, number};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::state::Api;
 use stint_model::domain::statistics::figures::Counts;
-use stint_model::domain::statistics::values::{Kind, Values};
+use stint_model::domain::statistics::values::Values;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{MAX_EXACT, Report, ReportRequest, Selection};
@@ -22,8 +22,8 @@ use stint_service::stats::{MAX_EXACT, Report, ReportRequest, Selection};
 use self::chart::Chart;
 pub(super) use self::choices::StatisticsQuery;
 use self::choices::{Period, View};
-use self::panels::{ALL_ROWS, Panel, ROWS};
-use self::tops::{Change, TopList};
+use self::panels::{ALL_ROWS, Panel, ROWS, figure};
+use self::tops::{Change, Cuts, TopList};
 
 /// Who looks at statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +49,8 @@ pub(super) struct Statistics {
     pub(super) chart: Option<Chart>,
     /// How many of a link's clicks are in no period, if any.
     pub(super) undated: Option<String>,
+    /// Whether the page is about one campaign, and there were too many campaigns to keep all.
+    pub(super) is_campaign_cut: bool,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
     /// If a tag has only the clicks that its links got while they had it: a sentence that says so.
@@ -111,9 +113,11 @@ impl Statistics {
             Some(missing) => api.stats.report(&missing, &whole).await?.period.values,
             None => Values::default(),
         };
+        let cuts =
+            if query.campaign().is_some() { Cuts::of_campaigns(&figures, earlier.as_ref()) } else { Cuts::default() };
         let total = |of: fn(&Counts) -> u64| Total {
-            value: number(of(&figures.total)),
-            change: earlier.as_ref().map(|earlier| Change::new(of(&figures.total), of(&earlier.total))),
+            value: figure(of(&figures.total), cuts.now),
+            change: earlier.as_ref().map(|earlier| cuts.change(of(&figures.total), of(&earlier.total))),
         };
         let (has_clicks, now) =
             (figures.total.people + figures.total.bots > 0, UnixMs::from_clock(api.clock.unix_ms()));
@@ -126,6 +130,7 @@ impl Statistics {
             undated: (undated > 0).then(|| clicks(undated)),
             tops: tops::lists(api, &query, audience, &top, &figures, earlier.as_ref()),
             chart: has_clicks.then(|| Chart::new(calendar, *interval, &figures.intervals, now)),
+            is_campaign_cut: cuts.now,
             is_new: !has_clicks && top.links.is_empty() && api.stats.first_day(of).await?.is_none(),
             tag_note: tag_note(of),
             panels: panels::all(&figures, &missing, &query),
@@ -147,14 +152,11 @@ fn tag_note(of: &Selection) -> Option<String> {
 
 /// What isn't exact in a report.
 fn notes(report: &Report) -> Vec<String> {
-    let lacks_campaigns = report.period.values.ranking(Kind::UtmCampaign, usize::MAX).others > 0;
     let most = number(MAX_EXACT as u64);
     let of_top = format!(
         "Over {most} links have been clicked. The top links are chosen from the best of each day, so one with few \
          clicks on every day can be missing. The top tags have the clicks that links got while they had them, so a \
          tag’s own page can differ."
     );
-    let of_campaigns = "There were too many campaigns to keep them all, so small ones can lack clicks.".to_owned();
-    let notes = [(report.top.is_partial, of_top), (lacks_campaigns, of_campaigns)];
-    notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
+    report.top.is_partial.then_some(of_top).into_iter().collect()
 }

@@ -1,4 +1,4 @@
-//! Creates many links for one request, while its rows arrive. If a row fails, the others are kept.
+//! Creates or updates many links for one request, while its rows arrive. If a row fails, the others are kept.
 //!
 //! Of two rows with the same name, the first gets it. Once the rate limit is reached or a dependency is down, all
 //! further rows are refused, so that the sender knows where to continue.
@@ -6,35 +6,42 @@
 mod turns;
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::{Stream, StreamExt as _, stream};
 use parking_lot::Mutex;
 use stint_idgen::Key;
 use stint_model::domain::alias::Alias;
+use stint_model::domain::link::Link;
+use stint_model::domain::permit::Denied;
 use stint_model::domain::short_domain::DomainId;
 use stint_process::shares::Share;
+use tokio::sync::Semaphore;
 
 use self::turns::Turns;
-use crate::create::{Author, CreateError, CreateLinks, CreateRequest, CreatedLink};
+use crate::create::{Author, CreateError, CreateRequest, CreatedLink};
 use crate::creator::{Creator, Interruption};
 use crate::keys::IdentifyCallers;
 use crate::limits::{Allowance, RateLimits};
+use crate::links::{LinkError, ManageLinks, RowMode, Update};
 
 /// How many rows are created at the same time: two of the store's largest batches, so that one fills while the other is
 /// written.
 const IN_FLIGHT: usize = 1024;
 /// How many rows are taken from a sender's allowance at a time, if so many have arrived.
 const ADMITTED_TOGETHER: usize = 256;
+/// Each update reads its link by itself. With few at a time, the team's other edits don't wait long.
+const UPDATED_TOGETHER: usize = 4;
 
 /// A link as an entry point has read it. Its values are only checked when it is its turn.
 pub trait Draft: Send + Sync {
     /// The entry point's form of errors.
-    type Error: From<CreateError> + From<Interruption> + Send + Sync;
+    type Error: From<CreateError> + From<LinkError> + From<Denied> + From<Interruption> + Send + Sync;
 
     /// All names that it asks for.
     fn names(&self) -> Vec<&str>;
+
+    fn mode(&self) -> RowMode;
 
     fn validate(
         self,
@@ -61,7 +68,10 @@ pub enum Outcome<E> {
         domain: Option<DomainId>,
         /// Whether the link is new. For a repeated row, whether it was new the first time.
         created: bool,
+        update: Update,
     },
+    /// A dry run has found nothing against a new link.
+    Accepted,
     Failed(E),
     /// Refused by the rate limit in [`Bulk::last_allowance`].
     Limited,
@@ -69,7 +79,7 @@ pub enum Outcome<E> {
 
 /// What the rows of one request share.
 pub struct Bulk {
-    links: Arc<CreateLinks>,
+    links: ManageLinks,
     callers: IdentifyCallers,
     limits: RateLimits,
     creator: Creator,
@@ -80,11 +90,12 @@ pub struct Bulk {
     /// Rows with passwords take turns, because a thousand hashes take longer than a request may wait for one.
     hashing: tokio::sync::Mutex<()>,
     names: Turns,
+    updating: Semaphore,
 }
 
 impl Bulk {
     pub fn new(
-        links: Arc<CreateLinks>,
+        links: ManageLinks,
         callers: IdentifyCallers,
         limits: RateLimits,
         creator: Creator,
@@ -100,6 +111,7 @@ impl Bulk {
             allowance: Mutex::default(),
             hashing: tokio::sync::Mutex::default(),
             names: Turns::default(),
+            updating: Semaphore::new(UPDATED_TOGETHER),
         }
     }
 
@@ -124,7 +136,9 @@ impl Bulk {
             return rows.iter().map(|row| Some(Row { number: row.number, draft: Err(cause.clone().into()) })).collect();
         }
         let known = self.created_before(rows.iter().map(|row| row.number).collect()).await;
-        let is_free = |row: &Row<D>| row.draft.is_err() || known.contains(&row.number);
+        let is_free = |row: &Row<D>| {
+            row.draft.as_ref().map_or(true, |(draft, _)| draft.mode().is_dry_run) || known.contains(&row.number)
+        };
         let wanted = u32::try_from(rows.iter().filter(|row| !is_free(row)).count()).unwrap_or(u32::MAX);
         let mut granted = 0..wanted;
         if self.last_allowance().is_some_and(|allowance| allowance.is_short()) {
@@ -152,16 +166,14 @@ impl Bulk {
             return HashSet::new();
         };
         let keys = numbers.iter().map(|number| row_key(key, *number)).collect();
-        let used = self.links.find_used(self.creator.author.owner(), keys).await;
+        let used = self.links.create.find_used(self.creator.author.owner(), keys).await;
         numbers.into_iter().filter(|number| used.contains(&row_key(key, *number))).collect()
     }
 
     async fn outcome<D: Draft>(&self, admitted: Option<Row<D>>) -> Outcome<D::Error> {
         let Some(row) = admitted else { return Outcome::Limited };
         match self.create(row).await {
-            Ok(CreatedLink { link, created }) => {
-                Outcome::Done { key: link.key, alias: link.alias.clone(), domain: link.domain(), created }
-            }
+            Ok(outcome) => outcome,
             Err(error) => {
                 self.gave_up.fetch_or(D::is_outage(&error), Ordering::Relaxed);
                 Outcome::Failed(error)
@@ -169,17 +181,50 @@ impl Bulk {
         }
     }
 
-    async fn create<D: Draft>(&self, row: Row<D>) -> Result<CreatedLink, D::Error> {
+    async fn create<D: Draft>(&self, row: Row<D>) -> Result<Outcome<D::Error>, D::Error> {
         let (draft, _memory) = row.draft?;
         let _names = self.names.take(draft.names()).await;
         self.check_available()?;
         let idempotency_key = self.idempotency_key.as_ref().map(|key| row_key(key, row.number));
+        let mode = draft.mode();
         let request = draft.validate(self.creator.author, idempotency_key).await?;
         let _turn = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
         if request.password.is_some() {
             self.check_sender().await?;
         }
-        Ok(self.links.create(self.creator.author, CreateRequest { is_bulk: true, ..request }).await?)
+        let done = |link: &Link, created, update| Outcome::Done {
+            key: link.key,
+            alias: link.alias.clone(),
+            domain: link.domain(),
+            created,
+            update,
+        };
+        if mode.update.is_some()
+            && let Some((link, update)) = Box::pin(self.update::<D>(&request, mode)).await?
+        {
+            return Ok(done(&link, false, update));
+        }
+        if mode.needs_password {
+            return Err(LinkError::NoPassword.into());
+        }
+        if mode.is_dry_run {
+            Box::pin(self.links.create.dry_run(self.creator.author, &request)).await?;
+            return Ok(Outcome::Accepted);
+        }
+        let CreatedLink { link, created } =
+            self.links.create.create(self.creator.author, CreateRequest { is_bulk: true, ..request }).await?;
+        Ok(done(&link, created, Update::default()))
+    }
+
+    async fn update<D: Draft>(
+        &self,
+        request: &CreateRequest,
+        mode: RowMode,
+    ) -> Result<Option<(Link, Update)>, D::Error> {
+        let _permit = self.updating.acquire().await;
+        self.check_available()?;
+        let writer = self.creator.writer::<D::Error>(&self.callers).await?;
+        Ok(self.links.update_row(request, mode, &writer).await?)
     }
 }
 

@@ -14,7 +14,7 @@ use stint_idgen::{Key, KeyCodec};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, is_reserved};
 use stint_model::domain::label::Title;
-use stint_model::domain::link::{Link, LinkContent, Naming, max_former_codes};
+use stint_model::domain::link::{Link, LinkContent, Naming};
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
@@ -66,6 +66,8 @@ pub struct CreateRequest {
     pub reuse: Option<bool>,
     /// Whether the title is only for a new link, so that an existing link with another one can be used instead.
     pub any_title: bool,
+    /// Whether a deleted link is reclaimed only if the request has all its names. Otherwise the shown one is enough.
+    pub confirms_each_name: bool,
     /// Recognises a repeated request.
     pub idempotency: Option<Idempotency>,
     /// Whether this is one of many requests. Their links aren't cached, because they would displace links that people
@@ -105,6 +107,7 @@ impl CreateRequest {
             restored,
             reuse: None,
             any_title: false,
+            confirms_each_name: false,
             idempotency: None,
             is_bulk: false,
         }
@@ -132,6 +135,7 @@ impl CreateRequest {
             restored,
             reuse,
             any_title,
+            confirms_each_name: _,
             idempotency: _,
             is_bulk: _,
         } = self;
@@ -163,6 +167,9 @@ pub enum CreateError {
     /// The owner's link with this alias is in the bin.
     #[error("`{0}` is the name of a link in your team's bin")]
     InBin(Alias),
+    /// The request would change where these names of an existing link lead, and doesn't list them.
+    #[error("`{name}` belongs to a link that also has {unlisted}, whose visitors would get the new target too")]
+    UnlistedNames { name: Alias, unlisted: String },
     /// Another link has a name that can be mistaken for this alias.
     #[error("another link has a name that looks like `{0}`")]
     SimilarAlias(Alias),
@@ -355,27 +362,16 @@ impl CreateLinks {
 
     /// Checks the request, and gives the link its key.
     async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
-        let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
+        self.check_request(request)?;
         let (now, mut content) = (self.now(), request.content.clone());
-        if let Some(content) = &mut content {
-            self.check_targets(Some(&content.url), &content.options.rules, restored_by_admin)?;
-            CreateError::check_period(content.options.valid_from, content.expires_at)?;
-            if let Some(expiry) = content.expires_at.filter(|expiry| *expiry <= now && request.restored.is_none()) {
-                return Err(CreateError::ExpiryPassed(expiry));
-            }
-            if let Some(password) = &request.password {
-                let hash = Box::pin(self.passwords.hash(request.owner.into(), password.clone())).await?;
-                content.options.update(|options| options.password_hash = Some(hash));
-            }
+        if let (Some(content), Some(password)) = (&mut content, &request.password) {
+            let hash = Box::pin(self.passwords.hash(request.owner.into(), password.clone())).await?;
+            content.options.update(|options| options.password_hash = Some(hash));
         }
         let key_of_alias = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
         // Each domain can have the same alias, but only one link can have the key.
         let named_key = key_of_alias.filter(|_| request.domain.is_none());
         let restored = request.restored.clone().unwrap_or_default();
-        let max_names = max_former_codes(restored.by_admin);
-        if restored.former_codes.as_ref().is_some_and(|names| names.len() > max_names) {
-            return Err(CreateError::TooManyNames(max_names));
-        }
         let named_at = restored.created_at.filter(|_| !restored.by_admin).map(|_| now);
         let (forms, parents) = self.claims(request.domain, request.alias.as_ref(), &restored);
         // If a restored link has an alias, its generated code can be replaced, because users only know the alias. If

@@ -2,6 +2,7 @@
 
 use stint_model::domain::access::Scope;
 use stint_model::domain::identity::Credential;
+use stint_model::domain::permit::{Denied, Permit, WriteLinks};
 use stint_model::domain::rate::{Client, Policy};
 use stint_model::ports::link_store::StoreError;
 
@@ -57,6 +58,16 @@ impl Creator {
             .filter(|checked| checked.identity.caller.scopes.allow(needed))
             .map(drop)
             .ok_or(Interruption::SessionEnded)
+    }
+
+    /// The sender's right to change links, as it is now.
+    pub(crate) async fn writer<E: From<Interruption> + From<Denied>>(
+        &self,
+        callers: &IdentifyCallers,
+    ) -> Result<Permit<WriteLinks>, E> {
+        let credential = self.credential.as_ref().ok_or(Denied::Scope(Scope::LinksWrite))?;
+        let checked = callers.check(credential).await.map_err(Interruption::from)?;
+        Ok(Permit::new(checked.ok_or(Interruption::KeyEnded)?.identity)?)
     }
 
     pub(crate) const fn is_limited(&self) -> bool {

@@ -5,6 +5,7 @@ mod bin;
 mod hand_over;
 mod history;
 mod reset;
+mod update_row;
 
 use std::sync::Arc;
 
@@ -31,6 +32,7 @@ pub use self::adjust::Adjustment;
 pub use self::bin::may_restore;
 pub use self::hand_over::HandOverRefusal;
 pub use self::history::LinkHistory;
+pub use self::update_row::{FieldSet, RowMode, Update};
 use super::audit::AuditLog;
 use super::create::{CreateError, CreateLinks};
 use super::edits::Edits;
@@ -75,6 +77,10 @@ pub enum LinkError {
     /// The link to restore leads to a blocked domain.
     #[error("the link can't be restored, because it leads to a site that the operator has blocked")]
     TargetBlocked,
+    #[error("the link can't be restored, because its target is now a short URL that leads back to it")]
+    WouldLoop,
+    #[error("the link would lack its password, which the file doesn't have; put it into a column `password`")]
+    NoPassword,
     /// The link can't be handed over.
     #[error(transparent)]
     HandOver(#[from] HandOverRefusal),
@@ -181,18 +187,13 @@ impl ManageLinks {
         let details = format!("{name}: {}", request.fields().join(", "));
         let ChangeRequest { mut change, alias, other_names, password, expected } = request;
         let link = self.get_live(name, by.caller).await?;
-        let mut content = link.content.clone().ok_or(LinkError::Deleted)?;
+        let content = link.content.clone().ok_or(LinkError::Deleted)?;
         let needs_admin = change.needs_admin(&content);
         change.by_admin = by.caller.scopes.allow(Scope::Admin);
         if needs_admin && !change.by_admin {
             return Err(LinkError::Blocked);
         }
-        self.create.check_targets(change.url.as_ref(), change.rules.as_deref().unwrap_or_default(), false)?;
-        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now()) {
-            return Err(CreateError::ExpiryPassed(expiry).into());
-        }
-        change.clone().apply(&mut content);
-        CreateError::check_period(content.options.valid_from, content.expires_at)?;
+        self.check_change(&change, content)?;
         let action = match change.disabled.as_ref().map(|new| new.as_ref().map(Disabled::is_legal)) {
             Some(Some(true)) => "link.block",
             Some(Some(false)) => "link.disable",
@@ -218,6 +219,17 @@ impl ManageLinks {
         } else {
             changing.await
         }
+    }
+
+    /// Returns the content after the change.
+    fn check_change(&self, change: &LinkChange, mut content: LinkContent) -> Result<LinkContent, LinkError> {
+        self.create.check_targets(change.url.as_ref(), change.rules.as_deref().unwrap_or_default(), false)?;
+        if let Some(expiry) = change.expires_at.flatten().filter(|expiry| *expiry <= self.now()) {
+            return Err(CreateError::ExpiryPassed(expiry).into());
+        }
+        change.clone().apply(&mut content);
+        CreateError::check_period(content.options.valid_from, content.expires_at)?;
+        Ok(content)
     }
 
     /// Erases the link with this code or alias, also if it is in the bin. No other link ever gets its names. If its owner

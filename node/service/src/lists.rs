@@ -14,6 +14,7 @@ use stint_model::domain::link::Link;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
 use stint_model::domain::search_text::{Words, search_terms, search_text};
+use stint_model::domain::short_domain::NameSet;
 use stint_model::ports::link_search::{
     ClickPosition, Clues, IndexBatch, Indexed, LinkSearch, is_full_page, keep_newest,
 };
@@ -200,9 +201,9 @@ impl ListLinks {
     /// The link that a short URL, or any of the link's names, leads to. While the primary is down, it may be missing.
     async fn find_named(&self, typed: &str) -> Option<Link> {
         let in_url = typed.parse().ok().and_then(|url| self.targets.own_host.name_in(&url));
-        let (domain, name) = in_url.as_ref().map_or((None, typed), |(domain, name)| (*domain, name.as_str()));
+        let (names, name) = in_url.as_ref().map_or((NameSet::FIRST, typed), |(names, name)| (*names, name.as_str()));
         let name = name.trim_start_matches('/').trim_end_matches('+');
-        let Located { link, rest_at, .. } = self.resolve.locate(domain, name).await.ok()??;
+        let Located { link, rest_at, .. } = self.resolve.locate(names, name).await.ok()??;
         if rest_at.is_some() && in_url.is_none() {
             return None;
         }

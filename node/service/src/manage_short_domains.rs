@@ -231,7 +231,7 @@ impl ManageShortDomains {
     /// Why a domain can't send its visitors to this URL. Of Stint's own, only the first domain's front page is allowed.
     fn objection(&self, host: &DomainName, url: &TargetUrl) -> Option<String> {
         let is_own =
-            self.targets.own_host.name_in(url).is_some_and(|(domain, name)| domain.is_some() || !name.is_empty());
+            self.targets.own_host.name_in(url).is_some_and(|(names, name)| names.domain.is_some() || !name.is_empty());
         if !["http", "https"].contains(&url.scheme().to_ascii_lowercase().as_str()) {
             Some("use a URL that begins with https:// or http://".to_owned())
         } else if url.as_str().len() > MAX_URL_LENGTH {

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::target_url::TargetUrl;
 
 use super::short_domains::KnownDomains;
@@ -50,18 +50,18 @@ impl OwnHost {
         (is_listener || self.is_public(target, &host, port) || self.further(&name, port).is_some()).then_some(name)
     }
 
-    /// The domain and the percent-encoded name in one of this service's short URLs.
-    pub fn name_in(&self, target: &TargetUrl) -> Option<(Option<DomainId>, String)> {
-        let domain = self.further(&self.matching_host(target)?, target.authority()?.1);
-        let prefix = if domain.is_some() { "" } else { self.path.as_str() };
-        Some((domain, target.path().strip_prefix(prefix)?.strip_prefix('/')?.to_owned()))
+    /// For one of this service's short URLs: the names that answer on its host, and its percent-encoded path.
+    pub fn name_in(&self, target: &TargetUrl) -> Option<(NameSet, String)> {
+        let further = self.further(&self.matching_host(target)?, target.authority()?.1);
+        let prefix = if further.is_some() { "" } else { self.path.as_str() };
+        Some((further.unwrap_or(NameSet::FIRST), target.path().strip_prefix(prefix)?.strip_prefix('/')?.to_owned()))
     }
 
-    /// The further domain at this address. Its host may also lead to the listener's port, without a proxy.
-    fn further(&self, host: &str, port: u16) -> Option<DomainId> {
+    /// The names of the further host at this address. It may also lead to the listener's port, without a proxy.
+    fn further(&self, host: &str, port: u16) -> Option<NameSet> {
         let domain = self.domains.by_host(host)?;
         (WEB_PORTS.contains(&port) || domain.settings.port == Some(port) || port == self.listener_port)
-            .then_some(domain.id)
+            .then(|| self.domains.names_of_request(host.as_bytes()))
     }
 
     fn is_public(&self, target: &TargetUrl, host: &Host, port: u16) -> bool {

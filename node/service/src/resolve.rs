@@ -27,7 +27,6 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{LinkStore, StoreError, VisitOutcome};
 use stint_process::batch::{BatchError, Batcher};
 
-use super::short_domains::KnownDomains;
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
 
@@ -95,7 +94,6 @@ pub struct ResolveLinks {
     codec: Arc<KeyCodec>,
     /// The keys of popular codes. Looking one up is much cheaper than decrypting it again.
     decrypted: Cache<Box<str>, Key>,
-    domains: Arc<KnownDomains>,
     /// The names that the host with this number hasn't inherited. That never changes.
     not_inherited: Cache<(DomainId, Alias), ()>,
     visits: Batcher<Key, VisitOutcome>,
@@ -111,7 +109,6 @@ impl ResolveLinks {
         store: Arc<dyn LinkStore>,
         tiers: Tiers,
         codec: Arc<KeyCodec>,
-        domains: Arc<KnownDomains>,
         visits: Batcher<Key, VisitOutcome>,
         ignore_case: bool,
         clock: Arc<dyn Clock>,
@@ -121,7 +118,6 @@ impl ResolveLinks {
             tiers,
             codec,
             decrypted: Cache::new(POPULAR_CODES),
-            domains,
             not_inherited: Cache::new(POPULAR_NAMES),
             visits,
             flights: SingleFlight::default(),

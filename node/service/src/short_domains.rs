@@ -15,6 +15,7 @@ use std::time::Duration;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::OwnWords;
 use stint_model::domain::hosts::MAX_HOST_LENGTH;
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::short_domain::{DomainId, Place, host_in};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::StoreError;
@@ -155,6 +156,12 @@ impl ShortDomains {
             self.keep_lease().await?;
         }
         self.by_host(&host).map(|domain| Some(domain.id)).ok_or_else(unknown)
+    }
+
+    /// The names that answer on the host that a request has [named](Self::named).
+    pub async fn names_at(&self, text: &str) -> Result<NameSet, DomainError> {
+        let host = self.named(text).await?.and_then(|_| host_in(text));
+        Ok(host.map_or(NameSet::FIRST, |host| self.names_of_request(host.as_bytes())))
     }
 
     /// Checks that a link of `team` can get a new name on a further domain. Operators can use those of all teams.

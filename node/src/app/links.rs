@@ -136,8 +136,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
 
     let domains = Arc::new(ShortDomains::new(known_domains.clone(), stores.domains, &tiers, clock()));
     let visits = writers::of_visits(store(), background);
-    let resolve =
-        ResolveLinks::new(store(), tiers.clone(), codec.clone(), known_domains, visits, settings.ignore_case, clock());
+    let resolve = ResolveLinks::new(store(), tiers.clone(), codec.clone(), visits, settings.ignore_case, clock());
     let resolve = Arc::new(resolve);
     let edits = Arc::new(Edits::start(store(), tiers.clone(), background));
     let passwords = Passwords::new(entropy());

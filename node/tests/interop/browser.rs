@@ -4,6 +4,7 @@ mod cors;
 mod link_campaigns;
 mod link_form;
 mod marketing;
+mod mistakes;
 mod people;
 mod reports;
 mod selecting;

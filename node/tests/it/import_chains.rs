@@ -45,7 +45,7 @@ async fn results(node: &TestNode, file: &str, jobs: &str) -> (i32, String, Vec<V
 
 #[tokio::test]
 async fn rows_that_point_at_another_one_become_its_names_and_each_has_a_result() {
-    let file = "keyword,url,clicks\nwhen,https://sho.rt/hours,2\nhours,https://example.com/open,5\nopen,/when,1\n";
+    let file = "keyword,url,clicks\nwhen,https://sho.rt/hours,0\nhours,https://example.com/open,5\nopen,/when,\n";
     for jobs in ["1", "4000"] {
         let node = start().await;
         let (code, total, results) = results(&node, file, jobs).await;
@@ -85,6 +85,7 @@ fn table(prefix: &str, runner: &mut TestRunner) -> String {
             0 => "nowhere".to_owned(),
             1 => format!("/{prefix}{}", to.1),
             2 => short(to) + "?a=1",
+            7 if to.1 < 4 => "slack://open".to_owned(),
             3..=6 => short(to),
             _ => format!("https://example.com/{}", to.1 % 2),
         };
@@ -106,7 +107,8 @@ async fn a_dry_run_predicts_which_rows_an_import_into_an_empty_stint_refuses() {
         let (refused, made): (Vec<_>, Vec<_>) = results.iter().partition(|it| it["status"].as_u64() >= Some(400));
         let lines: BTreeSet<u64> = refused.iter().map(|result| result["line"].as_u64().unwrap()).collect();
         assert_eq!((predicted_code, predicted), (code, lines), "{file}\n{shown}\n{refused:#?}");
-        assert!(shown.contains(&format!("dry run: {} would be imported", made.len())), "{shown}\n{total}");
+        let with_link = results.iter().filter(|result| result["code"].is_string()).count();
+        assert!(shown.contains(&format!("dry run: {with_link} would be imported")), "{shown}\n{total}");
         further_names += usize::from(total.contains("further name"));
         for result in made {
             let row = file.lines().nth(usize::try_from(result["line"].as_u64().unwrap()).unwrap() - 1).unwrap();

@@ -2,6 +2,9 @@
 
 use serde_json::json;
 
+use crate::support::fleet::Fleet;
+use crate::support::in_parallel;
+use crate::support::statistics::wait_for;
 use crate::support::{Browser, TestNode};
 
 #[tokio::test]
@@ -22,4 +25,27 @@ async fn an_edited_field_wins_over_a_pasted_parameter_and_that_over_an_untouched
         assert_eq!(browser.submit("/ui/links/sale/settings", &form).await.status, 303);
         assert_eq!(shop.location("sale").await, format!("https://b.example/{expected}"));
     }
+}
+
+#[tokio::test]
+async fn two_hundred_campaigns_are_exact_and_more_are_marked_as_cut() {
+    let fleet = Fleet::small(1).await;
+    let client = fleet.client(0);
+    client.create(&json!({ "url": "https://example.com/", "alias": "sale" })).await;
+    let click = async |n: u64| {
+        client.location(&format!("sale?utm_campaign={:060}&utm_source={:060}", n / 5, n % 5)).await;
+    };
+    in_parallel(8, 0..1000, &click).await;
+    let rows = |count: u64, people: u64| {
+        json!((0..count).map(|n| json!({ "value": format!("{n:060}"), "people": people })).collect::<Vec<_>>())
+    };
+    assert_eq!(wait_for(&client, "/api/v1/stats?limit=200", 1000, 0).await["groups"]["utm_campaign"], rows(200, 5));
+    let last = format!("/api/v1/stats?campaign={:060}", 199);
+    let stats = client.get(&last).await.json();
+    assert_eq!(json!([stats["people"], stats["cut"], stats["groups"]["utm_source"]]), json!([5, null, rows(5, 1)]));
+
+    in_parallel(8, (1000..1500).step_by(5), &click).await;
+    let groups = wait_for(&client, "/api/v1/stats", 1100, 0).await["groups"].take();
+    assert_eq!((&groups["utm_campaign"][0]["cut"], &groups["utm_source"][0]["cut"]), (&json!(true), &json!(null)));
+    assert_eq!(client.get(&last).await.json()["cut"], true);
 }

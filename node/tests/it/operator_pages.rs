@@ -35,6 +35,7 @@ async fn a_namespace_is_created_used_up_and_extended_and_its_ids_are_traced() {
     assert!(refused.status == 409 && refused.text().contains("Its limit is reached"), "{refused:?}");
     assert!(visitor.open("/ui/ids").await.text().contains("Used up"));
     let extended = admin.submit("/ui/ids/quota", &[("namespace", "invoices"), ("quota", "5000")]).await;
+    assert!(admin.open("/ui/ids?quota=invoices").await.text().contains(r#"value="5000""#));
     assert_eq!(extended.status, 303, "{extended:?}");
     assert_eq!(visitor.submit("/ui/ids", &draw("98")).await.status, 200);
 

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use stint_model::domain::statistics::count::Count;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 
-/// The most that a chunk may cost. That is at most 227 counts.
+/// The most that a chunk may cost, unless it is one count with many campaigns. That is at most 227 counts.
 pub(super) const MAX_COST: usize = 32 << 10;
 
 /// The cost of all counts of a chunk.

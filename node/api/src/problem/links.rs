@@ -35,6 +35,8 @@ impl From<LinkError> for Problem {
             LinkError::Tags(error) => Self::field(ProblemKind::InvalidField, "tags", error.to_string()),
             LinkError::NotInBin => Self::new(ProblemKind::NotInBin, error.to_string()),
             LinkError::Withheld => Self::new(ProblemKind::Forbidden, error.to_string()),
+            LinkError::WouldLoop => Self::new(ProblemKind::LinkLoop, error.to_string()),
+            LinkError::NoPassword => Self::field(ProblemKind::InvalidField, "password", error.to_string()),
             LinkError::TargetBlocked => Self::new(ProblemKind::TargetRefused, error.to_string()),
             LinkError::HandOver(refusal @ HandOverRefusal::UnknownTeam) => {
                 Self::field(ProblemKind::InvalidField, "owner", refusal.to_string())

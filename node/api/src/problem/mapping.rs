@@ -256,21 +256,20 @@ impl From<DecodeError> for Problem {
     }
 }
 
+fn name_taken(detail: String) -> Problem {
+    Problem::field(ProblemKind::AliasTaken, "alias", detail)
+}
+
 impl From<CreateError> for Problem {
     fn from(error: CreateError) -> Self {
         match error {
-            CreateError::AliasTaken(alias) => Self::field(
-                ProblemKind::AliasTaken,
-                "alias",
-                format!("`{alias}` belongs to another link, or belonged to a deleted one; choose another alias"),
-            ),
-            CreateError::InBin(_) => Self::field(
-                ProblemKind::AliasTaken,
-                "alias",
-                format!("{error}; restore it, or delete it for good first"),
-            ),
+            CreateError::AliasTaken(alias) => name_taken(format!(
+                "`{alias}` belongs to another link, or belonged to a deleted one; choose another alias"
+            )),
+            CreateError::UnlistedNames { .. } => name_taken(format!("{error}; to agree, add that to the other names")),
+            CreateError::InBin(_) => name_taken(format!("{error}; restore it, or delete it for good first")),
             CreateError::SimilarAlias(_) | CreateError::BelowOtherLink(_) => {
-                Self::field(ProblemKind::AliasTaken, "alias", format!("{error}; choose another alias"))
+                name_taken(format!("{error}; choose another alias"))
             }
             CreateError::TooManyNames(_) => Self::field(
                 ProblemKind::InvalidAlias,

@@ -22,6 +22,7 @@ const IMPORT_EXAMPLES: &str = "\
 To continue an interrupted import, run the same command again. Examples:
   stint links import urls.txt --results codes.ndjson
   stint links import bitly-export.csv --dry-run
+  stint links import corrected.csv --update
   stint links import links.xlsx --dates day-first --column 'Poster code=alias'
   STINT_FROM_KEY_FILE=old.key stint links import --from https://old.example
   zcat links.ndjson.gz | stint links import - --format ndjson";
@@ -145,6 +146,7 @@ pub struct DeleteLinkArgs {
 
 /// `stint links import`
 #[derive(Debug, Clone, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct ImportArgs {
     /// The input, or - for stdin
     #[arg(value_name = "FILE|-", required_unless_present = "from", default_value = "-", hide_default_value = true)]
@@ -173,7 +175,10 @@ pub struct ImportArgs {
     /// Give each exported link to its team, which is created if necessary (needs the scope `admin`)
     #[arg(long, requires = "keep_codes")]
     pub keep_teams: bool,
-    /// Show what each column becomes, what is dropped and which rows would be refused, and create nothing
+    /// Change your team's links that have the names in the file, and bring back deleted ones
+    #[arg(long, conflicts_with = "keep_teams")]
+    pub update: bool,
+    /// Show what each column becomes, and which rows would be refused or changed, and change nothing
     #[arg(long)]
     pub dry_run: bool,
     /// How to read the input.
@@ -222,6 +227,11 @@ impl LinksCommand {
 }
 
 impl ImportArgs {
+    /// Each update is a transaction of its own, and a request must be answered within 30 s.
+    pub(crate) fn rows_per_request(&self) -> usize {
+        if self.update { self.jobs.min(200) } else { self.jobs }
+    }
+
     /// The file in which the progress is saved. `None` if the import can't be resumed.
     pub fn state_path(&self) -> Option<PathBuf> {
         self.state.clone().or_else(|| match &self.input {

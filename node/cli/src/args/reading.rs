@@ -7,6 +7,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use stint_import::{DateOrder, DecimalMark, Field, Folder};
+use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::time_zone;
 
 /// How to read what an input leaves open.
@@ -35,14 +36,34 @@ pub struct ReadingArgs {
     /// The sheet of a workbook [default: the first one with a URL]
     #[arg(long, value_name = "NAME")]
     pub sheet: Option<String>,
+    /// The site of targets that are only a path, such as /files/rules.pdf in a _redirects file
+    #[arg(long, value_name = "URL")]
+    pub site: Option<TargetUrl>,
+}
+
+impl ReadingArgs {
+    /// Applies an answer at the prompt: `NAME=FIELD`, or a value of another flag, such as `day-first`.
+    pub(crate) fn answer(&mut self, text: &str) -> Result<(), String> {
+        match text {
+            "day-first" => self.dates = Some(DateOrder::DayFirst),
+            "month-first" => self.dates = Some(DateOrder::MonthFirst),
+            "point" => self.decimal_mark = Some(DecimalMark::Point),
+            "comma" => self.decimal_mark = Some(DecimalMark::Comma),
+            "keep" => self.folder = Some(Folder::Keep),
+            "drop" => self.folder = Some(Folder::Drop),
+            _ => self.column.push(column(text)?),
+        }
+        Ok(())
+    }
 }
 
 /// The same text for the same arguments. It is saved with the progress of an import.
 impl fmt::Display for ReadingArgs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { column, dates, time_zone, decimal_mark, encoding, folder, sheet } = self;
+        let Self { column, dates, time_zone, decimal_mark, encoding, folder, sheet, site } = self;
         let (zone, encoding) = (time_zone.as_ref().and_then(TimeZone::iana_name), encoding.map(Encoding::name));
-        write!(f, "{column:?} {dates:?} {zone:?} {decimal_mark:?} {encoding:?} {folder:?} {sheet:?}")
+        write!(f, "{column:?} {dates:?} {zone:?} {decimal_mark:?} {encoding:?} {folder:?} {sheet:?}")?;
+        site.as_ref().map_or(Ok(()), |site| write!(f, " {}", site.as_str()))
     }
 }
 

@@ -96,7 +96,7 @@ pub(super) async fn run(
             let exists = find(&args.host).is_some_and(|domain| domain.get("ready") == Some(&json!(true)));
             ensure!(!exists, "{} is a short domain already; change it with `stint domains set`", args.host);
             if args.inherits_names.is_none() {
-                hosts::warn(&client, &args.host, console).await;
+                hosts::warn(&client, &args.host, console).await?;
             }
             (args, json!({}))
         }

@@ -5,6 +5,8 @@
 //! long as the server remembers the keys.
 
 mod domains;
+mod doubts;
+mod dry_run;
 mod earlier;
 mod from;
 mod input;
@@ -19,6 +21,7 @@ use std::pin::pin;
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, ensure};
+use dry_run::DryRun;
 use input::{Input, on_thread};
 use plan::Plan;
 use results::Results;
@@ -87,7 +90,7 @@ async fn run_on_input(
     let begun = tokio::select! {
         biased;
         () = &mut interrupted => None,
-        begun = begin(args, connection, console) => Some(begun),
+        begun = Box::pin(begin(args, connection, console)) => Some(begun),
     };
     console.show_progress("");
     let (mut import, mut rows) = match begun.transpose()? {
@@ -120,12 +123,21 @@ async fn begin(args: &ImportArgs, connection: &Connection, console: &mut Console
     input::check_outputs(&args.input, args.results.as_deref(), state_path.as_deref())?;
     let saved = state_path.as_deref().and_then(State::peek);
     let is_of_earlier_release = saved.as_ref().is_some_and(State::is_of_earlier_release);
-    let plan = Plan::make(args, &mut input, &client, saved.as_ref(), console).await?;
-    if args.dry_run {
-        return plan.show(&input, console).await.map(Begun::DryRun);
+    let args = &mut args.clone();
+    let plan = loop {
+        let plan = Plan::make(args, &mut input, &client, saved.as_ref(), console).await?;
+        let Some(preview) = plan.in_doubt() else { break plan };
+        doubts::settle(preview, args, console).await?;
+    };
+    if args.dry_run || args.update && saved.is_none() {
+        let dry_run = DryRun::of(&input, &plan.options, args, &client, console).await?;
+        if args.dry_run {
+            return dry_run.show(console).map(Begun::DryRun);
+        }
+        dry_run.confirm_returns(console).await?;
     }
     let hosts = plan.hosts.clone();
-    let (options, total) = plan.approve(console)?;
+    let (options, total) = plan.approve(console);
     let all = input.take_all().context("cannot read the input")?;
     let reader = on_thread(move || Reader::open(all, &options)).await??;
     let layout = reader.layout();
@@ -226,7 +238,9 @@ impl Import {
 
     /// Reports the result. `end` is `None` if the import was interrupted.
     fn finish(self, end: Option<anyhow::Result<()>>, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
-        let Self { state: State { line, tally, .. }, state_path, resumed, layout, .. } = self;
+        let Self { state: State { line, mut tally, .. }, state_path, resumed, layout, .. } = self;
+        // They were listed before the import began.
+        tally.first_returns.clear();
         if line > 0 {
             tally.report(&layout).iter().for_each(|line| console.note(printable(line)));
         }

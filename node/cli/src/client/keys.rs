@@ -30,6 +30,9 @@ pub(super) async fn run(
             // Don't send an idempotency key. To repeat its response, the server would have to store the new API key as
             // plain text.
             let new: Record = client.json(&Call::post("/api/v1/keys", &request, None)).await?;
+            if new.get("created_owner").is_some() {
+                console.note(format_args!("created the team `{}`, which has no links yet; for an existing team, set --owner to its exact name", new.text("owner")));
+            }
             // Print only the key to stdout, so that scripts can use it.
             console.note(format_args!(
                 "created API key {} `{}` (owner `{}`, scopes {}); save it now, because it can't be shown again",

@@ -1,19 +1,18 @@
 //! `stint links create`, `show`, `list` and `delete`, and the pages of a list of links.
 
-use anyhow::ensure;
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+mod address;
+
 use serde::Deserialize;
 use serde_json::json;
 use stint_import::host_in;
 use stint_model::ports::entropy::{OsEntropy, random_128};
-use url::Url;
 use url::form_urlencoded::Serializer;
 
-use super::domains::{encode, is_registered};
+use self::address::address_of;
 use super::error::ClientError;
 use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
-use super::table::{Align, Table};
+use super::table::{Align, Table, printable};
 use super::{Connection, Console};
 use crate::args::{CreateLinkArgs, DeleteLinkArgs, ListLinksArgs, ShowLinkArgs};
 
@@ -138,43 +137,16 @@ pub(super) async fn delete(
 ) -> anyhow::Result<()> {
     let client = connection.client(BRIEF)?;
     let (path, query) = address_of(&client, &args.link, args.domain.as_deref(), connection).await?;
+    // A link in the bin can't be read, and a key may only be allowed to write.
+    let deleted = match client.json::<Record>(&Call::get(format!("{path}{query}"))).await {
+        Ok(link) => format!("{}, which led to {}", link.text("short_url"), link.text("url")),
+        Err(error) if matches!(error.status(), Some(403 | 410)) => args.link.clone(),
+        Err(error) => return Err(error.into()),
+    };
     client.send(&Call::delete(format!("{path}{query}")), Answer::success).await?;
-    console.note("the link is deleted; no other link will ever get its code");
+    console.note(printable(&format!("deleted {deleted}")));
+    console.note("no other link will ever get its code");
     Ok(())
-}
-
-/// The API's path and query for a link on the `chosen` domain, or on that of its short URL.
-async fn address_of(
-    client: &ApiClient,
-    link: &str,
-    chosen: Option<&str>,
-    connection: &Connection,
-) -> anyhow::Result<(String, String)> {
-    let (server, in_url) = (connection.url.as_str(), Some(link).filter(|link| link.contains("://")).and_then(host_in));
-    if let Some((chosen, in_url)) = chosen.zip(in_url.as_deref()) {
-        ensure!(chosen == in_url, "the short URL is on {in_url}, and not on {chosen}; leave out --domain");
-    }
-    if let Some(host) = chosen.or(in_url.as_deref()) {
-        // An earlier release would ignore the query, and show or delete the first domain's link with this name.
-        if is_registered(client, host).await? {
-            // Only the first domain can have a path before its names.
-            let base = if host_in(server).as_deref() == Some(host) { server } else { "" };
-            return Ok((path_of(link, base), format!("?domain={}", encode(host))));
-        }
-        ensure!(chosen.is_none(), "{host} is no short domain of this server; see `stint domains list`");
-    }
-    // Hosts that aren't registered serve the first domain.
-    Ok((path_of(link, server), String::new()))
-}
-
-/// The API's path of a link, which is given as a code, an alias or a short URL.
-/// An alias can have slashes, so only the path of the `server`'s own URL is removed from a short URL.
-fn path_of(link: &str, server: &str) -> String {
-    let path = |url| Url::parse(url).ok().map(|url| url.path().trim_end_matches('/').to_owned());
-    let base = format!("{}/", path(server).unwrap_or_default());
-    let in_url = path(link);
-    let code = in_url.as_ref().map_or(link, |path| path.strip_prefix(&base).unwrap_or(path)).trim_matches('/');
-    format!("/api/v1/links/{}", utf8_percent_encode(&percent_decode_str(code).decode_utf8_lossy(), NON_ALPHANUMERIC))
 }
 
 #[cfg(test)]
@@ -191,15 +163,5 @@ mod tests {
         assert_eq!(pages.path(), "/api/v1/links?limit=1000&q=a+b");
         pages.cursor = Some("a+/=&b".to_owned());
         assert_eq!(pages.path(), "/api/v1/links?limit=1000&q=a+b&cursor=a%2B%2F%3D%26b");
-    }
-
-    #[test]
-    fn a_link_can_be_named_by_its_code_or_its_short_url() {
-        for name in ["my-link", "http://127.0.0.1:8080/my-link", "https://example.com/s/my-link/"] {
-            assert_eq!(path_of(name, "https://example.com/s"), "/api/v1/links/my%2Dlink");
-        }
-        for name in ["2023/é", "https://sho.rt/2023/é"] {
-            assert_eq!(path_of(name, "http://127.0.0.1:8080"), "/api/v1/links/2023%2F%C3%A9");
-        }
     }
 }

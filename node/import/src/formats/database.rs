@@ -14,13 +14,15 @@ const MAX_VISITED: usize = 5_000_000;
 /// The columns that are read.
 pub(crate) const COLUMNS: [&str; 5] = ["id", "address", "authority", "short_url_id", "count"];
 
-/// What the other tables of a dump say about its links.
+/// What other parts of an input say about a row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Related {
     hosts: HashMap<u64, String>,
     /// For the ID of a link: its rows in `visits`, and its sum in `short_url_visits_counts`. A dump can lack either.
     visits: HashMap<u64, (u64, u64)>,
     has_visits: bool,
+    /// In a `_redirects` file: the target of each name that has a rule `/name/*`.
+    pub(super) splats: HashMap<String, String>,
 }
 
 /// The tables without links that a dump has shown so far.

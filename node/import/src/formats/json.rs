@@ -15,7 +15,8 @@ use crate::field::Field;
 use crate::refusal::ReadError;
 
 /// The fields in which APIs have their lists of links.
-const LISTS: [&str; 9] = ["links", "data", "shortUrls", "short_urls", "urls", "items", "results", "records", "rows"];
+const LISTS: [&str; 10] =
+    ["links", "redirects", "data", "shortUrls", "short_urls", "urls", "items", "results", "records", "rows"];
 /// Where pages have the number of all links.
 const TOTALS: [&str; 4] = ["/total", "/pagination/total", "/pagination/totalItems", "/stats/total_links"];
 /// Where they point to the next page.

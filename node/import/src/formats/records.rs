@@ -88,7 +88,7 @@ impl Records {
         };
         let source = match format {
             Format::Json => Source::Json(Document::new(input, settings)?),
-            Format::Sql => Source::Sql(Dump::new(input, settings)?),
+            Format::Sql => Source::Sql(Dump::new(input, &head, settings)?),
             _ => {
                 let mut lines = LineReader::new(input, &head);
                 let shape = Shape::find(format, settings, &mut lines)?;
@@ -153,7 +153,11 @@ impl Records {
     }
 
     pub(crate) fn related(&self) -> Related {
-        self.other_tables().map(|tables| tables.related.clone()).unwrap_or_default()
+        let mut related = self.other_tables().map(|tables| tables.related.clone()).unwrap_or_default();
+        if let Source::Lines(_, Shape::Spaced(spaced)) = &self.source {
+            related.splats.clone_from(&spaced.splats);
+        }
+        related
     }
 
     const fn other_tables(&self) -> Option<&OtherTables> {
@@ -174,7 +178,7 @@ impl Records {
             Source::Lines(lines, shape) => next_line(lines, shape)?.map(|Line { number, end, bytes }| {
                 let text = decode(charset, &bytes)
                     .map(|text| if sheets.is_some() { Cow::Owned(text.replace(xlsx::LINE_BREAK, "\n")) } else { text });
-                let content = text.as_deref().map_err(Refusal::clone).and_then(|text| read_line(shape, text));
+                let content = text.as_deref().map_err(Refusal::clone).and_then(|text| read_line(shape, number, text));
                 convert(Position { number, end, size: bytes.len() }, content)
             }),
             Source::Json(document) => document.next()?.map(|(bytes, end)| {
@@ -183,7 +187,7 @@ impl Records {
                 convert(Position { number: document.count, end, size: bytes.len() }, content)
             }),
             Source::Sql(dump) => dump.next()?.map(|values| {
-                let position = Position { number: dump.count, end: dump.scanner.offset, size: values.size };
+                let position = Position { number: dump.count, end: dump.offset(), size: values.size };
                 convert(position, read_values(charset, &values))
             }),
         })
@@ -192,6 +196,14 @@ impl Records {
 
 /// [`Format::Auto`] for an input of lines.
 fn detect(head: &[u8]) -> Result<Format, ReadError> {
+    if head.starts_with(b"PGDMP") {
+        return Err(ReadError::unreadable(
+            "the input is an archive of pg_dump; convert it with `pg_restore -f dump.sql`",
+        ));
+    }
+    if head.starts_with(b"SQLite format 3\0") {
+        return Err(ReadError::unreadable("the input is an SQLite database; dump it with `sqlite3 FILE .dump`"));
+    }
     let (first_line, _) = first_line(head);
     let line = first_line.to_ascii_lowercase();
     if ["<?xml", "<!doctype", "<html", "<table"].iter().any(|start| line.starts_with(start.as_bytes())) {
@@ -230,7 +242,7 @@ fn decode<'a>(charset: &mut Charset, bytes: &'a [u8]) -> Result<Cow<'a, str>, Re
     if bytes.len() > MAX_ROW { Err(Refusal::too_long()) } else { charset.decode(bytes) }
 }
 
-fn read_line<'a>(shape: &'a Shape, text: &'a str) -> Result<Content<'a>, Refusal> {
+fn read_line<'a>(shape: &'a mut Shape, number: u64, text: &'a str) -> Result<Content<'a>, Refusal> {
     match shape {
         Shape::Urls { named: false } if holds_two_urls(text) => {
             let cause = Hint::CellsOrOneUrl.after("the line has two URLs");
@@ -240,7 +252,7 @@ fn read_line<'a>(shape: &'a Shape, text: &'a str) -> Result<Content<'a>, Refusal
             Err(Refusal::invalid("this can be a URL with a space, or a URL and its name").with(Remedy::Format))
         }
         Shape::Spaced(spaced) => {
-            let (cells, loses_wildcard) = spaced.read(text)?;
+            let (cells, loses_wildcard) = spaced.read(number, text)?;
             Ok(Content::Cells { columns: &spaced.header, cells: cells.map(Cow::Borrowed).into(), loses_wildcard })
         }
         Shape::Urls { .. } => Ok(Content::Url(text)),

@@ -1,7 +1,10 @@
 //! What the readers of the formats need to know.
 
+use std::sync::Arc;
+
 use encoding_rs::Encoding;
 
+use super::database::Related;
 use crate::field::Field;
 
 /// The format of an input. The comments are the help of `--format`.
@@ -20,7 +23,7 @@ pub enum Format {
     Json,
     /// An Excel workbook.
     Xlsx,
-    /// A dump of MySQL or MariaDB with the tables of Kutt, Polr, Shlink or YOURLS.
+    /// A dump of MySQL, Postgres or SQLite with the tables of Kutt, Polr, Shlink or YOURLS.
     Sql,
 }
 
@@ -49,6 +52,8 @@ pub(crate) struct Settings {
     pub(crate) columns: Vec<(String, Field)>,
     /// The server's own hosts, which a column of targets doesn't have.
     pub(crate) short_hosts: Vec<String>,
+    /// What an earlier reading has found.
+    pub(crate) related: Arc<Related>,
     /// Tells a header row from a title, and a table of links from the other tables of a dump.
     pub(crate) recognise: Recognise,
 }

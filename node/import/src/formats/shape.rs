@@ -9,10 +9,10 @@ use stint_model::domain::hosts::is_shortener;
 use super::header::Header;
 use super::lines::{Line, LineReader};
 use super::settings::{Format, Settings};
-use super::spaced::{Spaced, is_redirect, may_have_name, pair};
+use super::spaced::{Spaced, is_redirect, may_have_name, pair, web_server};
 use super::table::{DELIMITERS, Table, cells};
 use super::text::{Charset, is_comment};
-use crate::address::{host_in, is_one_url};
+use crate::address::{host_and_path, host_in, is_one_url};
 use crate::field::Field;
 use crate::hint::Hint;
 use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
@@ -135,11 +135,20 @@ fn is_yaml(line: &str) -> bool {
 
 /// The shape of lines with spaces between their cells, if they are such.
 fn with_spaces(rows: &[Sampled<'_>], is_table: bool, settings: &Settings) -> Option<Result<Shape, (u64, Refusal)>> {
-    let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, &settings.columns))));
+    let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, settings))));
+    let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
+    let of_servers: Vec<_> = with_urls.clone().filter_map(|(line, row)| Some((*line, web_server(row)?))).collect();
+    if let Some((line, server)) = of_servers.first().filter(|_| 2 * of_servers.len() > with_urls.clone().count()) {
+        let cause = format!(
+            "the input is a configuration of {server}, which isn't read; keep only a path and its target on each \
+             line, without `;` or quotes, as in `/tickets https://example.com/buy`"
+        );
+        return Some(Err((*line, Refusal::invalid(cause))));
+    }
     if is_redirect(rows.first()?.1) {
         return spaced(true);
     }
-    let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
+
     let (line, first) = with_urls.clone().next()?;
     if with_urls.clone().all(|(_, row)| is_yaml(row)) {
         let cause = "the input is YAML; convert it to JSON, for example with `yq -o json`";
@@ -191,10 +200,31 @@ fn without_names(
         None if !is_table => return Ok(Shape::Urls { named: false }),
         _ if is_table => Refusal::invalid(Hint::NumberColumns.after(
             "this looks like a table, but its columns have no names: add a header row such as short_url,url,title",
-        )),
+        ))
+        .with(Remedy::Numbers(likely_columns(first))),
         _ => Refusal::invalid("this can be one URL or the cells of a table").with(Remedy::Format),
     };
     Err((*line, refusal))
+}
+
+/// The likely columns of a row without headings. Of two URLs, the longer one is the target.
+fn likely_columns(row: &str) -> Vec<(String, Field)> {
+    let all = cells(row, widest_delimiter(row));
+    let numbered = || (1_usize..).zip(all.iter().map(|cell| cell.trim()));
+    let Some((target, _)) =
+        numbered().filter(|(_, cell)| is_one_url(cell)).max_by_key(|(_, cell)| (!is_short_url(cell), cell.len()))
+    else {
+        return Vec::new();
+    };
+    let name =
+        numbered().filter(|(at, cell)| *at != target && !cell.contains(' ')).find_map(
+            |(at, cell)| match host_and_path(cell) {
+                (Some(_), path) if !path.is_empty() => Some((at, Field::ShortUrl)),
+                (None, path) if is_code(path) && path.contains(char::is_alphabetic) => Some((at, Field::Alias)),
+                _ => None,
+            },
+        );
+    [(target, Field::Url)].into_iter().chain(name).map(|(at, field)| (at.to_string(), field)).collect()
 }
 
 fn widest_delimiter(row: &str) -> u8 {

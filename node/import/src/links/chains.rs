@@ -34,6 +34,8 @@ pub(super) enum Verdict {
     NameOf(Arc<Link>),
     /// It gets a link of its own to this URL.
     Target(String),
+    /// Its target is a path that no row has, so it is on the site that the user has named.
+    OnSite(String),
     Refused(Refusal),
 }
 
@@ -76,12 +78,12 @@ impl Chains {
                 row.size += link.size;
                 row.notes = vec![Note::FurtherName];
             }
-            Some(Verdict::Target(url)) => {
+            Some(verdict @ (Verdict::Target(url) | Verdict::OnSite(url))) => {
                 for request in [request].into_iter().chain(&mut row.siblings) {
                     request.set("url", url.as_str());
                     row.size += url.len();
                 }
-                row.notes.push(Note::FinalTarget);
+                row.notes.extend(matches!(verdict, Verdict::Target(_)).then_some(Note::FinalTarget));
             }
             Some(Verdict::Refused(refusal)) => {
                 row.pointer = Some(request.clone());

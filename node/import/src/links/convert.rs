@@ -14,6 +14,7 @@ use super::names::NameReader;
 use super::notes::Note;
 use super::options::Options;
 use super::row::{Origin, Row};
+use super::update::{fields_of_cells, mark_as_update};
 use crate::field::{Field, plain};
 use crate::formula::unquote;
 use crate::plan::UNCALCULATED;
@@ -28,6 +29,7 @@ use crate::refusal::{Refusal, Remedy, quote};
 
 /// What a password adds to the size of a request. The server hashes them one after the other, which takes time.
 const PASSWORD_SIZE: usize = 8 << 10;
+const MAX_UNSETTLED: usize = 50;
 
 /// Converts rows, and remembers what they have shown about the input.
 #[derive(Debug)]
@@ -38,6 +40,8 @@ pub(super) struct Converter {
     pub(super) survey: Survey,
     /// Whether a row had something that needs [`Options::may_restore`].
     pub(super) has_history: bool,
+    /// The choices that rows have needed, each with the first such row.
+    pub(super) unsettled: Vec<(u64, Refusal)>,
 }
 
 impl Converter {
@@ -48,6 +52,7 @@ impl Converter {
             names: NameReader::default(),
             survey: Survey::new(&options.columns, Today { dates: options.date_reader(), now: options.now }),
             has_history: false,
+            unsettled: Vec::new(),
         }
     }
 
@@ -63,19 +68,13 @@ impl Converter {
             let cause = "the workbook lacks the result of the formula; open it in a spreadsheet program, and save it";
             return Row::new(Err(Refusal::invalid(cause).in_column(&column.name)));
         }
-        // All cells are read, because a later one may say that the link was deleted, or show the order of dates.
-        let mut refused: Option<Refusal> = None;
-        for (column, cell) in mapping.columns.iter().zip(cells) {
-            if let Err(refusal) = self.cell(&mut draft, column, cell, mapping.product)
-                && refused.as_ref().is_none_or(|first| first.remedy.is_none() && refusal.remedy.is_some())
-            {
-                refused = Some(refusal.in_column(&column.name));
-            }
-        }
+        let refused = self.read_cells(&mut draft, line, mapping, cells);
+        draft.notes.extend((self.options.update && !draft.device_rules.is_empty()).then_some(Note::RulesStay));
         draft.complete(mapping.implied);
         self.count_visits(&mut draft, mapping, cells);
         let has_password = draft.link.get("password").is_some() || draft.restore.contains_key("password_hash");
-        let refused = refused.or(draft.lost_password.take().filter(|_| !has_password));
+        let mut lost_password = draft.lost_password.take().filter(|_| !has_password);
+        let refused = refused.or(lost_password.take_if(|_| !self.options.update));
         let url = draft.link.get("url").and_then(Value::as_str).map(str::to_owned);
         let names = placed.as_ref().ok().and_then(|placed| placed.groups.first()).map(|group| &group.names);
         let columns = names.and_then(|names| Some((names.first()?.0, names.last()?.0)));
@@ -88,6 +87,12 @@ impl Converter {
                 self.finish(&mut draft, mapping, placed.groups)
             }
         });
+        for link in links.iter_mut().flatten() {
+            draft.notes.extend(differences(mapping.product, link));
+            if self.options.update {
+                mark_as_update(link, &fields_of_cells(mapping, cells), lost_password.is_some());
+            }
+        }
         let siblings = links.as_mut().map(|links| links.split_off(links.len().min(1))).unwrap_or_default();
         let request = links.map(|mut links| links.pop());
         let size = size + siblings.iter().map(|link| size + link.to_string().len()).sum::<usize>();
@@ -95,6 +100,35 @@ impl Converter {
         draft.notes.dedup();
         let origin = Origin { mapping: Arc::clone(mapping), names: columns, url, printed };
         Row { size, siblings, routes, notes: draft.notes, origin: Some(origin), ..Row::new(request) }
+    }
+
+    /// Reads all cells, because a later one may say that the link was deleted, or need another choice of the user.
+    fn read_cells(
+        &mut self,
+        draft: &mut Draft,
+        line: u64,
+        mapping: &Mapping,
+        cells: &[Cow<'_, str>],
+    ) -> Option<Refusal> {
+        let mut refusals = Vec::new();
+        for (column, cell) in mapping.columns.iter().zip(cells) {
+            refusals.extend(
+                self.cell(draft, column, cell, mapping.product).err().map(|refusal| refusal.in_column(&column.name)),
+            );
+        }
+        for refusal in refusals.iter().filter(|_| !draft.is_deleted) {
+            self.note_unsettled(line, refusal);
+        }
+        refusals.into_iter().min_by_key(|refusal| refusal.remedy.is_none())
+    }
+
+    pub(super) fn note_unsettled(&mut self, line: u64, refusal: &Refusal) {
+        if refusal.remedy.is_some()
+            && self.unsettled.len() < MAX_UNSETTLED
+            && self.unsettled.iter().all(|(_, known)| known.remedy != refusal.remedy)
+        {
+            self.unsettled.push((line, refusal.clone()));
+        }
     }
 
     /// Shlink's database counts visits in other tables than that of the links.
@@ -154,6 +188,9 @@ impl Converter {
                 let rules: Vec<Value> = serde_json::from_str(&unquote(cell))
                     .map_err(|_| unknown(cell, "a list of Stint's rules in JSON", column))?;
                 draft.link.set("rules", rules);
+            }
+            Field::Ignore if matches!(&*column.name, "has" | "missing") && cell.starts_with("[{") => {
+                return Err(Refusal::invalid("the rule has conditions, which a link would lose"));
             }
             Field::Ignore if tells_of_rule(column, cell) => draft.notes.push(Note::RedirectRules),
             Field::HasOptions if flag(cell) != Some(false) => {
@@ -274,6 +311,17 @@ impl Converter {
             requests.push(named(link, restore, group, mapping));
         }
         Ok(requests)
+    }
+}
+
+/// How a link answers differently than in its product.
+fn differences(product: Option<Product>, link: &Record) -> Vec<Note> {
+    let has = |field: &str, character: char| link.text(field).is_some_and(|text| text.contains(character));
+    match product {
+        Some(Product::Golink) if has("alias", '-') => vec![Note::AnyCase, Note::AnyDashes],
+        Some(Product::Golink | Product::Dub) if link.get("alias").is_some() => vec![Note::AnyCase],
+        Some(Product::Shlink) if has("url", '?') && link.get("forward_query").is_some() => vec![Note::OwnParameters],
+        _ => Vec::new(),
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! **A name works where it was printed.** A link has one domain, so a row with names on several gets a link on each.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,9 @@ pub struct Domains {
     pub open: BTreeSet<String>,
     /// Those on which it can't.
     pub closed: BTreeSet<String>,
+    /// The domain of each of these hosts that is only another host of it, as `www.example.com` can be.
+    #[serde(default)]
+    pub other_hosts: BTreeMap<String, String>,
     /// The further one for names whose host isn't registered, or that have none. By default, they go to the first.
     pub default: Option<String>,
 }
@@ -72,7 +75,11 @@ impl Domains {
         let (domain, path) = (Some(host).filter(|host| self.first.as_ref() != Some(host)), url.path());
         let base = if domain.is_some() { String::new() } else { public.path() };
         let name = path.strip_prefix(base.trim_end_matches('/')).filter(|it| it.is_empty() || it.starts_with('/'))?;
-        Some((domain, decode(name.trim_matches('/')).into_owned()))
+        Some((domain.map(|host| self.domain_of(&host).to_owned()), decode(name.trim_matches('/')).into_owned()))
+    }
+
+    fn domain_of<'a>(&'a self, host: &'a str) -> &'a str {
+        self.other_hosts.get(host).map_or(host, String::as_str)
     }
 
     /// Refuses a host that must be a domain, and isn't.
@@ -117,6 +124,7 @@ impl Placed {
                 self.routes.push(route);
             }
         }
+        let domain = domain.map(|host| domains.domain_of(host));
         let at = self.groups.iter().position(|group| group.domain.as_deref() == domain).unwrap_or_else(|| {
             self.groups.push(Group { domain: domain.map(str::to_owned), names: Names::new() });
             self.groups.len() - 1

@@ -9,7 +9,7 @@ use super::labels::{fit_notes, fit_tags, fit_title, one_line};
 use super::notes::Note;
 use crate::field::Field;
 use crate::formula::unquote;
-use crate::plan::cells::{flag, is_any, list};
+use crate::plan::cells::{DELETED, STOPPED, WORKING, flag, is_any, list};
 use crate::plan::columns::Column;
 use crate::plan::products::Product;
 use crate::record::Record;
@@ -17,22 +17,6 @@ use crate::refusal::{Refusal, Remedy, quote};
 
 /// The longest target of a rule that the server accepts, in bytes.
 const MAX_RULE_TARGET: usize = 2048;
-const WORKING: [&str; 9] = ["active", "enabled", "live", "ok", "published", "public", "visible", "online", "valid"];
-const DELETED: [&str; 4] = ["deleted", "removed", "trash", "trashed"];
-const STOPPED: [&str; 12] = [
-    "disabled",
-    "inactive",
-    "deactivated",
-    "archived",
-    "hidden",
-    "banned",
-    "blocked",
-    "suspended",
-    "paused",
-    "expired",
-    "draft",
-    "private",
-];
 
 #[derive(Default)]
 pub(super) struct Draft {

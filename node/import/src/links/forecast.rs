@@ -9,7 +9,7 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::names::check_on;
 use super::options::Options;
-use super::row::{Outcome, Row};
+use super::row::{Change, Outcome, Row};
 use crate::field::is_among;
 use crate::record::Record;
 use crate::refusal::{Refusal, quote};
@@ -17,10 +17,11 @@ use crate::refusal::{Refusal, quote};
 const TAKEN: &str = "/docs/problems/alias-taken";
 /// The fields of a create request. The server refuses others.
 const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
-                      forward_query forward_path rules reuse restore";
+                      forward_query forward_path rules reuse restore mode";
 
-pub(super) struct Forecast<'a> {
-    options: &'a Options,
+/// Follows the rows of one input.
+pub struct Forecast {
+    options: Options,
     /// The link for the hash of each domain and name. Empty if duplicates aren't searched.
     names: HashMap<u64, Link>,
     hasher: RandomState,
@@ -42,13 +43,40 @@ fn time(link: &Record, field: &str) -> Option<UnixMs> {
     link.text(field)?.parse().ok()
 }
 
-impl<'a> Forecast<'a> {
-    pub(super) fn new(options: &'a Options) -> Self {
-        Self { options, names: HashMap::new(), hasher: RandomState::new() }
+impl Forecast {
+    pub fn new(options: &Options) -> Self {
+        Self { options: options.clone(), names: HashMap::new(), hasher: RandomState::new() }
     }
 
-    pub(super) fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
-        let made = |status| Outcome::Made { status, code: String::new(), short_url: String::new() };
+    /// The outcome of the next row. `None` if it is skipped. `unit` is what the numbers of rows count.
+    pub fn of(&mut self, row: &Row, unit: &str) -> Option<Outcome> {
+        match &row.link {
+            Ok(link) => link.as_ref().map(|link| self.outcome(row, link, unit)),
+            Err(refusal) => Some(Outcome::Refused(refusal.clone())),
+        }
+    }
+
+    /// Keeps a row of an update from overwriting what an earlier row has set: the first row gets a name.
+    pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
+        let (mut taken, line) = (None, row.line);
+        for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
+            let url = request.text("url").and_then(|url| url.parse().ok());
+            let (Some(url), Some(alias)) = (url, request.text("alias")) else { continue };
+            let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
+            let outcome = self.take_names(request, Some(&url), line, unit);
+            if is_known {
+                request.set_mode("update", vec!["other_names"]);
+                taken = taken.or(outcome.err());
+            }
+        }
+        if let Some(cause) = taken {
+            row.link = Err(Refusal { column: row.column_of("alias"), ..Refusal::new(409, "alias-taken", cause) });
+        }
+    }
+
+    fn outcome(&mut self, row: &Row, link: &Record, unit: &str) -> Outcome {
+        let made =
+            |status| Outcome::Made { status, code: String::new(), short_url: String::new(), change: Change::default() };
         if let Some(name) = link.names().find(|name| !is_among(name, FIELDS)) {
             return Outcome::Refused(Refusal::invalid(format!("unknown field {}; correct or remove it", quote(name))));
         }

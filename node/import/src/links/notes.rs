@@ -58,6 +58,14 @@ pub enum Note {
     FurtherName,
     /// It points at another row, and gets its target.
     FinalTarget,
+    /// Its product found names in any letter case.
+    AnyCase,
+    /// golink also ignored dashes.
+    AnyDashes,
+    /// Shlink let a visitor's parameter replace one of the target.
+    OwnParameters,
+    /// An update doesn't apply the targets for devices.
+    RulesStay,
 }
 
 impl Note {
@@ -111,6 +119,12 @@ impl fmt::Display for Note {
             Self::FinalTarget => f.write_str(
                 "the row points at another row's short URL, but needs a link of its own, so it gets the final target",
             ),
+            Self::AnyCase => {
+                f.write_str("the name worked in any letter case; here, that needs the setting links.ignore_case")
+            }
+            Self::AnyDashes => f.write_str("the name worked without its dashes too; here, that needs another name"),
+            Self::OwnParameters => f.write_str("a visitor's parameter no longer replaces one that the target has"),
+            Self::RulesStay => f.write_str("if the link exists, it keeps its rules and its targets for devices"),
             Self::BothFolders => {
                 f.write_str("all short URLs have the same folder, so each name works with and without it")
             }

@@ -12,6 +12,7 @@ use super::notes::Note;
 use super::options::Options;
 use super::row::{Route, Row};
 use super::summary::Layout;
+use super::update::{fields_of_object, mark_as_update};
 use crate::address::host_in;
 use crate::field::{Field, chosen};
 use crate::plan::Format;
@@ -98,7 +99,12 @@ impl Objects {
             Err(refusal) => return Row::new(Err(refusal)),
         };
         let mut notes = Vec::new();
-        let link = self.own(object, self.converter.options.keep_codes || format != Format::Ndjson, &mut notes);
+        let Options { keep_codes, update, .. } = self.converter.options;
+        let fields = update.then(|| fields_of_object(&object));
+        let mut link = self.own(object, keep_codes || update || format != Format::Ndjson, &mut notes);
+        if let (Ok(Some(link)), Some(fields)) = (&mut link, fields) {
+            mark_as_update(link, &fields, false);
+        }
         Row { routes, notes, ..Row::new(link) }
     }
 
@@ -134,6 +140,9 @@ impl Objects {
             let cause = "the link would lose its password; export it with a key that has the scope `links:write`";
             return Err(Refusal::invalid(cause));
         }
+        if record.get("mode").is_some() {
+            return Err(Refusal::invalid("unknown field `mode`; correct or remove it"));
+        }
         record.retain(|field, value| !DEPLOYMENT_FIELDS.contains(&field) && !value.is_null());
         if let Some(mut title) = record.get("title").and_then(Value::as_str).map(str::to_owned) {
             fit_title(&mut title, notes);
@@ -166,7 +175,8 @@ impl Objects {
                 notes.push(Note::NoHistory);
             }
         }
-        if self.converter.options.keep_teams {
+        // The deleted links of a removed team have no team. They only keep their names taken.
+        if self.converter.options.keep_teams && (team.is_some() || restore.get("deleted") != Some(&Value::Bool(true))) {
             let cause = "the line names no `team`; export it again with this version, or remove --keep-teams";
             restore.insert("team".to_owned(), team.ok_or_else(|| Refusal::invalid(cause))?);
         }
@@ -207,6 +217,10 @@ impl Objects {
         let unknown =
             mapping.columns.iter().zip(&cells).filter(|(column, _)| column.field == Field::Ignore).find(is_target);
         if let Some((column, _)) = unknown.filter(|_| mapping.find(Field::Url).is_none()) {
+            if cells.len() > 1 && column.name.contains('.') && cells.iter().all(|cell| cell.contains("://")) {
+                let cause = "the names are in groups; put them into one object, for example with `jq add`";
+                return Row::new(Err(Refusal::invalid(cause)));
+            }
             let refusal = Refusal::new(422, "invalid-url", "no field is known as the target");
             return Row::new(Err(refusal.with(Remedy::Target(Some(column.name.clone())))));
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
+use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
 use super::chains::Chains;
@@ -25,6 +26,10 @@ pub struct Options {
     pub keep_teams: bool,
     /// Whether the API key can give a link a creation date, clicks and further names.
     pub may_restore: bool,
+    /// Whether rows change the team's links that have their names.
+    pub update: bool,
+    /// The site of targets that are only a path, such as `https://example.com`.
+    pub site: Option<TargetUrl>,
     /// How to read `03/04/2031`.
     pub dates: Option<DateOrder>,
     /// The zone of times that have none. By default, UTC.
@@ -47,7 +52,7 @@ pub struct Options {
     pub domains: Domains,
     /// The time of the import. Without it, all dates count as future ones.
     pub now: Option<UnixMs>,
-    /// What the other tables of a dump say about its links. A preview sets it.
+    /// What other parts of the input say about a row. A preview sets it.
     pub related: Arc<Related>,
     /// What becomes of the rows that point at other rows. A preview sets it.
     pub chains: Arc<Chains>,
@@ -78,6 +83,7 @@ impl Options {
             max_unpacked: self.max_unpacked,
             columns: self.columns.clone(),
             short_hosts: first.iter().chain(open).chain(closed).cloned().collect(),
+            related: Arc::clone(&self.related),
             recognise: crate::plan::columns::recognise,
         }
     }

@@ -11,9 +11,12 @@ use super::forecast::Forecast;
 use super::notes::Note;
 use super::options::Options;
 use super::reader::Reader;
-use super::row::Outcome;
 use super::summary::{Layout, Summary};
-use crate::refusal::{ReadError, Refusal, Stop};
+use crate::field::{Field, chosen};
+use crate::refusal::{ReadError, Remedy, Stop};
+
+/// After so many suggestions, the input isn't read again.
+const MAX_SUGGESTED: usize = 8;
 
 /// What an import would do.
 #[derive(Debug, Clone)]
@@ -28,15 +31,18 @@ pub struct Preview {
     pub rows: u64,
     /// The first hosts of the short URLs, also of rows that would be refused.
     pub hosts: BTreeSet<String>,
-    /// Why the import must not begin.
-    pub stop: Option<Stop>,
+    /// What the user has to decide. The import must not begin while there is any.
+    pub doubts: Vec<Stop>,
+    /// The choices that probably settle doubts. The rest of the preview is as if the user had made them.
+    pub suggested: Vec<(String, Field)>,
     /// Whether the input has something that needs [`Options::may_restore`].
     pub has_history: bool,
     search: Search,
 }
 
 /// Reads the input that `open` returns. If that settles an option, such as the order of dates, reads it once more. Rows
-/// that may point at each other take up to three more readings.
+/// that may point at each other take up to three more readings. If a doubt has a likely answer, the input is read again
+/// with that answer, to find the doubts that would follow.
 ///
 /// # Errors
 /// [`ReadError`] if the input can't be read to its end.
@@ -44,7 +50,40 @@ pub fn preview<R: Read + Send + 'static>(
     open: impl Fn() -> io::Result<R>,
     options: &Options,
 ) -> Result<Preview, ReadError> {
-    let read = |options: &Options| Preview::of(open()?, options, |_, _| {});
+    let (mut options, mut answered, mut suggested) = (options.clone(), Vec::new(), Vec::new());
+    loop {
+        let outcome = read_settled(&open, &options);
+        let doubts = match &outcome {
+            Ok(preview) => &preview.doubts[..],
+            Err(ReadError::Unclear(doubt)) => std::slice::from_ref(&**doubt),
+            Err(_) => &[],
+        };
+        let before = suggested.len();
+        for doubt in doubts.iter().filter(|_| before < MAX_SUGGESTED) {
+            let answer = doubt.refusal.remedy.as_ref().map(Remedy::suggestion).unwrap_or_default();
+            if !answer.is_empty()
+                && answer.iter().all(|(name, _)| !name.is_empty() && chosen(&options.columns, name).is_none())
+            {
+                answered.push(doubt.clone());
+                options.columns.extend(answer.iter().cloned());
+                suggested.extend(answer);
+            }
+        }
+        if suggested.len() == before {
+            return outcome.map(|preview| Preview {
+                doubts: [answered, preview.doubts].concat(),
+                suggested,
+                ..preview
+            });
+        }
+    }
+}
+
+fn read_settled<R: Read + Send + 'static>(
+    open: impl Fn() -> io::Result<R>,
+    options: &Options,
+) -> Result<Preview, ReadError> {
+    let read = |options: &Options| Preview::of(open()?, options);
     let mut last = read(options)?;
     let mut settled = last.options.clone();
     if settled != *options {
@@ -59,31 +98,14 @@ pub fn preview<R: Read + Send + 'static>(
 }
 
 impl Preview {
-    /// Reads an input once, and tells `on_refusal` each row that would be refused.
-    ///
-    /// # Errors
-    /// [`ReadError`] if the input can't be read to its end.
-    pub fn of(
-        input: impl Read + Send + 'static,
-        options: &Options,
-        mut on_refusal: impl FnMut(u64, &Refusal),
-    ) -> Result<Self, ReadError> {
+    fn of(input: impl Read + Send + 'static, options: &Options) -> Result<Self, ReadError> {
         let mut reader = Reader::open(input, options)?;
         let (mut forecast, mut search) = (Forecast::new(options), Search::default());
-        let (mut summary, mut rows, mut unsettled) = (Summary::default(), 0, None);
+        let (mut summary, mut rows) = (Summary::default(), 0);
         let (unit, mut hosts) = (reader.layout().unit, BTreeSet::new());
         for row in &mut reader {
             let row = row?;
-            let outcome = match &row.link {
-                Ok(link) => link.as_ref().map(|link| forecast.outcome(&row, link, unit)),
-                Err(refusal) => Some(Outcome::Refused(refusal.clone())),
-            };
-            if let Some(Outcome::Refused(refusal)) = &outcome {
-                on_refusal(row.line, refusal);
-                if unsettled.is_none() && refusal.remedy.is_some() {
-                    unsettled = Some((row.line, refusal.clone()));
-                }
-            }
+            let outcome = forecast.of(&row, unit);
             for route in &row.routes {
                 if hosts.len() < MAX_HOSTS && !hosts.contains(&route.host) {
                     hosts.insert(route.host.clone());
@@ -93,8 +115,17 @@ impl Preview {
             summary.add(&row, outcome.as_ref());
             rows += 1;
         }
-        let stop = reader.doubt().or_else(|| unsettled.map(|(line, refusal)| reader.stop(line, refusal)));
         let has_history = reader.has_history() || summary.has(Note::FurtherName);
-        Ok(Self { options: reader.settled(), layout: reader.layout(), summary, rows, hosts, stop, has_history, search })
+        Ok(Self {
+            options: reader.settled(),
+            layout: reader.layout(),
+            summary,
+            rows,
+            hosts,
+            doubts: reader.doubts(),
+            suggested: Vec::new(),
+            has_history,
+            search,
+        })
     }
 }

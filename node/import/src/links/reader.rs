@@ -7,6 +7,7 @@ use std::sync::Arc;
 use stint_model::domain::target_url::TargetUrl;
 
 use super::convert::Converter;
+use super::forecast::Forecast;
 use super::notes::Note;
 use super::objects::Objects;
 use super::options::Options;
@@ -22,6 +23,9 @@ pub struct Reader {
     input: MappedRecords,
     objects: Objects,
     has_failed: bool,
+    unit: &'static str,
+    /// In an update, the names of the rows so far.
+    earlier_rows: Option<Forecast>,
 }
 
 impl Reader {
@@ -35,7 +39,13 @@ impl Reader {
         if let Some(mapping) = input.table_mapping() {
             objects.converter.survey.use_columns(mapping);
         }
-        Ok(Self { input, objects, has_failed: false })
+        Ok(Self {
+            unit: input.records.describe().unit,
+            earlier_rows: options.update.then(|| Forecast::new(options)),
+            input,
+            objects,
+            has_failed: false,
+        })
     }
 
     /// What the input was recognised as. JSON and SQL show their columns only with their rows.
@@ -61,13 +71,11 @@ impl Reader {
         }
     }
 
-    /// Why the import must not begin, if a column that isn't imported seems to have names or protection.
-    pub(super) fn doubt(&self) -> Option<Stop> {
-        self.objects.converter.survey.doubt().map(|(line, refusal)| self.stop(line, refusal))
-    }
-
-    pub(super) fn stop(&self, line: u64, refusal: Refusal) -> Stop {
-        Stop { place: format!("{} {line}", self.layout().unit), refusal }
+    /// Everything that the user has to decide before the import can begin.
+    pub(super) fn doubts(&self) -> Vec<Stop> {
+        let Converter { survey, unsettled, .. } = &self.objects.converter;
+        let all = survey.doubts().into_iter().chain(unsettled.iter().cloned());
+        all.map(|(line, refusal)| Stop { place: format!("{} {line}", self.unit), refusal }).collect()
     }
 
     pub(super) const fn has_history(&self) -> bool {
@@ -102,7 +110,16 @@ impl Iterator for Reader {
         }
         let row = self.read();
         self.has_failed = row.is_err();
-        Some(row.transpose()?.map(|row| self.objects.converter.options.chains.apply(row)))
+        Some(row.transpose()?.map(|row| {
+            let mut row = self.objects.converter.options.chains.apply(row);
+            if let Some(earlier) = &mut self.earlier_rows {
+                earlier.guard_earlier_rows(&mut row, self.unit);
+            }
+            if let Err(refusal) = &row.link {
+                self.objects.converter.note_unsettled(row.line, refusal);
+            }
+            row
+        }))
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::notes::Note;
 use crate::field::Field;
+use crate::hint::{Hint, Message};
 use crate::plan::columns::Mapping;
 use crate::record::Record;
 use crate::refusal::Refusal;
@@ -67,9 +68,19 @@ pub enum Outcome {
         code: String,
         /// Its short URL.
         short_url: String,
+        change: Change,
     },
     /// The row has none.
     Refused(Refusal),
+}
+
+/// What an update has done to a link that existed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Change {
+    /// The fields that have new values.
+    pub changed: Vec<String>,
+    pub was_deleted: bool,
 }
 
 impl Row {
@@ -94,12 +105,20 @@ impl Row {
     }
 
     /// The outcome if the server has a link for the row. A further name is shown in place of the link's first one.
-    pub fn made(&self, status: u16, code: String, short_url: String) -> Outcome {
+    pub fn made(&self, status: u16, code: String, short_url: String, change: Change) -> Outcome {
         let own = self.pointer.as_ref().and_then(|pointer| pointer.text("alias"));
         match own.zip(short_url.strip_suffix(&code)) {
-            Some((name, base)) => Outcome::Made { status, code: name.to_owned(), short_url: format!("{base}{name}") },
-            None => Outcome::Made { status, code, short_url },
+            Some((name, base)) => {
+                Outcome::Made { status, code: name.to_owned(), short_url: format!("{base}{name}"), change }
+            }
+            None => Outcome::Made { status, code, short_url, change },
         }
+    }
+
+    /// The outcome of a dry run. The `forecast` knows the earlier rows, and the server its links and settings.
+    pub fn foreseen(&self, forecast: Outcome, of_server: Outcome) -> Outcome {
+        let is_first = matches!(forecast, Outcome::Made { status: 201, .. }) && !self.shares_link;
+        if is_first || !of_server.has_link() { of_server } else { forecast }
     }
 
     /// The outcome if the server refuses the link because of `field`. It names the field's column.
@@ -112,11 +131,13 @@ impl Row {
             }
             _ => (detail.to_owned(), false),
         };
+        let is_taken = status == 409 && !link_exists && detail.contains("belongs to another link");
+        let may_update = is_taken && self.field("mode").is_none() && self.field("url").is_some_and(|url| url != "");
         Outcome::Refused(Refusal {
             status,
             kind: kind.to_owned(),
             column,
-            cause: cause.into(),
+            cause: Message { text: cause, hint: may_update.then_some(Hint::Update) },
             remedy: None,
             link_exists,
         })
@@ -171,7 +192,7 @@ impl Row {
         let url = url.unwrap_or_else(|| self.origin.as_ref().and_then(|origin| origin.url.clone()).into());
         let line = Value::from(self.line);
         let mut entry = match outcome {
-            Outcome::Made { status, code, short_url } => Record::from_iter([
+            Outcome::Made { status, code, short_url, .. } => Record::from_iter([
                 ("line", line),
                 ("status", (*status).into()),
                 ("code", code.as_str().into()),
@@ -186,6 +207,12 @@ impl Row {
                 ("url", url),
             ]),
         };
+        if let Outcome::Made { change, .. } = outcome
+            && *change != Change::default()
+        {
+            entry.set("changed", change.changed.clone());
+            entry.set("was_deleted", change.was_deleted);
+        }
         if let (Outcome::Refused(Refusal { link_exists: true, .. }), Some(alias)) = (outcome, self.field("alias")) {
             entry.set("code", alias.clone());
         }

@@ -6,11 +6,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::notes::Note;
-use super::row::{Outcome, Route, Row};
-use crate::field::Field;
+use super::row::{Change, Outcome, Route, Row};
+use crate::field::{Field, chosen};
 use crate::hint::{Hint, Message, Wording};
 use crate::plan::Format;
-use crate::plan::columns::Column;
+use crate::plan::survey::PlannedColumn;
+use crate::refusal::quote;
 
 /// How many refused rows a summary names.
 const REFUSALS: usize = 100;
@@ -18,6 +19,8 @@ const REFUSALS: usize = 100;
 const NOTED: usize = 5;
 /// How many hosts that aren't registered it counts. A table of links has a few, but `domain` can be that of the targets.
 const HOSTS: usize = 20;
+/// The characters for a column's heading, and for its samples.
+const MAX_WIDTH: usize = 48;
 
 /// What an input was recognised as.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +32,7 @@ pub struct Layout {
     /// What the numbers of its rows count: `line`, `row` or `link`.
     pub unit: &'static str,
     /// What each column becomes.
-    pub columns: Vec<Column>,
+    pub columns: Vec<PlannedColumn>,
     /// Parts of the input that aren't imported, such as other sheets.
     pub remarks: Vec<Message>,
 }
@@ -44,6 +47,20 @@ pub struct Summary {
     /// Those of them that share the link of an earlier row, because one points at the other.
     #[serde(default)]
     pub further_names: u64,
+    /// Those of them whose link was changed or brought back.
+    #[serde(default)]
+    pub updated: u64,
+    /// How many deleted links were brought back.
+    #[serde(default)]
+    pub returned: u64,
+    /// The numbers of the first rows that bring a link back, and of the first that only change one, with what happens.
+    #[serde(default)]
+    pub first_returns: Vec<(u64, String)>,
+    #[serde(default)]
+    pub first_changes: Vec<(u64, String)>,
+    /// Whether the lists have all such rows.
+    #[serde(skip)]
+    is_unabridged: bool,
     /// Rows that failed.
     pub refused: u64,
     /// Those of them whose link exists, but lacks a name.
@@ -62,12 +79,59 @@ pub struct Summary {
     has_more_hosts: bool,
 }
 
+impl Layout {
+    /// The source, and each column with its field and some cells. The `suggested` fields get a question mark.
+    pub fn plan(&self, suggested: &[(String, Field)]) -> Vec<String> {
+        // Stint's own table has all that this column tells in other ones.
+        let columns =
+            self.columns.iter().filter(|column| column.name != "has_options" || column.field != Field::Ignore);
+        let width = columns.clone().map(|column| column.name.chars().count()).max().unwrap_or(0).min(MAX_WIDTH);
+        let line = |PlannedColumn { name, field, samples }: &PlannedColumn| {
+            let field = format!("{field}{}", if chosen(suggested, name).is_some() { "?" } else { "" });
+            let shown = (1..=samples.len())
+                .rev()
+                .map(|count| samples[..count].join(" | "))
+                .find(|text| text.chars().count() <= MAX_WIDTH);
+            format!("  {name:<width$}  ->  {field:<13}  {}", shown.unwrap_or_default()).trim_end().to_owned()
+        };
+        let mut lines: Vec<_> =
+            [format!("source: {}", self.source)].into_iter().chain(columns.clone().map(line)).collect();
+        let dropped: Vec<_> =
+            columns.filter(|column| column.field == Field::Ignore).map(|column| &*column.name).collect();
+        lines.extend((!dropped.is_empty()).then(|| format!("columns not imported: {}", dropped.join(", "))));
+        lines.extend(self.remarks.iter().map(Message::to_string));
+        lines
+    }
+}
+
 impl Summary {
+    /// A summary that lists every refused and changed row.
+    pub fn unabridged() -> Self {
+        Self { is_unabridged: true, ..Self::default() }
+    }
+
+    fn add_change(&mut self, row: &Row, short_url: &str, Change { changed, was_deleted }: &Change) {
+        self.updated += 1;
+        self.returned += u64::from(*was_deleted);
+        let list = if *was_deleted { &mut self.first_returns } else { &mut self.first_changes };
+        if list.len() < REFUSALS || self.is_unabridged {
+            let target = row.link.iter().flatten().find_map(|link| link.text("url")).unwrap_or_default();
+            let mut parts: Vec<String> = Vec::from_iter(was_deleted.then(|| "was deleted, and comes back".to_owned()));
+            let others: Vec<_> = changed.iter().map(String::as_str).filter(|field| *field != "url").collect();
+            parts.extend((others.len() < changed.len()).then(|| format!("new target {}", quote(target))));
+            parts.extend((!others.is_empty()).then(|| format!("changes {}", others.join(", "))));
+            list.push((row.line, format!("{short_url}: {}", parts.join("; "))));
+        }
+    }
+
     /// Counts a row. A skipped one has no outcome.
     pub fn add(&mut self, row: &Row, outcome: Option<&Outcome>) {
         match outcome {
             None => {}
-            Some(Outcome::Made { status: 200, .. }) => {
+            Some(Outcome::Made { status: 200, short_url, change, .. }) => {
+                if *change != Change::default() && !row.shares_link {
+                    self.add_change(row, short_url, change);
+                }
                 self.reused += 1;
                 self.further_names += u64::from(row.shares_link);
             }
@@ -75,7 +139,7 @@ impl Summary {
             Some(Outcome::Refused(refusal)) => {
                 self.refused += 1;
                 self.incomplete += u64::from(refusal.link_exists);
-                if self.first_refusals.len() < REFUSALS {
+                if self.first_refusals.len() < REFUSALS || self.is_unabridged {
                     self.first_refusals.push((row.line, refusal.to_string()));
                 }
                 return;
@@ -127,7 +191,7 @@ impl Summary {
 
     /// How many links the rows have. A further name is no link of its own.
     pub const fn links(&self) -> u64 {
-        self.created + self.reused - self.further_names
+        self.created + self.reused + self.incomplete - self.further_names
     }
 
     /// Whether a row has this note.
@@ -149,32 +213,28 @@ impl Summary {
 
     /// The source, the columns, the notes and the first refusals, as lines of text.
     pub fn report(&self, layout: &Layout) -> Vec<String> {
-        let Layout { source, unit, columns, remarks, .. } = layout;
-        let (mut dropped, kept): (Vec<_>, Vec<_>) = columns.iter().partition(|column| column.field == Field::Ignore);
-        // Stint's own table has all that this column tells in other ones.
-        dropped.retain(|column| column.name != "has_options");
-        let width = kept.iter().map(|column| column.name.chars().count()).max().unwrap_or(0);
-        let mut lines = vec![format!("source: {source}")];
-        lines.extend(kept.iter().map(|Column { name, field }| format!("  {name:<width$}  ->  {field}")));
-        if !dropped.is_empty() {
-            let names: Vec<_> = dropped.iter().map(|column| column.name.as_str()).collect();
-            lines.push(format!("columns not imported: {}", names.join(", ")));
-        }
-        lines.extend(remarks.iter().map(Message::to_string));
+        let (unit, mut lines) = (layout.unit, layout.plan(&[]));
         lines.extend(self.routes());
         lines.extend(self.notes(unit, Hint::as_flags).into_iter().map(|note| format!("note: {note}")));
-        lines.extend(self.first_refusals.iter().map(|(line, detail)| format!("{unit} {line}: {detail}")));
+        let rows = self.first_returns.iter().chain(&self.first_changes).chain(&self.first_refusals);
+        lines.extend(rows.map(|(line, detail)| format!("{unit} {line}: {detail}")));
         lines
     }
 }
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { created, reused, further_names, refused, incomplete, .. } = self;
+        let Self { created, reused, further_names, refused, incomplete, updated, returned, .. } = self;
         let total = created + reused + refused;
         let lines = if total == 1 { "line" } else { "lines" };
-        let (known, refused) = (reused.saturating_sub(*further_names), refused.saturating_sub(*incomplete));
+        let (known, refused) = (reused.saturating_sub(further_names + updated), refused.saturating_sub(*incomplete));
         write!(f, "imported {total} {lines}: {created} created, {known} reused, {refused} refused")?;
+        if updated > returned {
+            write!(f, ", {} changed", updated - returned)?;
+        }
+        if *returned > 0 {
+            write!(f, ", {returned} brought back")?;
+        }
         if *further_names > 0 {
             write!(f, ", {further_names} as {}", if *further_names == 1 { "a further name" } else { "further names" })?;
         }

@@ -11,6 +11,25 @@ const PLACEHOLDERS: [&str; 20] = [
 const YES: [&str; 10] = ["true", "t", "yes", "y", "1", "1.0", "on", "x", "wahr", "ja"];
 const NO: [&str; 10] = ["false", "f", "no", "n", "0", "0.0", "off", "none", "falsch", "nein"];
 
+/// The words of a column with the status of a link.
+pub(crate) const WORKING: [&str; 9] =
+    ["active", "enabled", "live", "ok", "published", "public", "visible", "online", "valid"];
+pub(crate) const DELETED: [&str; 4] = ["deleted", "removed", "trash", "trashed"];
+pub(crate) const STOPPED: [&str; 12] = [
+    "disabled",
+    "inactive",
+    "deactivated",
+    "archived",
+    "hidden",
+    "banned",
+    "blocked",
+    "suspended",
+    "paused",
+    "expired",
+    "draft",
+    "private",
+];
+
 /// What stands before the fraction of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DecimalMark {

@@ -10,11 +10,11 @@ pub(crate) type Names = Vec<(usize, String)>;
 
 /// A column, and what it becomes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Column {
+pub(crate) struct Column {
     /// Its name, or its number if it has none.
-    pub name: String,
+    pub(crate) name: String,
     /// What it contains.
-    pub field: Field,
+    pub(crate) field: Field,
 }
 
 /// The columns of a table.

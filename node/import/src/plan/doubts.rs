@@ -6,12 +6,12 @@ use stint_model::domain::alias::is_well_formed;
 use stint_model::domain::hosts::is_shortener;
 use stint_model::domain::timestamp::UnixMs;
 
-use super::cells::{Unclear, count, flag, is_placeholder};
+use super::cells::{DELETED, STOPPED, Unclear, WORKING, count, flag, is_any, is_placeholder};
 use super::columns::Names;
 use super::dates::{Dates, is_never};
-use super::headings::{Sign, fitting_fields, protection};
+use super::headings::{Sign, protection};
 use crate::address::{decode, host_and_path};
-use crate::field::{has_part, is_among, plain};
+use crate::field::{Field, has_part, is_among, plain};
 use crate::refusal::{Refusal, Remedy, quote};
 
 /// How many cells of a column decide whether it has names.
@@ -25,6 +25,8 @@ const UNLIKELY: &str = "note comment descr campaign categor owner author user cu
                         expiredurl contact channel medium team";
 /// Parts of headings of columns with names.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
+/// Whole headings under which plain words in lower case, such as `rota`, are names.
+const VAGUE: &str = "name linkname from page old";
 /// The longest random text that is taken for a code without such a heading. Longer ones are the IDs of databases.
 const LONGEST_CODE: usize = 23;
 
@@ -47,11 +49,22 @@ pub(crate) struct Doubt {
     /// The different cells that could be names, and how many cells were compared.
     names: HashSet<String>,
     cells: usize,
-    /// Whether one of them is more than a number or a host.
+    /// Whether one of them looks like the name of a link, and not like that of a person, a town or an article.
     has_word: bool,
     /// Whether a cell is a short URL of a well-known shortener.
     is_certain: bool,
     rival: Rival,
+    /// `None` if the column's use is decided.
+    statuses: Option<Statuses>,
+}
+
+/// The cells of a column that are words such as `active` or `disabled`.
+#[derive(Debug, Default)]
+struct Statuses {
+    /// How many more cells are such words than not.
+    surplus: i64,
+    /// The first one that keeps a link from working, and its row.
+    stopping: Option<(u64, String)>,
 }
 
 /// Whether a column has the real targets, while the one that is taken for them has short URLs.
@@ -76,6 +89,7 @@ enum Kind {
     Other,
     Unlikely,
     Naming,
+    Vague,
     Unknown,
 }
 
@@ -93,6 +107,15 @@ fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
     }
 }
 
+/// True for `x7Kp2` and `may-fair`, but not for `red`, `Anne-Marie` or `SH-100`.
+fn is_code(text: &str) -> bool {
+    text.len() <= LONGEST_CODE
+        && !text.contains('.')
+        && text.contains(char::is_lowercase)
+        && !text.chars().all(char::is_lowercase)
+        && (!text.starts_with(char::is_uppercase) || text.contains(char::is_numeric))
+}
+
 fn is_id(text: &str) -> bool {
     let is_uuid = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
     text.len() > LONGEST_CODE && (is_uuid || !text.contains(['-', '/']) && text.contains(char::is_numeric))
@@ -107,11 +130,23 @@ impl Doubt {
             () if is_decided || ["", "name", "id"].iter().any(is_other) => Kind::Other,
             () if has_part(&heading, UNLIKELY) => Kind::Unlikely,
             () if has_part(&heading, NAMING) => Kind::Naming,
+            () if is_among(&heading, VAGUE) => Kind::Vague,
             () => Kind::Unknown,
         };
         let rival = if matches!(kind, Kind::Other | Kind::Unlikely) { Rival::No } else { Rival::Unseen };
         let names = HashSet::new();
-        Self { kind, sign, protected: None, first: None, names, cells: 0, has_word: false, is_certain: false, rival }
+        Self {
+            kind,
+            sign,
+            protected: None,
+            first: None,
+            names,
+            cells: 0,
+            has_word: false,
+            is_certain: false,
+            statuses: (!is_decided).then(Statuses::default),
+            rival,
+        }
     }
 
     /// Compares a cell with the [`short_host`] of its row's target.
@@ -137,6 +172,13 @@ impl Doubt {
         if self.sign.is_some_and(|sign| protects(sign, cell, today)) {
             self.protected = Some(line);
         }
+        if let Some(statuses) = &mut self.statuses {
+            let stops = is_any(cell, &STOPPED) || is_any(cell, &DELETED);
+            statuses.surplus += if stops || is_any(cell, &WORKING) { 1 } else { -1 };
+            if stops {
+                statuses.stopping.get_or_insert_with(|| (line, cell.to_owned()));
+            }
+        }
         let is_done = self.kind == Kind::Other || self.is_certain || self.cells >= SAMPLE;
         if !is_done && flag(cell).is_none() && !is_never(cell) {
             self.examine_name(line, cell, kept, today);
@@ -144,13 +186,18 @@ impl Doubt {
     }
 
     fn examine_name(&mut self, line: u64, cell: &str, kept: &Names, today: &Today) {
+        // A sentence with a URL in it, such as `More at https://t.co/x1y2`, is no name.
+        if cell.split_once("://").is_some_and(|(before, _)| before.contains(' ')) {
+            self.cells += 1;
+            return;
+        }
         // `guide.html` looks like a host.
         let (host, path) = Some(host_and_path(cell)).filter(|(host, _)| *host != Some(cell)).unwrap_or((None, cell));
         let name = decode(path);
         if kept.iter().any(|(_, kept)| *kept == name) {
             return;
         }
-        if host.is_some_and(is_shortener) && !name.is_empty() {
+        if host.is_some_and(is_shortener) && !name.is_empty() && !cell.split('/').next().unwrap_or(cell).contains(' ') {
             (self.is_certain, self.first) = (true, Some((line, cell.to_owned())));
             return;
         }
@@ -161,7 +208,18 @@ impl Doubt {
         if fits && is_well_formed(&name) {
             let is_page = name.rsplit_once('.').is_some_and(|(_, end)| is_among(end, "html htm php"));
             let is_host = host_and_path(cell).0 == Some(cell) && !is_page;
-            self.has_word |= !is_host && (self.kind == Kind::Naming || name.contains(char::is_alphabetic));
+            self.has_word |= !is_host
+                && match self.kind {
+                    Kind::Naming => true,
+                    Kind::Vague if name.starts_with(char::is_lowercase) => true,
+                    Kind::Vague | Kind::Unknown => {
+                        (host.is_some() || cell.starts_with('/'))
+                            && name.contains(char::is_alphabetic)
+                            && name.len() <= LONGEST_CODE
+                            || is_code(&name)
+                    }
+                    Kind::Unlikely | Kind::Other => false,
+                };
             self.first.get_or_insert_with(|| (line, cell.to_owned()));
             self.names.insert(name.into_owned());
         }
@@ -169,24 +227,41 @@ impl Doubt {
 
     /// No two links have the same name. But real lists have some that repeat, or that Stint doesn't allow.
     fn has_names(&self) -> bool {
-        let quarters = if self.names.len() >= SAMPLE / 10 { 2 } else { 3 };
+        let quarters = if self.names.len() >= SAMPLE / 10 {
+            2
+        } else if self.kind == Kind::Unknown {
+            4
+        } else {
+            3
+        };
         self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
     }
 
     /// The first row that would lose something, if the column seems to have names or protection.
     pub(crate) fn verdict(&self, heading: &str) -> Option<(u64, Refusal)> {
-        let remedy = Remedy::Column(heading.to_owned(), fitting_fields(heading));
-        if let Rival::Since(line, host) = &self.rival {
-            let cause =
-                format!("it may have the real targets, because those of all links look like short URLs of {host}");
-            return Some((*line, Refusal::invalid(cause).in_column(heading).with(remedy)));
-        }
-        let (line, cause) = if let Some(line) = self.protected {
-            (line, "it seems to protect the link, which would be open to all".to_owned())
+        let (line, cause, likely): (_, _, &[Field]) = if let Rival::Since(line, host) = &self.rival {
+            (
+                *line,
+                format!("it may have the real targets, because those of all links look like short URLs of {host}"),
+                &[Field::Url],
+            )
+        } else if let Some((line, (_, fields))) = self.protected.zip(protection(heading)) {
+            (line, "it seems to protect the link, which would be open to all".to_owned(), fields)
+        } else if let Some(Statuses { surplus: 0.., stopping: Some((line, cell)) }) = &self.statuses {
+            (
+                *line,
+                format!("{} seems to be the status of the link, which would be open to all", quote(cell)),
+                &[Field::Status],
+            )
         } else {
             let (line, cell) = self.first.as_ref().filter(|_| self.has_names())?;
-            (*line, format!("{} seems to be a name of the link, which would be lost", quote(cell)))
+            let is_url = cell.contains('/') && host_and_path(cell).0.is_some();
+            (
+                *line,
+                format!("{} seems to be a name of the link, which would be lost", quote(cell)),
+                if is_url { &[Field::ShortUrl] } else { &[Field::Alias] },
+            )
         };
-        Some((line, Refusal::invalid(cause).in_column(heading).with(remedy)))
+        Some((line, Refusal::invalid(cause).in_column(heading).with(Remedy::Column(heading.to_owned(), likely))))
     }
 }

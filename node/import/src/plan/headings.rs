@@ -76,8 +76,3 @@ pub(crate) fn protection(heading: &str) -> Option<(Sign, &'static [Field])> {
     }
     WORDS.into_iter().find(|(known, ..)| has_word(known)).map(|(_, sign, fields)| (sign, fields))
 }
-
-/// The fields that a column with this heading probably is.
-pub(crate) fn fitting_fields(heading: &str) -> &'static [Field] {
-    protection(heading).map_or(&[Field::Alias, Field::ShortUrl, Field::Url], |(_, fields)| fields)
-}

@@ -8,13 +8,28 @@ use indexmap::IndexMap;
 use super::cells::is_any;
 use super::columns::{Column, Mapping, Names};
 use super::doubts::{Doubt, Today, short_host};
+use super::headings::protection;
+use super::misfits::Misfit;
 use super::products::Product;
 use super::seconds::Seconds;
-use crate::field::{Field, chosen};
+use crate::field::{Field, chosen, has_part, plain};
 use crate::refusal::Refusal;
 
 /// How many different columns are remembered. Each object of JSON can have others.
 const MAX_COLUMNS: usize = 500;
+/// How many different cells of a column are shown, and how many characters of each.
+const SAMPLES: usize = 3;
+const SAMPLE_LENGTH: usize = 40;
+
+/// A column in the plan of an import.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedColumn {
+    /// Its heading, or its number if it has none.
+    pub name: String,
+    pub field: Field,
+    /// The beginnings of its first cells. Those that may be secrets are hidden.
+    pub samples: Vec<String>,
+}
 
 #[derive(Debug)]
 pub(crate) struct Survey {
@@ -30,8 +45,39 @@ pub(crate) struct Survey {
 #[derive(Debug)]
 struct Seen {
     field: Field,
-    is_filled: bool,
+    samples: Vec<String>,
+    is_secret: bool,
     doubt: Doubt,
+    misfit: Option<Misfit>,
+}
+
+impl Seen {
+    fn new(column: &Column, is_decided: bool, misfit: Option<Misfit>) -> Self {
+        let is_secret = matches!(column.field, Field::Password | Field::SecretKey)
+            || protection(&column.name).is_some_and(|(_, fields)| fields.contains(&Field::Password))
+            || has_part(&plain(&column.name), "token apikey");
+        Self {
+            field: column.field,
+            samples: Vec::new(),
+            is_secret,
+            doubt: Doubt::new(&column.name, is_decided),
+            misfit,
+        }
+    }
+
+    fn sample(&mut self, cell: &str) {
+        if self.samples.len() == SAMPLES {
+            return;
+        }
+        let sample: Cow<'_, str> = match cell.char_indices().nth(SAMPLE_LENGTH) {
+            _ if self.is_secret => "(hidden)".into(),
+            Some((end, _)) => format!("{}…", &cell[..end]).into(),
+            None => cell.into(),
+        };
+        if self.samples.iter().all(|known| *known != sample) {
+            self.samples.push(sample.into_owned());
+        }
+    }
 }
 
 impl Survey {
@@ -47,14 +93,25 @@ impl Survey {
     }
 
     /// All columns so far, except empty ones without a name.
-    pub(crate) fn columns(&self) -> Vec<Column> {
-        let shown = self.columns.iter().filter(|((name, _), seen)| seen.is_filled || name.parse::<u32>().is_err());
-        shown.map(|((name, _), seen)| Column { name: name.clone(), field: seen.field }).collect()
+    pub(crate) fn columns(&self) -> Vec<PlannedColumn> {
+        let shown =
+            self.columns.iter().filter(|((name, _), seen)| !seen.samples.is_empty() || name.parse::<u32>().is_err());
+        shown
+            .map(|((name, _), seen)| PlannedColumn {
+                name: name.clone(),
+                field: seen.field,
+                samples: seen.samples.clone(),
+            })
+            .collect()
     }
 
-    /// The first row that would lose a name or protection in a column that isn't imported.
-    pub(crate) fn doubt(&self) -> Option<(u64, Refusal)> {
-        self.columns.iter().find_map(|((name, _), seen)| seen.doubt.verdict(name))
+    /// For each column whose use is in doubt, the first row that shows why.
+    pub(crate) fn doubts(&self) -> Vec<(u64, Refusal)> {
+        let verdict = |name: &String, seen: &Seen| {
+            let misfit = seen.misfit.as_ref().filter(|_| self.seconds.dropped().all(|(dropped, _)| dropped != *name));
+            seen.doubt.verdict(name).or_else(|| misfit?.verdict(name, seen.field))
+        };
+        self.columns.iter().filter_map(|((name, _), seen)| verdict(name, seen)).collect()
     }
 
     /// Makes these the columns of the next rows.
@@ -63,10 +120,11 @@ impl Survey {
             return;
         }
         self.product = self.product.or(mapping.product);
-        let place = |(Column { name, field }, is_decided): (&Column, &bool)| {
+        let place = |(column @ Column { name, field }, is_decided): (&Column, &bool)| {
             let key = (name.clone(), *field as u8);
             if self.columns.len() < MAX_COLUMNS && !self.columns.contains_key(&key) {
-                let seen = Seen { field: *field, is_filled: false, doubt: Doubt::new(name, *is_decided) };
+                let misfit = Misfit::watch(column, mapping).filter(|_| chosen(&self.choices, name).is_none());
+                let seen = Seen::new(column, *is_decided, misfit);
                 self.columns.insert(key.clone(), seen);
             }
             self.columns.get_index_of(&key)
@@ -88,7 +146,11 @@ impl Survey {
         for (place, cell) in places.zip(cells).filter(|(_, cell)| !cell.trim().is_empty()) {
             let Some(place) = place else { continue };
             let seen = &mut self.columns[*place];
-            seen.is_filled = true;
+            seen.sample(cell.trim());
+            if let Some(misfit) = &mut seen.misfit {
+                let target = mapping.find(Field::Url).and_then(|at| cells.get(at));
+                misfit.examine(line, cell.trim(), target.map_or("", |target| target));
+            }
             if let Some(names) = names {
                 seen.doubt.compare(line, cell.trim(), host);
                 seen.doubt.examine(line, cell.trim(), names, &self.today);

@@ -67,3 +67,17 @@ fn circles_and_ways_around_protection_are_refused() {
     links[..4].iter().for_each(|link| assert_has(link, &["column \"url\"", "circle"]));
     links[5..].iter().for_each(|link| assert_has(link, &["would lack that link's protection"]));
 }
+
+#[test]
+fn a_row_with_clicks_or_labels_keeps_them() {
+    let file = format!("alias,url,tags,clicks\nend,{URL},,3\na,/end,,70\nb,/end,print,\n");
+    let links = read_with(file, &with_domains(None)).unwrap();
+    assert_eq!(links[1], json!({ "url": URL, "alias": "a", "restore": { "clicks": 70 } }));
+    assert_eq!(links[2], json!({ "url": URL, "alias": "b", "tags": ["print"], "restore": {} }));
+}
+
+#[test]
+fn another_host_of_a_domain_has_the_same_names() {
+    let link = &rows("go.test/end,END\ngo.test/a,https://www.go.test/end\n", &with_domains(None))[1];
+    assert_eq!((&link["alias"], &link["restore"]), (&json!("end"), &json!({ "former_codes": ["a"] })));
+}

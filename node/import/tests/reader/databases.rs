@@ -70,3 +70,24 @@ fn of_phpmyadmins_json_only_the_table_of_links_is_imported() {
     assert_has(report(&file), &["tables not imported: y_log"]);
     assert_has(stop(format!("{start}]")), &["no table has both targets and names"]);
 }
+
+#[test]
+fn dumps_of_postgres_and_sqlite_keep_their_backslashes_and_line_breaks() {
+    let expected = [json!({ "url": r"https://example.net/?re=\d", "alias": "a", "notes": "one\ntwo", "restore": {} })];
+    let postgres = "--\n-- PostgreSQL database dump\n--\n\\restrict x\nCREATE FUNCTION f() AS $_$ it's; $_$;\n\
+        COPY public.log (id, text) FROM stdin;\n1\tit's\n\\.\n";
+    let (table, url) = ("links (slug, url, notes, expires)", r"'https://example.net/?re=\d'");
+    let copy = format!("{postgres}COPY public.{table} FROM stdin;\na\t{URL}?re=\\\\d\tone\\ntwo\t\\N\n\\.\n");
+    let sqlite = |notes: &str| format!("PRAGMA foreign_keys=OFF;\nINSERT INTO {table} VALUES('a',{url},{notes},NULL);");
+    for file in [
+        copy.clone(),
+        copy.replace('\n', "\r\n"),
+        format!("{postgres}INSERT INTO public.{table} VALUES ('a'::text, {url}, E'one\\ntwo', NULL);"),
+        sqlite(r"replace('one\ntwo','\n',char(10))"),
+        sqlite(r"unistr('one\u000atwo')"),
+    ] {
+        assert_eq!(read(&file), expected, "{file}");
+    }
+    assert_has(stop(copy.strip_suffix("\\.\n").unwrap()), &["cut short"]);
+    assert_has(stop("PGDMP\x01"), &["pg_restore"]);
+}

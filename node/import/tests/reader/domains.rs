@@ -9,8 +9,9 @@ pub(super) fn with_domains(default: Option<&str>) -> Options {
     let domains = Domains {
         first: Some("sho.rt".into()),
         public_url: Some("https://sho.rt".into()),
-        open: ["go.test".into(), "xn--bcher-kva.test".into()].into(),
+        open: ["go.test".into(), "www.go.test".into(), "xn--bcher-kva.test".into()].into(),
         closed: ["theirs.test".into()].into(),
+        other_hosts: [("www.go.test".into(), "go.test".into())].into(),
         default: default.map(Into::into),
     };
     Options { domains, finds_duplicates: true, keep_codes: true, ..options() }

@@ -99,7 +99,7 @@ fn the_format_is_detected_from_all_sampled_lines() {
     }
     assert_has(found("# note\n\nhttp://a/1;2.5"), &["line 3", "--format text or --format csv"]);
     for input in ["http://a/1,Two words\nhttp://a/2,b,c\n", "http://a/1,http://b/1\n", "http://a/1\t2024-01-31\n"] {
-        assert_has(found(input), &["line 1", "its columns have no names"]);
+        assert_has(stop(input), &["line 1", "its columns have no names"]);
     }
 }
 

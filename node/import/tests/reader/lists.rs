@@ -88,3 +88,42 @@ fn a_preview_foresees_that_the_server_refuses_an_unknown_field() {
     assert_has(&said, &["line 2: unknown field `titel`"]);
     assert!(!said.contains("line 1"), "{said}");
 }
+
+#[test]
+fn a_name_and_its_longer_paths_are_one_link() {
+    let file = "/a https://example.net/a # printed\n/a/* https://example.net/a/:splat\n/b https://example.net/b\n\
+        /b/* https://example.net/other/:splat\n/c/* /b/:splat\n";
+    let links = read(file);
+    assert_eq!((&links[0], &links[0]["forward_path"]), (&links[1], &json!(true)));
+    assert_has(&links[3], &["`/b` and `/b/*`", "line 3"]);
+    assert_eq!(
+        json!([links[4]["alias"], links[4]["url"], links[4]["forward_path"]]),
+        json!(["c", "https://example.net/b", true])
+    );
+}
+
+#[test]
+fn rules_that_are_no_links_name_the_setting_for_them() {
+    let file = "/a /files/a.pdf\n/ https://example.net/\n/* https://example.net/\n";
+    read(file).iter().zip(["--site", "home_url", "unknown_url"]).for_each(|(link, way)| assert_has(link, &[way]));
+    let on_site = Options { site: "https://example.net/".parse().ok(), ..options() };
+    assert_eq!(read_with(file, &on_site).unwrap()[0]["url"], "https://example.net/files/a.pdf");
+}
+
+#[test]
+fn a_file_that_only_resembles_a_format_is_read_correctly_or_refused_by_name() {
+    for (file, name) in [
+        ("/a https://example.net/a;\n", "nginx"),
+        ("map $uri $to {\n  /a \"https://example.net/a\"; # old\n}\n", "nginx"),
+        ("Redirect 301 /a https://example.net/a\n", "Apache"),
+    ] {
+        assert_has(stop(file), &[name]);
+    }
+    let rule = json!({ "source": "/a", "destination": "https://example.net/a" });
+    let conditional = json!({ "source": "/b", "destination": "https://example.net/b", "has": [{ "type": "cookie" }] });
+    let links = read(json!({ "redirects": [rule, conditional] }).to_string());
+    assert_eq!(links[0], link("a"));
+    assert_has(&links[1], &["conditions"]);
+    let groups = json!({ "x": { "a": "https://example.net/a" }, "y": { "b": "https://example.net/b" } });
+    assert_has(&read(format!("{groups:#}"))[0], &["jq add"]);
+}

@@ -8,6 +8,7 @@ mod databases;
 mod domains;
 mod files;
 mod lists;
+mod plans;
 mod products;
 mod tables;
 
@@ -28,9 +29,9 @@ fn look(file: impl AsRef<[u8]>, options: &Options) -> Result<Preview, String> {
 
 /// The request of each row, or the text of its refusal. The error is why the import doesn't begin.
 fn read_with(file: impl AsRef<[u8]>, options: &Options) -> Result<Vec<Value>, String> {
-    let Preview { options, stop, .. } = look(&file, options)?;
-    if let Some(stop) = stop {
-        return Err(stop.to_string());
+    let Preview { options, doubts, .. } = look(&file, options)?;
+    if !doubts.is_empty() {
+        return Err(doubts.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"));
     }
     let rows = Reader::open(Cursor::new(file.as_ref().to_vec()), &options).unwrap().map(Result::unwrap);
     let links = rows.filter_map(|row| row.link.transpose());

@@ -222,3 +222,13 @@ fn shlinks_links_pass_on_the_query_unless_the_file_says_otherwise() {
         assert_eq!(read(file)[0]["forward_query"], Value::Null, "{file}");
     }
 }
+
+#[test]
+fn what_worked_differently_in_a_product_gets_a_note() {
+    assert_has(report("Short link,Destination URL\nd.test/May,https://example.net/\n"), &["links.ignore_case"]);
+    assert_has(
+        report(r#"{"Short":"On-Call","Long":"https://example.net/","LastEdit":""}"#),
+        &["any letter case", "without its dashes"],
+    );
+    assert_has(report("dateCreated,shortCode,longUrl\n,a,https://example.net/?ref=x\n"), &["no longer replaces"]);
+}

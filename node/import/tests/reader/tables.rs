@@ -154,7 +154,6 @@ fn without_a_column_of_names_one_that_could_have_them_is_not_dropped_unasked() {
         ("from", "desk"),
         ("source", "/terms.html|/desk|/rota"),
         ("Page", "terms.html|desk"),
-        ("Promo code", "may|june"),
         ("Name", "R&D|desk|rota|help"),
         ("Name", "how-to-book-a-desk-in-the-year-2031"),
     ] {
@@ -163,6 +162,13 @@ fn without_a_column_of_names_one_that_could_have_them_is_not_dropped_unasked() {
     for (column, cells) in [
         ("Name", "Our desk|The rota"),
         ("Kind", "shop|shop|blog"),
+        ("Promo code", "may|june"),
+        ("Name", "Ida|Anne-Marie"),
+        ("First name", "Ida|Max"),
+        ("City", "Graz|Linz"),
+        ("Article", "KL-10|KM-20"),
+        ("Colour", "red|blue"),
+        ("Post", "More at https://t.co/x1y2"),
         ("Campaign name", "may|june"),
         ("Site", "a.example|b.example"),
         ("Checked", "yes|no"),

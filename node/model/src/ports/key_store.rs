@@ -32,6 +32,8 @@ pub struct KeyRecord {
     pub expires_at: Option<UnixMs>,
     /// When it was last used, to the minute.
     pub last_used_at: Option<UnixMs>,
+    /// `None` if no person made it, or if their account is gone.
+    pub made_by: Option<PersonId>,
 }
 
 /// A new API key to store.

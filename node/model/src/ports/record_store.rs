@@ -15,6 +15,8 @@ use crate::domain::timestamp::UnixMs;
 pub struct BinQuery {
     /// The links' owner. `None` selects all links.
     pub owner: Option<OwnerId>,
+    /// Whether anonymous links count as the owner's too.
+    pub with_anonymous: bool,
     /// Only links after this position, whose time is that of the deletion.
     pub after: Option<ListPosition>,
     /// The current time. Links whose time in the bin is over are left out.

@@ -60,6 +60,10 @@ impl Preview {
         first(&self.found.inherited_names)
     }
 
+    pub(super) fn deleted(&self) -> &[String] {
+        first(&self.found.deleted_names)
+    }
+
     pub(super) fn leading(&self) -> &[LinkToHost] {
         first(&self.found.links_to_host)
     }

@@ -50,6 +50,9 @@ pub(super) struct Choices {
     pub(super) folder: String,
     pub(super) time_zone: String,
     pub(super) sheet: String,
+    pub(super) site: String,
+    /// Not empty if rows change the team's links with their names.
+    pub(super) update: String,
     /// The short domain for links whose host isn't one.
     pub(super) domain: String,
     /// The name of the column with the targets.
@@ -145,6 +148,11 @@ impl Choices {
         Ok(Options {
             format: pick(&self.format, [("text", Format::Text), ("csv", Format::Csv)]).unwrap_or_default(),
             keep_codes: true,
+            update: !self.update.is_empty(),
+            site: given(&self.site)
+                .map(|site| site.parse())
+                .transpose()
+                .map_err(|_| "Write the site like https://example.com.")?,
             may_restore: true,
             dates: pick(&self.dates, [("day", DateOrder::DayFirst), ("month", DateOrder::MonthFirst)]),
             time_zone: time_zone.map_err(|_| "That time zone is unknown. Write it like Europe/Berlin.")?,
@@ -169,7 +177,20 @@ impl Choices {
 
     /// The fields of a form that makes the same choices.
     pub(super) fn fields(&self) -> Vec<(&'static str, &str)> {
-        let Self { format, dates, decimal_mark, folder, time_zone, sheet, domain, target, column, becomes } = self;
+        let Self {
+            format,
+            dates,
+            decimal_mark,
+            folder,
+            time_zone,
+            sheet,
+            site,
+            update,
+            domain,
+            target,
+            column,
+            becomes,
+        } = self;
         let settings = [
             ("format", format),
             ("dates", dates),
@@ -177,6 +198,8 @@ impl Choices {
             ("folder", folder),
             ("time_zone", time_zone),
             ("sheet", sheet),
+            ("site", site),
+            ("update", update),
             ("domain", domain),
             ("target", target),
         ];

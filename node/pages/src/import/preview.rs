@@ -4,11 +4,11 @@ use askama::Template;
 use serde_json::Value;
 use stint_api::http::html::format::{day, number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
-use stint_import::{Domains, Field, Record, Remedy, Row, Stop};
+use stint_import::{Domains, Field, Outcome, Record, Remedy, Row, Stop, Summary};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::form::Upload;
-use super::reading::{Obstacle, Reading, advice, in_own_words, notes, reason, shown};
+use super::reading::{Obstacle, Reading, advice, in_own_words, notes, reason, shown, with_quotation_marks};
 
 /// How many links are shown as examples.
 const EXAMPLES: usize = 5;
@@ -25,9 +25,9 @@ pub(super) struct PreviewPage {
     upload: Upload,
     domains: Domains,
     /// Why the import can't begin, and what to do.
-    obstacle: Option<String>,
-    /// Whether that is to choose a field for one of `columns`.
-    is_about_column: bool,
+    doubts: Vec<String>,
+    /// Whether one of them needs a setting, and not the choice of a field.
+    needs_setting: bool,
     found: Option<Found>,
 }
 
@@ -38,6 +38,12 @@ struct Found {
     unit: String,
     links: u64,
     refused: u64,
+    /// How many of the refused rows get a link that lacks a name.
+    incomplete: u64,
+    updated: u64,
+    returned: u64,
+    /// All deleted links that come back, and then the first that change.
+    changes: Vec<(u64, String)>,
     examples: Vec<Example>,
     columns: Vec<Column>,
     notes: Vec<String>,
@@ -60,24 +66,36 @@ struct Column {
     field: Field,
     /// Whether the visitor has chosen the field.
     is_chosen: bool,
+    is_suggested: bool,
+    samples: Vec<String>,
 }
 
 impl PreviewPage {
     pub(super) fn new(layout: Layout, upload: Upload, domains: Domains, reading: Result<Reading, Obstacle>) -> Self {
+        let is_about_column = |remedy: &Remedy| {
+            matches!(remedy, Remedy::Column(..) | Remedy::Drop(_)) || reading.is_ok() && !remedy.suggestion().is_empty()
+        };
         let explain = |Stop { place, refusal }: &Stop| {
-            let advice = refusal.remedy.as_ref().map(advice).unwrap_or_default();
-            format!("{} {} {advice}", sentence(&format!("look at {place}")), reason(refusal))
+            let advice = refusal.remedy.as_ref().map(|remedy| {
+                if reading.is_ok() && !remedy.suggestion().is_empty() {
+                    "The plan below has a suggestion.".to_owned()
+                } else {
+                    advice(remedy)
+                }
+            });
+            format!("{} {} {}", sentence(&format!("look at {place}")), reason(refusal), advice.unwrap_or_default())
         };
-        let (obstacle, stop) = match &reading {
-            Ok(reading) => (reading.stop.as_ref().map(explain), reading.stop.as_ref()),
-            Err(Obstacle::Unclear(stop)) => (Some(explain(stop)), None),
-            Err(Obstacle::Unreadable { cause, .. }) => (Some(cause.clone()), None),
-            Err(Obstacle::TooLarge) => (Some(super::Start::too_large()), None),
+        let doubts = match &reading {
+            Ok(reading) => reading.doubts.iter().map(explain).collect(),
+            Err(Obstacle::Unclear(stop)) => vec![explain(stop)],
+            Err(Obstacle::Unreadable { cause, .. }) => vec![cause.clone()],
+            Err(Obstacle::TooLarge) => vec![super::Start::too_large()],
         };
-        let is_about_column =
-            stop.is_some_and(|stop| matches!(stop.refusal.remedy, Some(Remedy::Column(..) | Remedy::Drop(_))));
+        let needs_setting = !reading.as_ref().is_ok_and(|reading| {
+            reading.doubts.iter().filter_map(|doubt| doubt.refusal.remedy.as_ref()).all(is_about_column)
+        });
         let found = reading.ok().map(|reading| Found::new(&reading, &upload));
-        Self { layout, upload, domains, obstacle, is_about_column, found }
+        Self { layout, upload, domains, doubts, needs_setting, found }
     }
 
     /// The fields that a column can become, with their labels.
@@ -88,16 +106,26 @@ impl PreviewPage {
 
 impl Found {
     fn new(reading: &Reading, upload: &Upload) -> Self {
-        let Reading { layout, rows, refusals, summary, stop: _ } = reading;
-        let accepted = rows.iter().filter(|row| !refusals.contains_key(&row.line));
+        let Reading { layout, rows, outcomes, suggested, doubts: _ } = reading;
+        let (mut summary, mut refusals) = (Summary::unabridged(), Vec::new());
+        for (row, outcome) in rows.iter().zip(outcomes) {
+            summary.add(row, outcome.as_ref());
+            if let Some(Outcome::Refused(refusal)) = outcome.as_ref().filter(|_| refusals.len() < LISTED) {
+                refusals.push((row.line, reason(refusal)));
+            }
+        }
+        let accepted = reading.requests().into_iter().map(|(at, _)| &rows[at]);
+        let changes = summary.first_returns.iter().chain(summary.first_changes.iter().take(LISTED));
         let chosen: Vec<_> = upload.choices.columns().map(|(name, _)| name).collect();
         let columns = layout.columns.iter().take(LISTED).map(|column| Column {
             name: if column.name.len() <= LONGEST_NAME { column.name.clone() } else { String::new() },
             shown: shown(&column.name),
             field: column.field,
             is_chosen: chosen.contains(&column.name),
+            is_suggested: suggested.iter().any(|(name, _)| *name == column.name),
+            samples: column.samples.iter().map(|cell| shown(cell)).collect(),
         });
-        let mut notes = notes(summary, layout);
+        let mut notes = notes(&summary, layout);
         notes.extend((layout.columns.len() > LISTED).then(|| format!("Only the first {LISTED} columns are listed.")));
         Self {
             source: shown(&in_own_words(&layout.source)),
@@ -107,7 +135,11 @@ impl Found {
             examples: examples(accepted),
             columns: columns.collect(),
             notes,
-            refusals: refusals.iter().take(LISTED).map(|(line, refusal)| (*line, reason(refusal))).collect(),
+            refusals,
+            incomplete: summary.incomplete,
+            updated: summary.updated,
+            returned: summary.returned,
+            changes: changes.map(|(line, text)| (*line, shown(&with_quotation_marks(without_scheme(text))))).collect(),
         }
     }
 

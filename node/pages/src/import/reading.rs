@@ -1,12 +1,12 @@
 //! Reads an upload into memory, within the limits of the page. This takes too long for the threads that serve requests.
 
-use std::collections::BTreeMap;
 use std::io::Cursor;
 
 use axum::body::Bytes;
 use stint_api::http::html::format::sentence;
 use stint_import::{
-    Domains, Hint, Layout, Message, Options, Preview, ReadError, Reader, Refusal, Remedy, Row, Stop, Summary, preview,
+    Domains, Field, Forecast, Hint, Layout, Message, Options, Outcome, Preview, ReadError, Reader, Record, Refusal,
+    Remedy, Row, Stop, Summary, preview,
 };
 use stint_model::domain::timestamp::UnixMs;
 
@@ -25,12 +25,11 @@ const SHOWN: usize = 400;
 pub(super) struct Reading {
     pub(super) layout: Layout,
     pub(super) rows: Vec<Row>,
-    /// The rows that are refused without asking the store, by their lines.
-    pub(super) refusals: BTreeMap<u64, Refusal>,
-    /// What would become of the rows.
-    pub(super) summary: Summary,
-    /// Why the import must not begin.
-    pub(super) stop: Option<Stop>,
+    /// What would become of each row. A skipped one has no outcome.
+    pub(super) outcomes: Vec<Option<Outcome>>,
+    /// See [`Preview`].
+    pub(super) doubts: Vec<Stop>,
+    pub(super) suggested: Vec<(String, Field)>,
 }
 
 /// Why an input wasn't read.
@@ -51,12 +50,21 @@ impl Reading {
         let options = choices.options(domains).map_err(|cause| Obstacle::Unreadable { cause, names_setting: true })?;
         let options = Options { now: Some(now), ..options };
         // Only this has limits, so it comes first.
-        drop(rows(input, &options)?);
-        let options = preview(|| Ok(open()), &options)?.options;
-        let mut refusals = BTreeMap::new();
-        let keep = |line, refusal: &Refusal| drop(refusals.insert(line, refusal.clone()));
-        let Preview { layout, summary, stop, .. } = Preview::of(open(), &options, keep)?;
-        Ok(Self { layout, rows: rows(input, &options)?, refusals, summary, stop })
+        match rows(input, &options) {
+            Ok(_) | Err(Obstacle::Unclear(_)) => {}
+            Err(obstacle) => return Err(obstacle),
+        }
+        let Preview { options, layout, doubts, suggested, .. } = preview(|| Ok(open()), &options)?;
+        let (rows, mut forecast) = (rows(input, &options)?, Forecast::new(&options));
+        let outcomes = rows.iter().map(|row| forecast.of(row, layout.unit)).collect();
+        Ok(Self { layout, rows, outcomes, doubts, suggested })
+    }
+
+    /// The create requests of the rows that can get a link, each with the index of its row.
+    pub(super) fn requests(&self) -> Vec<(usize, &Record)> {
+        let accepted =
+            self.rows.iter().enumerate().filter(|(at, _)| self.outcomes[*at].as_ref().is_some_and(Outcome::has_link));
+        accepted.filter_map(|(at, row)| Some((at, row.link.as_ref().ok()?.as_ref()?))).collect()
     }
 
     /// Roughly how much memory the rows take until their results are shown.
@@ -113,7 +121,7 @@ pub(super) fn advice(remedy: &Remedy) -> String {
         Remedy::Column(name, _) | Remedy::Key(name) | Remedy::Drop(name) => {
             format!("Choose below what the column “{}” becomes.", shown(name))
         }
-        Remedy::Target(None) => "Enter the column with the long links below.".to_owned(),
+        Remedy::Target(None) | Remedy::Numbers(_) => "Enter the column with the long links below.".to_owned(),
         Remedy::Target(Some(name)) => {
             format!("Enter the column with the long links below. It may be “{}”.", shown(name))
         }
@@ -144,6 +152,8 @@ const fn as_settings(hint: Hint) -> &'static str {
             ", enter the number of the column with the long links, or use the format “A list of long links” if each \
              line is one URL"
         }
+        Hint::ChooseSite => ", or fill in the setting “Site”",
+        Hint::Update => "; if the link is your team’s, import again with “Update links that exist”",
         Hint::ChooseSheet => "; choose one with the setting “Sheet”",
         Hint::ChooseEncoding | Hint::OtherEncoding => "",
         Hint::NoTimeZone => ", because none is set",
@@ -152,7 +162,7 @@ const fn as_settings(hint: Hint) -> &'static str {
 }
 
 /// The reader and the API quote as in a terminal.
-fn with_quotation_marks(text: &str) -> String {
+pub(super) fn with_quotation_marks(text: &str) -> String {
     let quotes = std::iter::once("").chain(["“", "”"].into_iter().cycle());
     quotes.zip(text.split('`')).flat_map(<[&str; 2]>::from).collect()
 }

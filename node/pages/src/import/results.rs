@@ -14,7 +14,8 @@ use stint_api::http::html::layout::Layout;
 use stint_api::http::routes::links::bulk::drafts::{Made, create_rows};
 use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Outcome, Record, Row, Summary};
+use stint_import::{Change, Outcome, Row, Summary};
+use stint_model::ports::entropy::random_128;
 use stint_service::creator::Creator;
 
 use super::form::Upload;
@@ -51,12 +52,23 @@ pub(super) async fn import(
     upload: Upload,
     reading: &Reading,
 ) -> ResultsPage {
-    let requests = reading.rows.iter().enumerate();
-    let requests: Vec<_> = requests.filter_map(|(index, row)| Some((index, request(reading, row)?))).collect();
-    let key = upload.idempotency_key();
-    let mut results = create_rows(api, creator.clone(), key.clone(), request_id, &requests).await.into_iter();
-    let result = |row| Some(outcome(row, request(reading, row).and_then(|_| results.next())?));
-    let mut results: Vec<Option<Outcome>> = reading.rows.iter().map(result).collect();
+    let (requests, key, mut results) = (reading.requests(), upload.idempotency_key(), reading.outcomes.clone());
+    let made = create_rows(api, creator.clone(), key.clone(), request_id, &requests).await;
+    let mut refused_as_repeats = Vec::new();
+    for ((at, link), result) in requests.into_iter().zip(made) {
+        if link.get("alias").is_some()
+            && result.as_ref().is_err_and(|problem| problem.kind() == ProblemKind::IdempotencyKeyReused)
+        {
+            refused_as_repeats.push((at, link));
+        }
+        results[at] = Some(outcome(&reading.rows[at], result));
+    }
+    // The file was imported before, for example to another domain. A name alone keeps a link from being made twice.
+    let new_key = hex::encode(random_128(&*api.entropy));
+    let made = create_rows(api, creator.clone(), new_key, request_id, &refused_as_repeats).await;
+    for ((at, _), result) in refused_as_repeats.into_iter().zip(made) {
+        results[at] = Some(outcome(&reading.rows[at], result));
+    }
     create_siblings(api, creator, &key, request_id, &reading.rows, &mut results).await;
     let (mut summary, mut outcomes, mut postponed) = (Summary::default(), Vec::new(), None);
     for (row, outcome) in reading.rows.iter().zip(results) {
@@ -65,7 +77,6 @@ pub(super) async fn import(
         {
             postponed.get_or_insert_with(|| (0, sentence(&refusal.cause.text))).0 += 1;
         }
-        let outcome = outcome.or_else(|| reading.refusals.get(&row.line).cloned().map(Outcome::Refused));
         summary.add(row, outcome.as_ref());
         outcomes.extend(outcome.map(|outcome| (row.line, target(row, &outcome), outcome)));
     }
@@ -81,6 +92,17 @@ pub(super) async fn import(
     let (unit, notes) = (heading(reading.layout.unit), notes(&summary, &reading.layout));
     let table = STANDARD.encode(table(reading.layout.unit, &outcomes));
     ResultsPage { layout, upload, summary, unit, notes, links, refusals, postponed, table }
+}
+
+/// Corrects the outcomes of a reading with what the server's links and settings say. Nothing is changed.
+pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &RequestId, reading: &mut Reading) {
+    let links: Vec<_> = reading.requests().into_iter().map(|(at, link)| (at, link.as_dry_run())).collect();
+    let requests: Vec<_> = links.iter().map(|(at, link)| (*at, link)).collect();
+    let results = create_rows(api, creator, "dry-run".to_owned(), request_id, &requests).await;
+    for ((at, _), result) in requests.into_iter().zip(results) {
+        let row = &reading.rows[at];
+        reading.outcomes[at] = reading.outcomes[at].take().map(|forecast| row.foreseen(forecast, outcome(row, result)));
+    }
 }
 
 /// Gives the rows that have a link their names on other domains.
@@ -114,7 +136,7 @@ impl ResultsPage {
     }
 
     const fn existed(&self) -> u64 {
-        self.summary.reused - self.summary.further_names
+        self.summary.reused - self.summary.further_names - self.summary.updated
     }
 
     /// How many rows are refused for good.
@@ -123,18 +145,21 @@ impl ResultsPage {
     }
 }
 
-/// The create request of a row, unless it is skipped or gets no link.
-fn request<'a>(reading: &Reading, row: &'a Row) -> Option<&'a Record> {
-    row.link.as_ref().ok()?.as_ref().filter(|_| reading.refusals.get(&row.line).is_none_or(|it| it.link_exists))
-}
-
 const fn is_temporary(status: u16) -> bool {
     matches!(status, 429 | 500..)
 }
 
 fn outcome(row: &Row, result: Result<Made, Arc<Problem>>) -> Outcome {
     match result {
-        Ok(Made { code, short_url, created }) => row.made(if created { 201 } else { 200 }, code, short_url),
+        Ok(Made { code, short_url, created, update }) => {
+            let changed = update.changed.names().map(str::to_owned).collect();
+            row.made(
+                if created { 201 } else { 200 },
+                code,
+                short_url,
+                Change { changed, was_deleted: update.was_deleted },
+            )
+        }
         Err(problem) => {
             let detail = match problem.kind() {
                 ProblemKind::IdempotencyKeyReused => "it was imported before with other settings, and stays as it is",
@@ -159,6 +184,12 @@ fn table(unit: &str, outcomes: &[(u64, String, Outcome)]) -> Vec<u8> {
     for (line, url, outcome) in outcomes {
         let (short_url, result, problem) = match outcome {
             Outcome::Made { status: 201, short_url, .. } => (short_url.as_str(), "created", String::new()),
+            Outcome::Made { short_url, change, .. } if change.was_deleted => {
+                (short_url.as_str(), "brought back", String::new())
+            }
+            Outcome::Made { short_url, change, .. } if !change.changed.is_empty() => {
+                (short_url.as_str(), "changed", String::new())
+            }
             Outcome::Made { short_url, .. } => (short_url.as_str(), "existed", String::new()),
             Outcome::Refused(refusal) if refusal.link_exists => ("", "lacks a name", reason(refusal)),
             Outcome::Refused(refusal) => ("", "not imported", reason(refusal)),

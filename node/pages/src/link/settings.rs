@@ -144,7 +144,7 @@ pub(super) async fn hand_over(
     CheckedForm { session, form }: CheckedForm<OwnerForm>,
 ) -> Result<Response, Problem> {
     let problem = match api.links.hand_over(&code, &form.owner, &session.permit()?).await {
-        Ok(link) => return Ok(go(&api, &link, SAVED)),
+        Ok(link) => return Ok(go(&api, &link, "/settings#handed-over")),
         Err(error @ LinkError::HandOver(_)) => Problem::from(error),
         Err(error) => return Err(error.into()),
     };
@@ -166,7 +166,7 @@ pub(super) async fn choose_color(
         return Ok(go(&api, &link, &format!("/settings?{look}#qr-code")));
     };
     api.people.choose_color(&manager, color).await?;
-    Ok(go(&api, &link, SAVED))
+    Ok(go(&api, &link, "/settings#colored"))
 }
 
 impl Visit<'_> {

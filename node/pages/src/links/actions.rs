@@ -103,6 +103,8 @@ pub(super) async fn act(
         }
         (None, _) if form.action == Action::Delete => "#binned".to_owned(),
         (None, _) if form.action == Action::Restore => "#restored".to_owned(),
+        (None, _) if form.single.is_some() && form.action == Action::Enable => "#enabled".to_owned(),
+        (None, _) if form.single.is_some() && form.action == Action::Disable => "#disabled".to_owned(),
         (None, _) => "#done".to_owned(),
     };
     Ok(Redirect::to(&format!("{}{end}", form.back(&api))).into_response())

@@ -32,6 +32,8 @@ pub(super) struct Filter {
     pub(super) cursor: String,
     /// The link that was just made.
     pub(super) made: String,
+    /// Not empty if the team had that link already.
+    pub(super) existed: String,
 }
 
 /// A part of the list.

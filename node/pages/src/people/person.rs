@@ -145,7 +145,7 @@ async fn end(
     removal: Option<Removal>,
     intent: Intent<'_>,
 ) -> Result<String, PeopleError> {
-    let Ended { left, count } = leavers(api).end(by, id, ticked, removal, intent).await?;
+    let Ended { left, count, admin_keys } = leavers(api).end(by, id, ticked, removal, intent).await?;
     let (who, more) = (left.member.person.label(), if left.is_cut { " or more" } else { "" });
     let mut sentences = if removal.is_some() { vec![format!("{who} is removed, and signed out.")] } else { Vec::new() };
     match count {
@@ -153,6 +153,9 @@ async fn end(
         0 => sentences.push("Nothing was ended: nothing was ticked that still worked.".to_owned()),
         1 => sentences.push("The ticked item is ended.".to_owned()),
         _ => sentences.push(format!("The {count} ticked items are ended.")),
+    }
+    if admin_keys > 0 {
+        sentences.push(format!("Their API keys with the scope “admin” are revoked: {admin_keys}."));
     }
     let count_left = |is_kind: fn(&Access) -> bool, one: &str, many: &str| {
         let count = left.access.iter().filter(|access| is_kind(access)).count();
@@ -213,7 +216,11 @@ fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
             "Accounts with the same address",
             "A ticked one is removed from all teams. What they made is listed too.",
         ),
-        group("API keys that they made", "A ticked one is revoked, so programs that use it stop working."),
+        group(
+            "API keys that they made",
+            "A ticked one is revoked, so programs that use it stop working. Keys with “admin” are always revoked \
+             when their maker leaves all teams.",
+        ),
         group("Invitations that they made", "These also end by themselves when their maker is removed."),
         group("Statistics that they shared", "The address of a ticked one stops working."),
     ];

@@ -39,6 +39,8 @@ pub(crate) struct Panel {
     /// What the values are.
     pub(crate) column: &'static str,
     pub(crate) rows: Vec<Row>,
+    /// Whether the rows can lack clicks.
+    pub(crate) is_cut: bool,
     /// The text and address of a link to more rows, unless all are shown.
     pub(crate) more: Option<(String, String)>,
 }
@@ -66,13 +68,18 @@ pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) 
 /// The most frequent one names its group.
 pub(super) fn grouped(values: &Values, kind: Kind) -> Ranking {
     let key = |value: &str| if is_utm(kind) { caseless(value) } else { shown_name(kind, value) };
-    let (Ranking { top, others }, mut groups) = (values.ranking(kind, usize::MAX), IndexMap::new());
+    let (Ranking { top, others, is_cut }, mut groups) = (values.ranking(kind, usize::MAX), IndexMap::new());
     for (value, clicks) in top {
         groups.entry(key(&value)).or_insert((value, 0)).1 += clicks;
     }
     let mut top: Vec<_> = groups.into_values().collect();
     top.sort_by_key(|(_, clicks)| Reverse(*clicks));
-    Ranking { top, others }
+    Ranking { top, others, is_cut }
+}
+
+/// A number of clicks, such as `39`, or `39+` if it can lack some.
+pub(super) fn figure(clicks: u64, is_cut: bool) -> String {
+    number(clicks) + if is_cut { "+" } else { "" }
 }
 
 fn is_utm(kind: Kind) -> bool {
@@ -101,7 +108,11 @@ impl Panel {
         let count = ranking.top.len().min(ALL_ROWS);
         let is_whole = query.all == kind.name() || count <= ROWS;
         let shown = &ranking.top[..if is_whole { count } else { ROWS }];
-        let mut rows: Vec<Row> = shown.iter().map(|(value, clicks)| row(&shown_name(kind, value), *clicks)).collect();
+        let of_value = |(value, clicks): &(String, u64)| Row {
+            people: figure(*clicks, ranking.is_cut),
+            ..row(&shown_name(kind, value), *clicks)
+        };
+        let mut rows: Vec<Row> = shown.iter().map(of_value).collect();
         let others = if is_whole { known - shown.iter().map(|(_, clicks)| clicks).sum::<u64>() } else { 0 };
         let rest = match kind {
             Kind::Via => vec![("Other clicks", people.saturating_sub(known))],
@@ -116,7 +127,14 @@ impl Panel {
         rows.extend(rest.filter(|(_, clicks)| *clicks > 0).map(|(name, clicks)| row(name, clicks)));
         let which = if count < ranking.top.len() { "the top" } else { "all" };
         let more = (!is_whole).then(|| (format!("Show {which} {count}"), query.with(&[("all", kind.name())])));
-        (count > 0).then_some(Self { name: kind.name(), title, column, rows, more })
+        (count > 0 || kind == Kind::UtmSource && ranking.is_cut && people > 0).then_some(Self {
+            name: kind.name(),
+            title,
+            column,
+            rows,
+            is_cut: ranking.is_cut,
+            more,
+        })
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) fn table(
         table.add_value("tag", Some(tag), *clicks);
     }
     for kind in Kind::ALL {
-        let Ranking { top, others } = grouped(&report.period.values, kind);
+        let Ranking { top, others, .. } = grouped(&report.period.values, kind);
         for (value, clicks) in &top {
             table.add_value(kind.name(), Some(if kind == Kind::Referrer { source(value) } else { value }), *clicks);
         }
@@ -34,6 +34,7 @@ pub(super) fn table(
             table.add_value(kind.name(), None, others);
         }
     }
+    table.note_cuts(&report.period, Kind::ALL);
     for note in tag_note.into_iter().chain(notes(report)) {
         table.add_note(&note);
     }

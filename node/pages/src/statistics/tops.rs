@@ -7,11 +7,12 @@ use stint_model::domain::statistics::figures::Figures;
 use stint_model::domain::statistics::values::Kind;
 use stint_service::stats::{Ranked, Top};
 
-use super::panels::{ALL_ROWS, ROWS, grouped};
+use super::panels::{ALL_ROWS, ROWS, figure, grouped};
 use super::{Audience, StatisticsQuery};
 
 /// How many characters of a title or target are shown.
 const ABOUT: usize = 100;
+const ALL_CAMPAIGNS: usize = 500;
 
 /// The best of one kind.
 #[derive(Debug)]
@@ -24,6 +25,7 @@ pub(crate) struct TopList {
     pub(crate) more: Option<String>,
     /// Whether there are more rows than a page can show.
     pub(crate) is_cut: bool,
+    pub(crate) may_lack_clicks: bool,
 }
 
 #[derive(Debug)]
@@ -52,6 +54,29 @@ pub(crate) struct Change {
 /// The name, description and address of a row.
 type Label = (String, Option<String>, Option<String>);
 
+/// Whether the figures of the period, and those of the period before, can lack clicks.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Cuts {
+    pub(super) now: bool,
+    before: bool,
+}
+
+impl Cuts {
+    pub(super) fn of_campaigns(figures: &Figures, earlier: Option<&Figures>) -> Self {
+        let is_cut = |figures: &Figures| figures.values.is_cut(Kind::UtmCampaign);
+        Self { now: is_cut(figures), before: earlier.is_some_and(is_cut) }
+    }
+
+    /// Only two exact figures get a percentage.
+    pub(super) fn change(self, now: u64, before: u64) -> Change {
+        if self.now || self.before {
+            Change { before: figure(before, self.before), percent: String::new(), class: "muted" }
+        } else {
+            Change::new(now, before)
+        }
+    }
+}
+
 impl Change {
     pub(super) fn new(now: u64, before: u64) -> Self {
         let (sign, class) = match now.cmp(&before) {
@@ -77,7 +102,8 @@ pub(super) fn lists(
     figures: &Figures,
     earlier: Option<&Figures>,
 ) -> Vec<TopList> {
-    let compares = earlier.is_some();
+    let (compares, of_campaigns) = (earlier.is_some(), Cuts::of_campaigns(figures, earlier));
+    let of_links = if query.campaign().is_some() { of_campaigns } else { Cuts::default() };
     let before = |name: &str| earlier.map_or(0, |earlier| earlier.values.clicks_with(Kind::UtmCampaign, name));
     let campaigns = grouped(&figures.values, Kind::UtmCampaign).top.into_iter();
     let campaigns: Vec<_> = campaigns.map(|(item, clicks)| Ranked { before: before(&item), item, clicks }).collect();
@@ -86,9 +112,9 @@ pub(super) fn lists(
     let link = |link: &Link| link_label(api, query, audience, link);
     let tags = if audience == Audience::Team && query.tag.is_empty() { &top.tags[..] } else { &[] };
     let all = [
-        list(("links", "Top links"), &top.links, link, query, compares),
-        list(("tags", "Top tags"), tags, tag, query, compares),
-        list(("campaigns", "Top campaigns"), &campaigns, campaign, query, compares),
+        list(("links", "Top links"), &top.links, link, query, compares, of_links),
+        list(("tags", "Top tags"), tags, tag, query, compares, of_links),
+        list(("campaigns", "Top campaigns"), &campaigns, campaign, query, compares, of_campaigns),
     ];
     all.into_iter().filter(|list| !list.rows.is_empty()).collect()
 }
@@ -112,15 +138,24 @@ fn list<T>(
     label: impl Fn(&T) -> Label,
     query: &StatisticsQuery,
     compares: bool,
+    cuts: Cuts,
 ) -> TopList {
     let (most, is_whole) = (all.first().map_or(1, |first| first.clicks.max(1)), query.all == name || all.len() <= ROWS);
     let row = |Ranked { item, clicks, before }: &Ranked<T>| {
-        let ((name, about, address), change) = (label(item), compares.then(|| Change::new(*clicks, *before)));
-        TopRow { name, about, address, clicks: number(*clicks), percent: 100 * clicks / most, change }
+        let ((name, about, address), change) = (label(item), compares.then(|| cuts.change(*clicks, *before)));
+        TopRow { name, about, address, clicks: figure(*clicks, cuts.now), percent: 100 * clicks / most, change }
     };
-    let rows = all.iter().take(if is_whole { ALL_ROWS } else { ROWS }).map(row).collect();
-    let is_cut = is_whole && all.len() > ALL_ROWS;
-    TopList { name, title, rows, is_cut, more: (!is_whole).then(|| query.with(&[("all", name)])) }
+    let most_rows = if name == "campaigns" { ALL_CAMPAIGNS } else { ALL_ROWS };
+    let rows = all.iter().take(if is_whole { most_rows } else { ROWS }).map(row).collect();
+    let is_cut = is_whole && all.len() > most_rows;
+    TopList {
+        name,
+        title,
+        rows,
+        is_cut,
+        may_lack_clicks: cuts.now || cuts.before,
+        more: (!is_whole).then(|| query.with(&[("all", name)])),
+    }
 }
 
 #[cfg(test)]

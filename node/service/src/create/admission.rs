@@ -1,24 +1,52 @@
-//! Decides whether a link can get new names on a domain. The store checks the names that are taken there.
+//! Decides whether a new link or name is allowed. The store checks the names that are taken.
 
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, OwnWords};
 use stint_model::domain::link::max_former_codes;
 use stint_model::domain::short_domain::DomainId;
 
-use super::{CreateError, CreateLinks, CreateRequest};
+use super::{Author, CreateError, CreateLinks, CreateRequest};
 use crate::short_domains::DomainError;
 
 impl CreateRequest {
     /// The names that were chosen for the link. If it has more than these, it is refused anyway.
-    pub(super) fn names(&self) -> Vec<&Alias> {
+    pub(crate) fn names(&self) -> Vec<&Alias> {
         let former = self.restored.iter().flat_map(|restored| restored.former_codes.iter().flatten());
         self.alias.iter().chain(&self.other_names).chain(former.take(max_former_codes(true))).collect()
     }
 }
 
 impl CreateLinks {
-    /// Checks that a link of this owner can get these names on this domain, or a generated one. Only an operator can give
-    /// out the words of Stint's own pages, and only on a further domain.
+    /// The checks of [`CreateLinks::create`], without asking whether the names are free. Nothing is stored.
+    pub(crate) async fn dry_run(&self, author: Author, request: &CreateRequest) -> Result<(), CreateError> {
+        own_words(request.domain, author.is_admin(), &request.names())?;
+        if let Some(domain) = request.domain {
+            self.domains.admit(domain, author.owner(), author.is_admin()).await?;
+        }
+        request.allows_reuse()?;
+        self.check_request(request)
+    }
+
+    pub(super) fn check_request(&self, request: &CreateRequest) -> Result<(), CreateError> {
+        let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
+        if let Some(content) = &request.content {
+            self.check_targets(Some(&content.url), &content.options.rules, restored_by_admin)?;
+            CreateError::check_period(content.options.valid_from, content.expires_at)?;
+            if let Some(expiry) =
+                content.expires_at.filter(|expiry| *expiry <= self.now() && request.restored.is_none())
+            {
+                return Err(CreateError::ExpiryPassed(expiry));
+            }
+        }
+        let max_names = max_former_codes(restored_by_admin);
+        let former_codes = request.restored.as_ref().and_then(|restored| restored.former_codes.as_ref());
+        if former_codes.is_some_and(|names| names.len() > max_names) {
+            return Err(CreateError::TooManyNames(max_names));
+        }
+        Ok(())
+    }
+
+    /// Checks that a link of this owner can get these names on this domain, or a generated one.
     pub(super) async fn admit(
         &self,
         domain: Option<DomainId>,
@@ -26,10 +54,7 @@ impl CreateLinks {
         is_admin: bool,
         names: &[&Alias],
     ) -> Result<(), CreateError> {
-        let words = OwnWords(names.iter().fold(0, |words, name| words | OwnWords::of(name.as_str()).0));
-        if !(words.is_empty() || (is_admin && domain.is_some())) {
-            return Err(DomainError::Reserved.into());
-        }
+        let words = own_words(domain, is_admin, names)?;
         let Some(domain) = domain else { return Ok(()) };
         Box::pin(async {
             self.domains.admit(domain, owner, is_admin).await?;
@@ -57,4 +82,13 @@ impl CreateLinks {
         }
         Ok(())
     }
+}
+
+/// The words of Stint's own pages among the names. Only an operator can give them out, and only on a further domain.
+fn own_words(domain: Option<DomainId>, is_admin: bool, names: &[&Alias]) -> Result<OwnWords, CreateError> {
+    let words = OwnWords(names.iter().fold(0, |words, name| words | OwnWords::of(name.as_str()).0));
+    if !(words.is_empty() || (is_admin && domain.is_some())) {
+        return Err(DomainError::Reserved.into());
+    }
+    Ok(words)
 }

@@ -102,6 +102,7 @@ impl CreateLinks {
             restored: _,
             reuse: _,
             any_title: _,
+            confirms_each_name: _,
             idempotency: _,
             is_bulk: _,
         } = sent;

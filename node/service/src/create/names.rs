@@ -87,7 +87,8 @@ impl CreateLinks {
                 Ok(Some(CreatedLink { link: Arc::new(link), created: false }))
             }
             // An import of an old export must not bring deleted links back.
-            None if request.restored.is_none() && link.naming.reclaim_until.is_some() => {
+            None if request.restored.is_none() && link.naming.reclaim_until > Some(self.now()) => {
+                self.check_names_are_listed(&link, alias, request)?;
                 let rename = Rename { to: alias.clone(), code: self.code(link.key) };
                 let edit = Edit::Reclaim { content, rename, now: self.now() };
                 match self
@@ -103,6 +104,27 @@ impl CreateLinks {
             }
             _ => Ok(None),
         }
+    }
+
+    /// All names of a link have one target. So a request that has found it by a second `name` must list the first too.
+    pub(crate) fn check_names_are_listed(
+        &self,
+        link: &Link,
+        name: &Alias,
+        request: &CreateRequest,
+    ) -> Result<(), CreateError> {
+        let shown = link.alias.clone().unwrap_or_else(|| self.code(link.key));
+        let (listed, drawn) =
+            (request.names(), request.restored.as_ref().and_then(|restored| restored.drawn_code.as_ref()));
+        let needed = [&shown].into_iter().chain(link.naming.former_codes.iter().filter(|_| request.confirms_each_name));
+        let unlisted: Vec<_> = needed
+            .filter(|name| !listed.contains(name) && drawn != Some(name))
+            .map(|name| format!("`{name}`"))
+            .collect();
+        if unlisted.is_empty() {
+            return Ok(());
+        }
+        Err(CreateError::UnlistedNames { name: name.clone(), unlisted: unlisted.join(", ") })
     }
 
     /// Whether an existing link treats visitors exactly as wanted, and has the labels that the request names.
@@ -136,10 +158,10 @@ impl CreateLinks {
     /// The link whose short URL a request wants to shorten. Of another owner's link, this reveals only its target, and
     /// only if visitors can see that too.
     pub(super) async fn find_shortened(&self, request: &CreateRequest) -> Result<Option<CreatedLink>, CreateError> {
-        let Some((domain, name)) = request.untagged_target().and_then(|url| self.targets.own_host.name_in(url)) else {
+        let Some((names, name)) = request.untagged_target().and_then(|url| self.targets.own_host.name_in(url)) else {
             return Ok(None);
         };
-        let Some(Located { link, rest_at: None, .. }) = self.resolve.locate(domain, &name).await? else {
+        let Some(Located { link, rest_at: None, .. }) = self.resolve.locate(names, &name).await? else {
             return Ok(None);
         };
         let Some(content) = link.content.clone().filter(|_| !self.targets.blocks(&link)) else { return Ok(None) };

@@ -104,7 +104,7 @@ impl CreateLinks {
         })?;
         for name in &names {
             // This only caches the new name, so that it redirects even if the primary fails.
-            let _ = self.resolve.key_on(link.domain(), name.as_str()).await;
+            let _ = self.resolve.key_in(self.domains.names_on(link.domain()), name.as_str()).await;
         }
         Ok(edited)
     }

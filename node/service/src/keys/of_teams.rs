@@ -73,6 +73,20 @@ impl ManageKeys {
         Ok(keys)
     }
 
+    /// Revokes the keys with the scope `admin` that a person has made, in all teams. Returns their numbers.
+    pub(crate) async fn revoke_admin_keys(
+        &self,
+        by: &Permit<ManageTeam>,
+        maker: PersonId,
+    ) -> Result<Vec<i64>, StoreError> {
+        let mut keys = self.store.keys_made_by(maker, None, self.now(), i32::MAX as usize).await?;
+        keys.retain(|key| key.scopes.allow(Scope::Admin));
+        for key in &keys {
+            self.revoke_as(by, key.id).await?;
+        }
+        Ok(keys.iter().map(|key| key.id).collect())
+    }
+
     /// One of [`ManageKeys::of_team`].
     pub async fn find_in_team(&self, by: &Permit<ManageTeam>, id: i64) -> Result<KeyRecord, TeamKeyError> {
         let works = |key: &KeyRecord| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| self.now() < end);

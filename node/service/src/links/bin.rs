@@ -3,12 +3,13 @@
 //! **Invariant: an owner can restore only what it could reclaim.** So the bin never undoes an admin's deletion, or lets
 //! an owner bring back a link that is blocked for legal reasons.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::bin::Binned;
-use stint_model::domain::link::Link;
+use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::permit::{Permit, ReadLinks, Whose, WriteLinks};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{Edit, Expected, ListPosition, Records, StoreError};
@@ -19,6 +20,8 @@ use crate::long_reads::ReadError;
 
 /// How many links of a page are read at a time.
 const READ_TOGETHER: usize = 50;
+/// How many links the search for a loop follows.
+const MAX_FOLLOWED: usize = 100;
 
 impl ManageLinks {
     /// Deletes a link as [`ManageLinks::delete`] does, but keeps its content and history for 30 days.
@@ -43,7 +46,13 @@ impl ManageLinks {
         after: Option<ListPosition>,
         limit: usize,
     ) -> Result<BinPage<Link>, ReadError> {
-        let query = BinQuery { owner: by.owner_of(whose)?, after, now: self.agreed_time(), limit };
+        let query = BinQuery {
+            owner: by.owner_of(whose)?,
+            with_anonymous: whose == Whose::OwnAndAnonymous,
+            after,
+            now: self.agreed_time(),
+            limit,
+        };
         let (records, store) = (Arc::clone(&self.records), Arc::clone(&self.store));
         let read = async move {
             let page = records.list_bin(query).await?;
@@ -72,9 +81,7 @@ impl ManageLinks {
         if !may_restore(&link, by.caller) {
             return Err(LinkError::Withheld);
         }
-        if self.targets.blocks(&Link { content: Some(binned.content), ..link.clone() }) {
-            return Err(LinkError::TargetBlocked);
-        }
+        self.check_restorable(&link, binned.content).await?;
         let edit = Edit::Restore { by_admin: by.caller.scopes.allow(Scope::Admin) };
         let restoring = Box::pin(self.edit(&link, edit, Expected::Any, by));
         let restored = if !is_audited(&link, by) && link.naming.reclaim_until.is_some() {
@@ -88,7 +95,30 @@ impl ManageLinks {
         Ok(restored.showing_only(Some(link.content_or_blank().clone())))
     }
 
-    fn agreed_time(&self) -> UnixMs {
+    /// Refuses content whose target was blocked, or became a short URL that leads back, while the link was in the bin.
+    pub(super) async fn check_restorable(&self, link: &Link, content: LinkContent) -> Result<(), LinkError> {
+        let restored = Arc::new(Link { content: Some(content), ..link.clone() });
+        if self.targets.blocks(&restored) {
+            return Err(LinkError::TargetBlocked);
+        }
+        let (mut waiting, mut seen) = (vec![restored], HashSet::new());
+        while let Some(from) = waiting.pop()
+            && seen.len() < MAX_FOLLOWED
+        {
+            let targets = from.content.iter().flat_map(LinkContent::targets);
+            let short_urls: Vec<_> = targets.filter_map(|url| self.targets.own_host.name_in(url)).collect();
+            for (names, path) in short_urls {
+                match self.resolve.locate(names, &path).await? {
+                    Some(next) if next.link.key == link.key => return Err(LinkError::WouldLoop),
+                    Some(next) if seen.insert(next.link.key) => waiting.push(next.link),
+                    _ => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn agreed_time(&self) -> UnixMs {
         self.create.retention.agreed().unwrap_or_else(|| self.now())
     }
 

@@ -27,7 +27,8 @@ const READ_TOGETHER: usize = 8;
 /// What adding a host would do.
 #[derive(Debug)]
 pub struct HostPreview {
-    /// The newest links of the first domain, whose names the host would inherit. Names that look chosen come first.
+    /// The newest links of the first domain, whose names the host would inherit, even if they are deleted. Names
+    /// that look chosen come first.
     pub inherited: Vec<Link>,
     /// Whether the first domain has more links than these.
     pub inherits_more: bool,
@@ -140,6 +141,13 @@ impl ManageShortDomains {
         if let Some((name, _)) = names.iter().zip(&takers).find(|(_, taker)| taker.is_some()) {
             return Ok(Some(format!("on this host, a link of the first domain would hide the name `{name}`")));
         }
+        let inherited = self.newest(by, OnDomain::First, None).await?.links;
+        if let Some(first) = inherited.first().filter(|_| inherited.iter().all(|link| link.content.is_none())) {
+            let name = self.name_of(first);
+            return Ok(Some(format!(
+                "the names of deleted links, such as `{name}`, would answer 410 on this host for good"
+            )));
+        }
         let is_complete = has_all_leading && has_all_names;
         Ok((!is_complete).then(|| "there are too many links to check all for conflicts".to_owned()))
     }
@@ -191,7 +199,9 @@ impl ManageShortDomains {
         search: Option<String>,
     ) -> Result<ListPage, ReadError> {
         let (whose, limit) = (Whose::All, MAX_CHECKED_NAMES);
-        let request = ListRequest { whose, tags: Vec::new(), domain, search, deleted: false, after: None, limit };
+        // A deleted link keeps its names.
+        let deleted = domain == OnDomain::First;
+        let request = ListRequest { whose, tags: Vec::new(), domain, search, deleted, after: None, limit };
         self.lists.list(&by.reading(), request).await
     }
 

@@ -2,7 +2,8 @@
 //! One request ends the chosen ones.
 //!
 //! **Invariant: the sender sees and ends only what they could end elsewhere too.** For a team admin, that is what
-//! belongs to their team.
+//! belongs to their team. The one exception: the `admin` keys of a person end with their last role, because with such a
+//! key they could undo their removal.
 
 use std::collections::HashSet;
 
@@ -63,6 +64,8 @@ pub struct Ended {
     pub left: Footprint,
     /// How many of the chosen things were ended.
     pub count: usize,
+    /// How many keys with the scope `admin` were revoked besides.
+    pub admin_keys: usize,
 }
 
 impl Access {
@@ -133,6 +136,18 @@ impl Leavers<'_> {
             left = self.footprint(by, id).await?;
             left.access.retain(|access| !chosen.contains(&access.id()));
         }
+        let person = &left.member.person;
+        let is_last_role = person.is_operator || person.roles().all(|(team, _)| team.id == by.caller.owner);
+        let mut leaving: Vec<_> = accounts
+            .iter()
+            .filter_map(|access| if let Access::Account(other) = access { Some(other.id) } else { None })
+            .collect();
+        leaving.extend(removal.filter(|removal| *removal == Removal::Everywhere || is_last_role).map(|_| id));
+        let mut revoked = Vec::new();
+        for maker in leaving {
+            revoked.extend(self.keys.revoke_admin_keys(by, maker).await?);
+        }
+        left.access.retain(|access| !matches!(access, Access::Key(key) if revoked.contains(&key.id)));
         for access in accounts {
             self.end_one(by, access).await?;
         }
@@ -141,7 +156,7 @@ impl Leavers<'_> {
             None if ending.is_empty() => {}
             None => self.people.store.tidy_person(id).await?,
         }
-        Ok(Ended { left, count: ending.len() })
+        Ok(Ended { left, count: ending.len(), admin_keys: revoked.len() })
     }
 
     async fn add_made(&self, by: &Permit<ManageTeam>, maker: PersonId, to: &mut Footprint) -> Result<(), StoreError> {

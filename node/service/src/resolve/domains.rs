@@ -46,7 +46,7 @@ impl ResolveLinks {
     ) -> Result<Option<Located>, StoreError> {
         let newest = domains.newest();
         let names = newest.map_or(NameSet::FIRST, |_| domains.names_of_request(host));
-        let found = self.locate_in(names, path).await?;
+        let found = self.locate(names, path).await?;
         match &found {
             Some(located) if located.place.depends_on() <= newest => return Ok(found),
             _ if domains.is_public(host) || is_reserved(path) => return Ok(found),
@@ -56,19 +56,22 @@ impl ResolveLinks {
         }
         match domains.names_of_request(host) {
             same if same == names => Ok(found),
-            other => Box::pin(self.locate_in(other, path)).await,
+            other => Box::pin(self.locate(other, path)).await,
         }
     }
 
-    /// The key of the link that has exactly this name on a domain.
+    /// The key of the link that has exactly this name for the visitors of a host.
     ///
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
-    pub async fn key_on(&self, domain: Option<DomainId>, name: &str) -> Result<Option<Key>, StoreError> {
-        let Some(name) = possible_name(domain, name) else { return Ok(None) };
+    pub async fn key_in(&self, mut names: NameSet, name: &str) -> Result<Option<Key>, StoreError> {
+        let Some(name) = possible_name(names.domain, name) else { return Ok(None) };
         let mut unconfirmed = None;
-        match self.find_on(self.domains.names_on(domain), &name, &mut unconfirmed).await? {
-            Some(named) => Ok(Some(named.link.key)),
+        if let Some(host) = names.overlap() {
+            names = Box::pin(self.side_of(names.domain, host, name.as_str(), &mut unconfirmed)).await?;
+        }
+        match self.find_on(names, &name, &mut unconfirmed).await? {
+            Some(found) => Ok(Some(found.link.key)),
             None => unconfirmed.map_or(Ok(None), Err),
         }
     }

@@ -28,19 +28,14 @@ struct Match {
 }
 
 impl ResolveLinks {
-    /// Finds the link that a visitor of a domain means. `path` is percent-encoded, and has no slash at its beginning.
+    /// Finds the link that a visitor of a host means. `path` is percent-encoded, and has no slash at its beginning.
     ///
     /// Punctuation at the end is ignored. If no link has the name, this finds a link that has the beginning of it, and
     /// that passes on the rest or was deleted.
     ///
     /// # Errors
     /// [`StoreError`] if the store is needed and doesn't respond.
-    pub async fn locate(&self, domain: Option<DomainId>, path: &str) -> Result<Option<Located>, StoreError> {
-        self.locate_in(self.domains.names_on(domain), path).await
-    }
-
-    /// The same among the names of a host.
-    pub(super) async fn locate_in(&self, mut among: NameSet, path: &str) -> Result<Option<Located>, StoreError> {
+    pub async fn locate(&self, mut among: NameSet, path: &str) -> Result<Option<Located>, StoreError> {
         let mut unconfirmed = None;
         if let Some(host) = among.overlap() {
             among = Box::pin(self.side_of(among.domain, host, path, &mut unconfirmed)).await?;

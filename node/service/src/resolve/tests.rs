@@ -173,8 +173,8 @@ impl Case {
         tasks.start("visit counter", worker);
         let links: Arc<dyn LinkStore> = Arc::clone(&store) as _;
         let tiers = tiers(Arc::clone(&cache));
-        let domains = Arc::new(KnownDomains::new("sho.rt".to_owned()));
-        let resolve = ResolveLinks::new(links, tiers, codec, domains, visits, false, Arc::clone(&clock) as _);
+
+        let resolve = ResolveLinks::new(links, tiers, codec, visits, false, Arc::clone(&clock) as _);
         Self { store, cache, clock, resolve, _visits: tasks }
     }
 

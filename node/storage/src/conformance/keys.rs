@@ -38,6 +38,7 @@ pub(crate) async fn a_key_is_found_by_its_hash(store: &dyn Store) {
         revoked_at: None,
         expires_at: None,
         last_used_at: None,
+        made_by: None,
     };
     assert_eq!(kept, expected);
     assert_eq!(store.stores().keys.list_keys(0, 10).await.unwrap(), [expected]);

@@ -46,7 +46,8 @@ async fn records(store: &dyn Store, number: i64) -> Records {
 
 /// The pages of the bin.
 async fn pages(store: &dyn Store, owner: Option<i64>, now: UnixMs, limit: usize) -> Vec<Vec<i64>> {
-    let (mut pages, mut query) = (Vec::new(), BinQuery { owner: owner.map(OwnerId), after: None, now, limit });
+    let (mut pages, mut query) =
+        (Vec::new(), BinQuery { owner: owner.map(OwnerId), with_anonymous: false, after: None, now, limit });
     loop {
         let page = store.stores().records.list_bin(query).await.unwrap();
         pages.push(page.links.iter().map(|(key, _)| key.get()).collect());

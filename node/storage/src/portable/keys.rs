@@ -17,7 +17,7 @@ use crate::columns::moment;
 macro_rules! columns {
     () => {
         "id, owner_id, (SELECT owners.name FROM owners WHERE owners.id = owner_id) AS owner_name, name, scopes,
-         namespaces, created_at, revoked_at, expires_at, last_used_at"
+         namespaces, created_at, revoked_at, expires_at, last_used_at, made_by"
     };
 }
 
@@ -34,6 +34,7 @@ struct KeyRow {
     revoked_at: Option<i64>,
     expires_at: Option<i64>,
     last_used_at: Option<i64>,
+    made_by: Option<i64>,
 }
 
 fn record(row: KeyRow) -> Result<KeyRecord, StoreError> {
@@ -49,6 +50,7 @@ fn record(row: KeyRow) -> Result<KeyRecord, StoreError> {
         revoked_at: row.revoked_at.map(moment).transpose()?,
         expires_at: row.expires_at.map(moment).transpose()?,
         last_used_at: row.last_used_at.map(moment).transpose()?,
+        made_by: row.made_by.map(PersonId),
     })
 }
 

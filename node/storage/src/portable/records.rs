@@ -81,12 +81,16 @@ impl<S: Statements> RecordStore for Portable<S> {
     }
 
     async fn list_bin(&self, query: BinQuery) -> Result<BinPage<Key>, StoreError> {
-        let BinQuery { owner, after, now, limit } = query;
+        let BinQuery { owner, with_anonymous, after, now, limit } = query;
         let (at, last) = after.map_or((i64::MAX, i64::MAX), |after| (after.created_at.get(), after.key.get()));
         let expired = Binned::expired_up_to(now).get();
         let mut values = vec![number(at), number(last), number(expired), number(limit), number(PAGE_BYTES)];
         values.extend(owner.map(|owner| number(owner.0)));
-        let sql = if owner.is_some() { bin_page!("AND owner_id = $6") } else { bin_page!("") };
+        let sql = match owner {
+            Some(_) if with_anonymous => bin_page!("AND owner_id IN ($6, 0)"),
+            Some(_) => bin_page!("AND owner_id = $6"),
+            None => bin_page!(""),
+        };
         let rows: Vec<(i64, i64, Option<String>, String)> = self.0.read("list the bin", sql, &values).await?;
         let is_full = rows.len() >= limit || rows.iter().map(|row| row.3.len()).sum::<usize>() >= PAGE_BYTES;
         let mut links = Vec::with_capacity(rows.len());

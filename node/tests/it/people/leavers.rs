@@ -116,3 +116,20 @@ async fn a_share_that_was_made_with_a_key_is_listed_for_the_maker_of_the_key() {
     assert_eq!(operator.submit(&page, &[("do", "remove-everywhere"), ("end", &all[1].1)]).await.status, 303);
     assert_eq!(operator.another().open(&shared).await.status, 404);
 }
+
+#[tokio::test]
+async fn a_key_shows_its_maker_and_an_admin_key_ends_with_them() {
+    let node = TestNode::start().await;
+    let mut team = Browser::in_new_team(&node.client(), &node.key, "shop").await;
+    let mut leaver = team.add("leaver@example.com", "operator").await;
+    let (kept, admin) =
+        (make_key(&mut leaver, "kept", "links:read").await, make_key(&mut leaver, "own", "admin").await);
+    says(&team.open("/ui/keys").await, 200, "Made by leaver@example.com.");
+    let page = team.page_of("leaver@example.com").await;
+    says(
+        &team.submit_and_follow(&page, &[("do", "remove-everywhere")]).await,
+        200,
+        "are revoked: 1. Not ended: 1 API key.",
+    );
+    assert!(works(&node.client(), &kept).await && !works(&node.client(), &admin).await);
+}

@@ -165,7 +165,7 @@ async fn an_operator_sees_whose_link_it_is_and_hands_it_over() {
     assert_shows(&operator.submit(hand_over, &[("owner", "nobody")]).await, 422, &["No team has this name"]);
     assert_eq!(
         operator.submit(hand_over, &[("owner", "admin")]).await.header("location"),
-        "/ui/links/sale/settings#done"
+        "/ui/links/sale/settings#handed-over"
     );
     assert_shows(&operator.open(PAGE).await, 200, &["Team: <bdi>admin", "Handed over"]);
     assert_eq!(first.open(PAGE).await.status, 403);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use stint_model::domain::permit::Administer;
+use stint_model::domain::short_domain::NameSet;
 use stint_service::links::LinkError;
 use stint_service::short_domains::DomainError;
 use url::form_urlencoded;
@@ -29,12 +30,12 @@ pub(super) async fn unique_name(parts: &mut Parts, api: &Arc<Api>, name: String)
     let query = parts.uri.query().unwrap_or_default().as_bytes();
     let host = form_urlencoded::parse(query).find(|(name, _)| name == "domain").map(|(_, host)| host.into_owned());
     let Some(host) = host else { return Ok(name) };
-    let domain = match api.short_domains.named(&host).await {
-        Ok(None) => return Ok(name),
+    let names = match api.short_domains.names_at(&host).await {
+        Ok(NameSet::FIRST) => return Ok(name),
         Err(error @ DomainError::Unknown(_)) => return Err(Problem::new(ProblemKind::LinkNotFound, error.to_string())),
-        domain => domain?,
+        names => names?,
     };
-    if let Some(key) = api.resolve.key_on(domain, &name).await? {
+    if let Some(key) = api.resolve.key_in(names, &name).await? {
         return Ok(api.code_of(key, None));
     }
     let sender = <Authenticated as FromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await;

@@ -18,7 +18,7 @@ use stint_model::domain::access::Scope;
 use stint_model::domain::identity::Credential;
 use stint_model::domain::label::MAX_TITLE_LENGTH;
 use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::NameSet;
 use stint_service::create::Author;
 use stint_service::creator::Creator;
 use stint_service::keys::tokens::{Holder, TokenError};
@@ -54,24 +54,18 @@ fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Proble
 }
 
 /// The link with this name on a domain, if the holder may read it.
-async fn find(
-    api: &Api,
-    request: &Parts,
-    holder: &Holder,
-    domain: Option<DomainId>,
-    name: &str,
-) -> Result<Link, Problem> {
+async fn find(api: &Api, request: &Parts, holder: &Holder, names: NameSet, name: &str) -> Result<Link, Problem> {
     admit_guess(api, request, holder)?;
     let reader = holder.reader()?;
-    links::find(api, &unique_name(api, holder, domain, name).await?, &reader).await
+    links::find(api, &unique_name(api, holder, names, name).await?, &reader).await
 }
 
 /// A name that finds the same link without its domain.
-async fn unique_name(api: &Api, holder: &Holder, domain: Option<DomainId>, name: &str) -> Result<String, Problem> {
-    if domain.is_none() {
+async fn unique_name(api: &Api, holder: &Holder, names: NameSet, name: &str) -> Result<String, Problem> {
+    if names == NameSet::FIRST {
         return Ok(name.to_owned());
     }
-    let key = api.resolve.key_on(domain, name).await?;
+    let key = api.resolve.key_in(names, name).await?;
     key.map(|key| api.code_of(key, None)).ok_or_else(|| links::refused(LinkError::Missing, holder.caller()))
 }
 

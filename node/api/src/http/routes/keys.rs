@@ -94,6 +94,9 @@ pub(crate) struct CreateKeyResponse {
     /// The key itself. Save it: it can't be shown again.
     #[schema(example = "stint_0f5c3d9a…")]
     key: String,
+    /// True if there was no team with the name in `owner`, so that one was created. Otherwise left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created_owner: Option<bool>,
     #[serde(flatten)]
     record: KeyResponse,
 }
@@ -177,6 +180,7 @@ pub(crate) async fn create_key(
     let scopes = parse_scopes(&request.scopes)?;
     let namespaces = Namespaces::parse(request.namespaces.as_deref(), scopes)
         .map_err(|error| Problem::field(ProblemKind::InvalidField, "namespaces", error.to_string()))?;
+    let is_new_team = api.links.team_names(&admin.reading()).await?.values().all(|team| team != owner.as_str());
     let settings = KeySettings {
         name,
         owner_name: owner,
@@ -184,7 +188,8 @@ pub(crate) async fn create_key(
         namespaces,
         expires_at: parse_expiry(&api, request.expires_at)?,
     };
-    Ok(created(api.keys.create(&admin, settings).await?))
+    let (status, Json(key)) = created(api.keys.create(&admin, settings).await?);
+    Ok((status, Json(CreateKeyResponse { created_owner: is_new_team.then_some(true), ..key })))
 }
 
 /// Rotate an API key
@@ -221,7 +226,10 @@ pub(crate) async fn rotate_key(
 }
 
 fn created((key, record): (ApiKey, KeyRecord)) -> (StatusCode, Json<CreateKeyResponse>) {
-    (StatusCode::CREATED, Json(CreateKeyResponse { key: key.expose().to_owned(), record: record.into() }))
+    (
+        StatusCode::CREATED,
+        Json(CreateKeyResponse { key: key.expose().to_owned(), created_owner: None, record: record.into() }),
+    )
 }
 
 fn parse_expiry(api: &Api, text: Option<String>) -> Result<Option<UnixMs>, Problem> {

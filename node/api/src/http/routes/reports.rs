@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use stint_model::domain::permit::{Administer, Permit};
-use stint_model::domain::short_domain::DomainId;
+use stint_model::domain::short_domain::NameSet;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::abuse_store::Report;
 use stint_service::links::LinkError;
@@ -116,7 +116,7 @@ pub(crate) async fn report_link(
 ) -> Result<StatusCode, Problem> {
     admit(&api, sender).await?;
     let JsonBody(request) = JsonBody::from_request(request, &api).await?;
-    report(&api, sender, None, &code, request).await.map(|()| StatusCode::NO_CONTENT)
+    report(&api, sender, NameSet::FIRST, &code, request).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 /// Stores a report of the link at this path, from a visitor who was admitted. Each one counts as a guess, which limits
@@ -124,7 +124,7 @@ pub(crate) async fn report_link(
 pub async fn report(
     api: &Api,
     sender: Option<Extension<Sender>>,
-    domain: Option<DomainId>,
+    names: NameSet,
     path: &str,
     request: ReportRequest,
 ) -> Result<(), Problem> {
@@ -132,7 +132,7 @@ pub async fn report(
     if let Some(Extension(Sender(sender))) = sender {
         api.clients.limits.note_guess(sender).await?;
     }
-    let link = match api.resolve.locate(domain, path).await? {
+    let link = match api.resolve.locate(names, path).await? {
         Some(located) => located.link,
         // A generated code needs no domain.
         None => api.resolve.find(path).await?.ok_or(LinkError::Missing)?.0,

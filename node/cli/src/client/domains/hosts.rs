@@ -19,6 +19,8 @@ const CHOOSE: &str = "if the host has never served Stint, add it with --inherits
 #[derive(Deserialize)]
 struct Preview {
     inherited_names: Vec<String>,
+    #[serde(default)]
+    deleted_names: Vec<String>,
     inherits_more: bool,
     links_to_host: Vec<LinkToHost>,
     taken_names: Vec<TakenName>,
@@ -57,7 +59,9 @@ pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mu
         console.print(answer)?;
     } else {
         console.print(preview.inheritance(&args.host))?;
-        console.print_lines(preview.leading_there().chain(conflicts.iter().cloned()))?;
+        console.print_lines(
+            preview.deleted(&args.host).into_iter().chain(preview.leading_there()).chain(conflicts.iter().cloned()),
+        )?;
     }
     if !preview.complete {
         console.note("warning: there are too many links to check all; only the newest were checked");
@@ -67,14 +71,22 @@ pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mu
 }
 
 /// Tells what a new domain is about to inherit. Earlier releases have no preview, and the server says what else is wrong.
-pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'_>) {
-    let Ok(preview) = preview(client, host, None).await else { return };
+pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let Ok(preview) = preview(client, host, None).await else { return Ok(()) };
     if !preview.inherited_names.is_empty() {
         console.note(format_args!("{}; {CHOOSE}", preview.inheritance(host)));
     }
     for line in preview.leading_there().chain(preview.conflicts(host)) {
         console.note(format_args!("warning: {line}"));
     }
+    if let Some(deleted) = preview.deleted(host) {
+        console.note(format_args!("warning: {deleted}"));
+        ensure!(
+            !console.can_ask() || console.confirm("Add it with these names?").await?,
+            "nothing was added: {CHOOSE}"
+        );
+    }
+    Ok(())
 }
 
 /// Adds another host. If names are in the way of one that `is_new`, the operator must choose.
@@ -104,6 +116,13 @@ impl Preview {
         let examples = self.inherited_names[..count.min(EXAMPLES)].join(", ");
         let more = if self.inherits_more { "at least " } else { "" };
         printable(&format!("{host} would inherit the names of {more}{count} of the first domain's links: {examples}"))
+    }
+
+    fn deleted(&self, host: &str) -> Option<String> {
+        let examples = self.deleted_names[..self.deleted_names.len().min(EXAMPLES)].join(", ");
+        let warning =
+            format!("names of deleted links would answer 410 on {host}, and couldn't be imported to it: {examples}");
+        (!examples.is_empty()).then(|| printable(&warning))
     }
 
     /// The links to the host whose targets no inherited name takes.

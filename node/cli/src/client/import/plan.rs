@@ -1,11 +1,7 @@
 //! What an import finds out before it creates anything: what the input has, and whether the API key can keep it.
 
-use std::process::ExitCode;
-
 use anyhow::{Context, bail, ensure};
-use stint_import::{
-    Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, Summary, preview,
-};
+use stint_import::{Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, preview};
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 
@@ -20,7 +16,7 @@ use crate::client::table::printable;
 
 /// How to read an input, and what would become of it.
 pub(super) struct Plan {
-    options: Options,
+    pub(super) options: Options,
     /// `None` if the beginning of a stream isn't enough to read it.
     preview: Option<Preview>,
     /// Whether the preview is of the whole input.
@@ -44,7 +40,7 @@ impl Plan {
             options.encoding = Some(encoding_rs::UTF_8);
         }
         console.show_progress("reading the input");
-        if args.dry_run || !input.is_whole() && !has_lines(input, &options)? {
+        if args.dry_run || args.update || !input.is_whole() && !has_lines(input, &options)? {
             input.keep_whole().await.context("cannot copy the input to a temporary file")?;
         }
         let is_whole = input.is_whole();
@@ -68,7 +64,7 @@ impl Plan {
             }
         }
         console.show_progress("");
-        if let Some(preview) = preview.as_ref().filter(|preview| preview.rows > 0) {
+        if let Some(preview) = preview.as_ref().filter(|preview| preview.rows > 0 && preview.doubts.is_empty()) {
             check_keep_codes(args, &preview.layout)?;
         }
         Ok(Self {
@@ -80,39 +76,17 @@ impl Plan {
     }
 
     /// Lets a real import begin. Returns its options, and how many rows will get a result.
-    pub(super) fn approve(self, console: &mut Console<'_>) -> anyhow::Result<(Options, Option<u64>)> {
-        let Some(Preview { summary, stop, .. }) = self.preview else { return Ok((self.options, None)) };
-        if let Some(stop) = stop {
-            bail!("{}; nothing was imported", printable(&stop.to_string()));
-        }
+    pub(super) fn approve(self, console: &mut Console<'_>) -> (Options, Option<u64>) {
+        let Some(Preview { summary, .. }) = self.preview else { return (self.options, None) };
         for note in [Note::NewCode, Note::NoHistory].into_iter().filter(|note| summary.has(*note)) {
             console.note(format_args!("warning: {note}"));
         }
-        Ok((self.options, self.is_whole.then_some(summary.created + summary.reused + summary.refused)))
+        (self.options, self.is_whole.then_some(summary.created + summary.reused + summary.refused))
     }
 
-    /// Prints a dry run. Its exit code is the one that the import would have.
-    pub(super) async fn show(self, input: &Input, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
-        let Preview { layout, mut summary, stop, .. } = self.preview.context("cannot read the input")?;
-        if summary.refused > summary.first_refusals.len() as u64 && stop.is_none() {
-            let (all, options) = (input.sample.open()?, self.options);
-            let find_all = move || {
-                let mut refusals = Vec::new();
-                Preview::of(all, &options, |line, refusal| refusals.push((line, refusal.to_string()))).map(|_| refusals)
-            };
-            summary.first_refusals = on_thread(find_all).await??;
-        }
-        console.print_lines(summary.report(&layout).iter().map(|line| printable(line)))?;
-        if let Some(stop) = stop {
-            bail!("the import would not begin: {}", printable(&stop.to_string()));
-        }
-        let Summary { created, reused, refused, .. } = summary;
-        console.print(format_args!(
-            "dry run: {} would be imported, {refused} refused; the server may also refuse taken or reserved names \
-             and blocked targets",
-            created + reused
-        ))?;
-        Ok(if refused == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    /// The preview, if the user has to decide something.
+    pub(super) fn in_doubt(&self) -> Option<&Preview> {
+        self.preview.as_ref().filter(|preview| !preview.doubts.is_empty())
     }
 }
 
@@ -129,6 +103,7 @@ pub(super) fn check_keep_codes(args: &ImportArgs, layout: &Layout) -> anyhow::Re
         }
         _ => true,
     };
+    ensure!(has_codes || !args.update, "--update finds links by their names, and the input has no column of names");
     ensure!(
         has_codes || !args.keep_codes,
         "--keep-codes only works with NDJSON and tables of codes, because other input has no codes: remove it, or set \
@@ -159,14 +134,16 @@ async fn hosts(
 /// The hosts that a preview may have taken for unregistered ones.
 fn other_hosts(preview: &Preview) -> Vec<String> {
     let mut hosts: Vec<String> = preview.hosts.iter().cloned().collect();
-    if let Some(Remedy::Domain(host)) = preview.stop.as_ref().and_then(|stop| stop.refusal.remedy.as_ref()) {
-        hosts.push(host.clone());
+    for doubt in &preview.doubts {
+        if let Some(Remedy::Domain(host)) = &doubt.refusal.remedy {
+            hosts.push(host.clone());
+        }
     }
     hosts
 }
 
 fn options(args: &ImportArgs, domains: Domains) -> Options {
-    let ReadingArgs { column, dates, time_zone, decimal_mark, encoding, folder, sheet } = &args.reading;
+    let ReadingArgs { column, dates, time_zone, decimal_mark, encoding, folder, sheet, site } = &args.reading;
     Options {
         format: args.format,
         keep_codes: args.keep_codes,
@@ -179,7 +156,8 @@ fn options(args: &ImportArgs, domains: Domains) -> Options {
         folder: *folder,
         columns: column.clone(),
         sheet: sheet.clone(),
-        finds_duplicates: args.dry_run,
+        site: site.clone(),
+        update: args.update,
         domains,
         now: Some(UnixMs::from_clock(SystemClock.unix_ms())),
         ..Options::default()

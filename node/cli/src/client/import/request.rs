@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use stint_import::{Outcome, Record, Row};
+use stint_import::{Change, Outcome, Record, Row};
 
 use crate::client::error::{ApiProblem, ClientError};
 use crate::client::http::{Answer, ApiClient, Call};
@@ -19,15 +19,19 @@ pub(super) enum RowResult {
     /// The row has a link, which is new (201) or existed before (200).
     Made {
         status: u16,
+        #[serde(default)]
         code: String,
+        #[serde(default)]
         short_url: String,
+        #[serde(flatten)]
+        change: Change,
     },
 }
 
 impl RowResult {
     pub(super) fn into_outcome(self, row: &Row) -> Outcome {
         match self {
-            Self::Made { status, code, short_url } => row.made(status, code, short_url),
+            Self::Made { status, code, short_url, change } => row.made(status, code, short_url, change),
             Self::Failed { problem: ApiProblem { status, kind, field, detail, .. } } => {
                 row.refused(status, &kind, field.as_deref(), &detail)
             }

@@ -28,6 +28,8 @@ pub(super) struct State {
     keep_codes: bool,
     #[serde(default)]
     keep_teams: bool,
+    #[serde(default)]
+    update: bool,
     /// The flags that say how to read the input. `None` if a release without them began the import.
     #[serde(default)]
     reading: Option<String>,
@@ -60,6 +62,7 @@ impl State {
             format: format.to_owned(),
             keep_codes: args.keep_codes,
             keep_teams: args.keep_teams,
+            update: args.update,
             reading: Some(args.reading.to_string()),
             domain: args.domain.clone(),
             hosts: Hosts::default(),
@@ -67,7 +70,7 @@ impl State {
             offset: 0,
             results_length: args.results.as_ref().map(|_| 0),
             progress_unix_ms: 0,
-            jobs: args.jobs,
+            jobs: args.rows_per_request(),
             tally: Summary::default(),
         }
     }
@@ -128,6 +131,7 @@ impl State {
             (self.place == asked.place, format!("into {}", self.place), "continue it there"),
             (self.keep_codes == asked.keep_codes, with(self.keep_codes, "--keep-codes"), same_flags),
             (self.keep_teams == asked.keep_teams, with(self.keep_teams, "--keep-teams"), same_flags),
+            (self.update == asked.update, with(self.update, "--update"), same_flags),
             (self.domain == asked.domain, "with another --domain".to_owned(), same_flags),
             (self.format == asked.format, "with another --format".to_owned(), same_flags),
             (

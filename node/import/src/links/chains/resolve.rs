@@ -9,6 +9,7 @@ use stint_model::domain::target_url::around_query;
 
 use super::search::{Budget, Pointer, Search};
 use super::{Chains, Link, Verdict};
+use crate::hint::Hint;
 use crate::links::campaign::overridden;
 use crate::links::options::Options;
 use crate::links::reader::Reader;
@@ -31,11 +32,22 @@ enum End {
 struct Resolver<'a> {
     pointers: &'a BTreeMap<u64, Pointer>,
     may_add_names: bool,
+    site: Option<&'a str>,
     budget: Budget,
     ends: HashMap<u64, End>,
     /// How many names each link has got.
     added: HashMap<u64, usize>,
     chains: Chains,
+}
+
+/// Whether a row has clicks or labels that it would lose as a mere name of the `other` link.
+fn has_more(own: &Record, other: &Record) -> bool {
+    let differs = |field: &str| {
+        own.get(field).is_some_and(|value| {
+            Some(value) != other.get(field) && value.as_array().is_none_or(|list| !list.is_empty())
+        })
+    };
+    own.restored("clicks").is_some_and(|clicks| clicks != 0) || ["title", "notes", "tags"].into_iter().any(differs)
 }
 
 fn is_protected(link: &Record) -> bool {
@@ -54,6 +66,7 @@ pub(crate) fn find_chains(
     let mut resolver = Resolver {
         pointers: &pointers,
         may_add_names: options.may_restore,
+        site: options.site.as_ref().map(|site| site.as_str().trim_end_matches('/')),
         budget,
         ends: HashMap::new(),
         added: HashMap::new(),
@@ -128,14 +141,28 @@ impl Resolver<'_> {
                  that link's protection; give it the final target",
             ),
             End::Nowhere if pointer.to.is_some() => ("link-loop", "the row at which it points is deleted or refused"),
-            End::Nowhere if url.starts_with('/') => {
-                ("invalid-url", "the target is only a path, and no row gives it a link; write the whole URL")
-            }
+            End::Nowhere if url.starts_with('/') => return self.place_on_site(&pointer.own, url),
             // The server knows whether it has such a link.
             End::Nowhere => return End::Nowhere,
         };
         self.chains.verdicts.insert(number, Verdict::Refused(Refusal::new(422, problem, cause)));
         if is_circle { End::Circle } else { End::Nowhere }
+    }
+
+    /// Decides about a row whose target is a path that no row has.
+    fn place_on_site(&mut self, own: &Link, path: &str) -> End {
+        let Some(site) = self.site else {
+            let cause =
+                Hint::ChooseSite.after("the target is only a path, and no row gives it a link; write the whole URL");
+            self.chains.verdicts.insert(own.line, Verdict::Refused(Refusal::new(422, "invalid-url", cause)));
+            return End::Nowhere;
+        };
+        let target = format!("{site}{path}");
+        if !self.budget.take(2 * target.len()) {
+            return End::Nowhere;
+        }
+        self.chains.verdicts.insert(own.line, Verdict::OnSite(target.clone()));
+        End::Link(own.with_target(&target))
     }
 
     /// Counts the row's names as those of `link`, if they can be.
@@ -144,6 +171,9 @@ impl Resolver<'_> {
         let (added, names) = (self.added.entry(link.line).or_default(), own.link_names().count());
         let fits = self.may_add_names
             && names > 0
+            && (is_protected(other) || !has_more(own, other))
+            && (own.get("forward_path") != Some(&Value::Bool(true))
+                || own.get("forward_path") == other.get("forward_path"))
             && other.link_names().count().saturating_sub(1) + *added + names <= max_former_codes(false)
             && !pointer.has_siblings
             && !is_protected(own)

@@ -52,6 +52,11 @@ fn without<P: Ord>(all: Vec<(P, Tally)>, further: &[(P, Tally)], first: &[(P, Ta
         let [further, first] = [further, first]
             .map(|tallies| tallies.binary_search_by(|(other, _)| other.cmp(&period)).ok().map(|at| &tallies[at].1));
         let Some(further) = further else { return Some((period, all)) };
+        if all.values.is_of_cut_campaign() || further.values.is_of_cut_campaign() {
+            let mut at_least = first.cloned().unwrap_or_default();
+            at_least.values.mark_campaign_as_cut();
+            return Some((period, at_least));
+        }
         // Numbers can be subtracted, but visitors and the most frequent values can't.
         let (people, bots) = (all.people.saturating_sub(further.people), all.bots.saturating_sub(further.bots));
         (people + bots > 0).then(|| (period, Tally { people, bots, ..first.cloned().unwrap_or_default() }))

@@ -3,6 +3,7 @@
 //!
 //! The format is stored, and newer versions of Stint may add kinds. This version keeps their values as they are.
 
+mod limits;
 mod sum;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,7 @@ use crate::domain::label::caseless;
 /// The longest value, in bytes.
 const MAX_LENGTH: usize = 64;
 /// About how many bytes the values of one period may take in the database, which writes them again for new clicks.
+/// Campaigns have room of their own besides: see `limits`.
 pub(crate) const MAX_STORED: usize = 4 << 10;
 /// The same for a report, which adds up many periods and isn't stored.
 pub(crate) const MAX_REPORTED: usize = 32 << 10;
@@ -67,7 +69,7 @@ pub struct Values {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
     kind: u8,
-    /// `None` for all values that weren't kept.
+    /// `None` for all values that weren't kept. Without clicks, such an entry only marks its kind as cut.
     text: Option<Cow<'static, str>>,
     clicks: u64,
 }
@@ -82,6 +84,8 @@ pub struct Ranking {
     pub top: Vec<(String, u64)>,
     /// The clicks with other values.
     pub others: u64,
+    /// Whether too many values arrived to keep all. Each value can then lack clicks, which are among the others.
+    pub is_cut: bool,
 }
 
 impl Kind {
@@ -168,10 +172,10 @@ impl Values {
         self.add_sorted(entries, Entry::clone, max_size);
     }
 
-    /// The same for values in their stored form. Only those that are new are checked and copied. If the bytes are cut,
+    /// The same for a report, from the stored form. Only new values are checked and copied. If the bytes are cut,
     /// all are left out, and a damaged text counts among the others.
     pub fn merge_stored(&mut self, bytes: &[u8], max_size: usize) {
-        if let Some(entries) = read_entries(bytes) {
+        if let Some(entries) = read_entries_up_to(bytes, CAMPAIGN_AND_SOURCE - 1) {
             self.add_sorted(entries.into_iter().map(|entry| (entry, entry)), Entry::own, max_size);
         }
     }
@@ -218,7 +222,25 @@ impl Values {
                 }
             }
         }
-        self.entries.retain(|entry| entry.clicks > 0);
+        let mut counted: Vec<u8> =
+            self.entries.iter().filter(|entry| entry.clicks > 0).map(|entry| entry.kind).collect();
+        counted.dedup();
+        self.entries.retain(|entry| entry.clicks > 0 || entry.text.is_none() && counted.contains(&entry.kind));
+    }
+
+    /// See [`Ranking::is_cut`].
+    pub fn is_cut(&self, kind: Kind) -> bool {
+        self.entries.binary_search_by(|entry| entry.borrowed().0.cmp(&(kind as u8, None))).is_ok()
+    }
+
+    /// Whether these are the values of one campaign, and that campaign may lack clicks.
+    pub(crate) fn is_of_cut_campaign(&self) -> bool {
+        self.entries.iter().any(|entry| entry.kind == Kind::UtmCampaign as u8 && entry.clicks == 0)
+    }
+
+    pub(crate) fn mark_campaign_as_cut(&mut self) {
+        self.add(Kind::UtmCampaign as u8, None, 0);
+        self.add(Kind::UtmSource as u8, None, 0);
     }
 
     /// The clicks with this value, in any letter case.
@@ -226,21 +248,29 @@ impl Values {
         clicks_with(self.entries.iter().map(Entry::borrowed), kind, value)
     }
 
-    /// The same for values in their stored form.
-    pub fn stored_clicks_with(bytes: &[u8], kind: Kind, value: &str) -> u64 {
-        clicks_with(read_entries(Self::stored_of_kind(bytes, kind)).into_iter().flatten(), kind, value)
-    }
-
-    /// The sources of the clicks with this campaign, in any letter case, from the stored form.
-    pub fn stored_sources_of(bytes: &[u8], campaign: &str) -> Self {
-        let mut sources = Self::default();
+    /// The clicks of a campaign in any letter case, from the stored form. The values have its sources if they are
+    /// wanted, and say whether the campaign or its sources are cut.
+    pub fn stored_campaign(bytes: &[u8], campaign: &str, wants_sources: bool) -> (u64, Self) {
+        let campaign = cut(campaign);
+        let campaigns = read_entries(Self::stored_of_kind(bytes, Kind::UtmCampaign)).unwrap_or_default();
+        let (people, mut values) =
+            (clicks_with(campaigns.iter().copied(), Kind::UtmCampaign, campaign), Self::default());
+        if campaigns.iter().any(|((_, text), _)| text.is_none()) {
+            values.mark_campaign_as_cut();
+        }
+        if people == 0 || !wants_sources {
+            return (people, values);
+        }
         for ((_, text), clicks) in read_entries(part_of_kind(bytes, CAMPAIGN_AND_SOURCE)).into_iter().flatten() {
-            let both = text.and_then(|text| std::str::from_utf8(text).ok()?.split_once('\n'));
-            if let Some((_, source)) = both.filter(|(its, _)| is_same(its, campaign)) {
-                sources.add(Kind::UtmSource as u8, Some(source.to_owned().into()), clicks);
+            match text.and_then(|text| std::str::from_utf8(text).ok()?.split_once('\n')) {
+                Some((its, source)) if is_same(its, campaign) => {
+                    values.add(Kind::UtmSource as u8, Some(source.to_owned().into()), clicks);
+                }
+                Some(_) => {}
+                None => values.add(Kind::UtmSource as u8, None, 0),
             }
         }
-        sources
+        (people, values)
     }
 
     /// The part of the stored form that has the values of one kind.
@@ -250,7 +280,7 @@ impl Values {
 
     /// The most frequent values of a kind, at most `limit`. Equally frequent ones are in alphabetical order.
     pub fn ranking(&self, kind: Kind, limit: usize) -> Ranking {
-        let mut ranking = Ranking::default();
+        let mut ranking = Ranking { is_cut: self.is_cut(kind), ..Ranking::default() };
         for entry in self.entries.iter().filter(|entry| entry.kind == kind as u8) {
             match &entry.text {
                 Some(text) => ranking.top.push((text.clone().into_owned(), entry.clicks)),
@@ -278,26 +308,6 @@ impl Values {
             Ok(at) => self.entries[at].clicks += clicks,
             Err(at) => self.entries.insert(at, Entry { kind, text, clicks }),
         }
-    }
-
-    /// If the values take more than `max_size` bytes, keeps about half of that: the most frequent ones of each kind. So
-    /// there is room for new values, and a flood of one kind doesn't remove the others.
-    fn limit(&mut self, max_size: usize) {
-        if self.size() <= max_size {
-            return;
-        }
-        self.entries.sort_by_key(|entry| (entry.kind, Reverse(entry.clicks)));
-        let kinds = self.entries.chunk_by_mut(|one, next| one.kind == next.kind);
-        let mut ranked: Vec<_> = kinds.flat_map(|entries| entries.iter_mut().enumerate()).collect();
-        ranked.sort_by_key(|(rank, _)| *rank);
-        let mut size = 0;
-        for (_, entry) in ranked {
-            size += entry.size();
-            if size > max_size / 2 {
-                entry.text = None;
-            }
-        }
-        self.combine();
     }
 
     /// Sorts the entries, and adds up those with the same value.
@@ -347,7 +357,11 @@ fn clicks_with<'a>(entries: impl Iterator<Item = Borrowed<'a>>, kind: Kind, valu
 }
 
 fn is_same(text: &str, other: &str) -> bool {
-    text == other || caseless(text) == caseless(other)
+    if text.is_ascii() && other.is_ascii() {
+        text.trim().eq_ignore_ascii_case(other.trim())
+    } else {
+        caseless(text) == caseless(other)
+    }
 }
 
 fn cut(text: &str) -> &str {
@@ -359,9 +373,16 @@ fn part_of_kind(bytes: &[u8], kind: u8) -> &[u8] {
     &from[..from.len() - skip_while(from, |other| other == kind).len()]
 }
 
-fn read_entries(mut bytes: &[u8]) -> Option<Vec<Borrowed<'_>>> {
+fn read_entries(bytes: &[u8]) -> Option<Vec<Borrowed<'_>>> {
+    read_entries_up_to(bytes, u8::MAX)
+}
+
+fn read_entries_up_to(mut bytes: &[u8], last_kind: u8) -> Option<Vec<Borrowed<'_>>> {
     let mut entries = Vec::with_capacity(bytes.len() / 4);
     while let Some((entry, rest)) = read_entry(bytes) {
+        if entry.0.0 > last_kind {
+            return Some(entries);
+        }
         entries.push(entry);
         bytes = rest;
     }

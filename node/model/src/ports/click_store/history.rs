@@ -171,10 +171,7 @@ impl HistoryBuilder<'_> {
         };
         let (sum, values) = (self.periods.entry(period).or_default(), values.unwrap_or_default());
         let (tally, wanted) = if let Some(campaign) = &self.query.campaign {
-            let people = Values::stored_clicks_with(values, Kind::UtmCampaign, campaign);
-            // A row with too many campaigns can have lost one, but not its sources.
-            let is_needed = people > 0 && self.query.kind.is_none();
-            let sources = if is_needed { Values::stored_sources_of(values, campaign) } else { Values::default() };
+            let (people, sources) = Values::stored_campaign(values, campaign, self.query.kind.is_none());
             (Tally::of_people(people), Cow::Owned(sources.to_bytes()))
         } else {
             let wanted = self.query.kind.map_or(values, |kind| Values::stored_of_kind(values, kind));

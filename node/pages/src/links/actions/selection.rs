@@ -12,6 +12,7 @@ use stint_service::links::may_restore;
 
 use super::{Action, ActionForm};
 use crate::links::filter::{Filter, MANY};
+use crate::own_links;
 
 /// How many links that match a list can be changed at once.
 const MAX_SELECTED: usize = 10_000;
@@ -57,7 +58,8 @@ impl ActionForm {
         session: &Session,
         filter: &Filter,
     ) -> Result<Option<LastDeletion>, Problem> {
-        let (reader, whose) = (session.permit()?, if filter.is_for_all() { Whose::All } else { Whose::Own });
+        let (reader, whose) =
+            (session.permit()?, if filter.is_for_all() { Whose::All } else { own_links(api, session.identity.caller) });
         let period = self.deleted_since.unwrap_or(i64::MIN)..=self.counted_at.unwrap_or(i64::MAX);
         let mut found: Vec<(_, UnixMs, Option<String>)> = Vec::new();
         let mut after = None;

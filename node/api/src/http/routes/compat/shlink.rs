@@ -145,7 +145,7 @@ async fn one_link(State(api): State<Arc<Api>>, request: Request) -> Response {
     let domain = query(&request).remove("domain").filter(|domain| !domain.is_empty());
     let outcome = async {
         let holder = authenticate(&api, &request).await?;
-        let on = match api.short_domains.named(domain.as_deref().unwrap_or_default()).await {
+        let on = match api.short_domains.names_at(domain.as_deref().unwrap_or_default()).await {
             Err(error @ DomainError::Unknown(_)) => Err(Problem::new(ProblemKind::LinkNotFound, error.to_string())),
             on => Ok(on?),
         }?;

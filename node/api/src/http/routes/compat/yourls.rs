@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 use stint_model::domain::link::Link;
-use stint_model::domain::short_domain::{DomainId, ShortDomain};
+use stint_model::domain::short_domain::{NameSet, ShortDomain};
 use stint_model::domain::target_url::TargetUrl;
 use stint_service::keys::tokens::{Holder, TimedSignature};
 
@@ -62,7 +62,7 @@ pub(super) async fn answer(State(api): State<Arc<Api>>, request: Request) -> Res
         Ok(_) => call(&api, &request, &params, &format).await,
         Err(problem) => Err(problem),
     };
-    let (_, name) = name_in(&api, &params, None);
+    let (_, name) = name_in(&api, &params, NameSet::FIRST);
     finish(outcome, move |problem| Some(format.write(refusal(problem, &params, &name))))
 }
 
@@ -77,14 +77,14 @@ async fn visit(api: Arc<Api>, request: Parts, body: Result<Bytes, Problem>) -> R
 
 async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> Result<Response, Problem> {
     let holder = authenticate(api, request, params).await?;
-    let called = called_domain(api, request);
+    let (called, called_names) = called_domain(api, request);
     let own = called.as_deref().filter(|domain| domain.takes_links() && domain.is_for(holder.caller().owner));
     let named = async {
-        let (domain, name) = name_in(api, params, called.as_ref().map(|domain| domain.id));
-        let found = find(api, request, &holder, domain, &name).await;
+        let (names, name) = name_in(api, params, called_names);
+        let found = find(api, request, &holder, names, &name).await;
         // A team can have links on a domain on which it can't create any. Its new ones are on the first domain.
-        let (of_new_links, _) = name_in(api, params, own.map(|domain| domain.id));
-        if found.as_ref().is_err_and(is_not_found) && of_new_links != domain {
+        let (of_new_links, _) = name_in(api, params, own.map_or(NameSet::FIRST, |_| called_names));
+        if found.as_ref().is_err_and(is_not_found) && of_new_links != names {
             return find(api, request, &holder, of_new_links, &name).await;
         }
         found
@@ -166,17 +166,18 @@ fn expand(api: &Api, link: &Link) -> Output {
 }
 
 /// The parameter `shorturl` is a short URL, or only the name on the `called` domain.
-fn name_in(api: &Api, params: &Params, called: Option<DomainId>) -> (Option<DomainId>, String) {
+fn name_in(api: &Api, params: &Params, called: NameSet) -> (NameSet, String) {
     let given = params.get("shorturl");
     let in_url = given.parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
-    let (domain, name) = in_url.as_ref().map_or((called, given), |(domain, name)| (*domain, name.as_str()));
-    (domain, percent_decode_str(name).decode_utf8_lossy().into_owned())
+    let (names, name) = in_url.as_ref().map_or((called, given), |(names, name)| (*names, name.as_str()));
+    (names, percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// The further domain whose host was called. YOURLS has no parameter for this.
-fn called_domain(api: &Api, request: &Parts) -> Option<Arc<ShortDomain>> {
+/// The further domain whose host was called, and that host's names. YOURLS has no parameter for this.
+fn called_domain(api: &Api, request: &Parts) -> (Option<Arc<ShortDomain>>, NameSet) {
     let peer = request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
-    api.short_domains.of_request(hosts::requested(api, &request.uri, &request.headers, peer))
+    let host = hosts::requested(api, &request.uri, &request.headers, peer);
+    (api.short_domains.of_request(host), api.short_domains.names_of_request(host))
 }
 
 /// YOURLS shows the target if a link has no title.

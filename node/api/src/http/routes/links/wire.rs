@@ -1,5 +1,6 @@
 //! Requests about links as JSON, and their conversion to validated values.
 
+pub(super) mod mode;
 mod response;
 mod restore;
 
@@ -18,6 +19,7 @@ use stint_service::links::{ChangeRequest, LinkError};
 use stint_service::passwords::Passwords;
 use utoipa::ToSchema;
 
+use self::mode::ModeRequest;
 pub(crate) use self::response::LinkResponse;
 use self::restore::RestoreRequest;
 use super::rules::{self, RuleBody};
@@ -96,6 +98,11 @@ pub struct CreateLinkRequest {
     /// The history of a link that is restored from an export. Such a link may already have expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     restore: Option<RestoreRequest>,
+    /// Only in a bulk request: makes the row an update, or a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) mode: Option<ModeRequest>,
+    #[serde(skip)]
+    is_by_person: bool,
 }
 
 /// Why a link is disabled.
@@ -212,6 +219,12 @@ impl CreateLinkRequest {
         }
     }
 
+    /// The same from a form, which asks before other names get a new target. A separate link is never a reused one.
+    #[must_use]
+    pub fn by_person(self, is_separate: bool) -> Self {
+        Self { is_by_person: true, reuse: is_separate.then_some(false), ..self }
+    }
+
     /// The request as bytes. They are equal for requests that ask for the same.
     pub(super) fn canonical(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("strings, numbers and lists are always valid JSON")
@@ -223,6 +236,9 @@ impl CreateLinkRequest {
         author: Author,
         idempotency_key: Option<String>,
     ) -> Result<CreateRequest, Problem> {
+        if self.mode.is_some() {
+            return Err(Problem::field(ProblemKind::InvalidField, "mode", "send such a row to /api/v1/links/bulk"));
+        }
         let idempotency =
             idempotency_key.map(|key| Idempotency { key, request_hash: Sha256::digest(self.canonical()).into() });
         let domain = match &self.domain {
@@ -297,6 +313,7 @@ impl CreateLinkRequest {
             restored,
             reuse,
             any_title: false,
+            confirms_each_name: self.is_by_person,
             idempotency,
             is_bulk: false,
         })
@@ -322,6 +339,8 @@ impl CreateLinkRequest {
             rules,
             reuse: _,
             restore,
+            mode: _,
+            is_by_person: _,
         } = self;
         let Some(restore) = restore else { return Ok(()) };
         let refused = |field: &str, detail: &str| Err(Problem::field(ProblemKind::InvalidField, field, detail));

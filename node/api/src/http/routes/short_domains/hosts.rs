@@ -48,6 +48,8 @@ pub(crate) struct OtherHostRequest {
 pub struct HostPreviewResponse {
     /// Up to 1,000 of the newest names of the first domain, which the host would inherit.
     pub inherited_names: Vec<String>,
+    /// Those of them whose links are deleted. On the host, they would answer 410, and no new link could get them.
+    pub deleted_names: Vec<String>,
     /// Whether the first domain has more links than these.
     pub inherits_more: bool,
     /// The links whose target is on the host. Stint would answer for these targets.
@@ -105,6 +107,12 @@ impl HostPreviewResponse {
         let taken = |taken: &TakenName| TakenHostName { name: taken.name.clone(), taken_by: describe(&taken.by) };
         Self {
             inherited_names: preview.inherited.iter().map(|link| api.code(link)).collect(),
+            deleted_names: preview
+                .inherited
+                .iter()
+                .filter(|link| link.content.is_none())
+                .map(|link| api.code(link))
+                .collect(),
             inherits_more: preview.inherits_more,
             links_to_host: preview.leading_there.iter().map(leading).collect(),
             taken_names: preview.taken.iter().map(taken).collect(),

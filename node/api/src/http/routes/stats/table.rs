@@ -3,10 +3,11 @@
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use csv::{QuoteStyle, Writer, WriterBuilder};
+use jiff::Zoned;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
 use stint_model::domain::statistics::figures::Figures;
+use stint_model::domain::statistics::values::Kind;
 
-use super::view::rfc_3339;
 use crate::http::spreadsheet::safe;
 
 const HEADERS: [(HeaderName, &str); 4] = [
@@ -46,6 +47,13 @@ impl Table {
         self.0.write_record([group, &value, &people.to_string(), "", ""]).expect(WRITABLE);
     }
 
+    /// Adds a note for each of these kinds that had too many values to keep all.
+    pub fn note_cuts(&mut self, figures: &Figures, kinds: impl IntoIterator<Item = Kind>) {
+        for kind in kinds.into_iter().filter(|kind| figures.values.is_cut(*kind)) {
+            self.add_note(&format!("{} had too many values to keep all, so each can lack clicks.", kind.name()));
+        }
+    }
+
     /// Adds a sentence that says what the table lacks.
     pub fn add_note(&mut self, note: &str) {
         self.0.write_record(["note", note, "", "", ""]).expect(WRITABLE);
@@ -56,4 +64,8 @@ impl IntoResponse for Table {
     fn into_response(self) -> Response {
         (HEADERS, self.0.into_inner().expect(WRITABLE)).into_response()
     }
+}
+
+pub(super) fn rfc_3339(moment: &Zoned) -> String {
+    moment.timestamp().display_with_offset(moment.offset()).to_string()
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Zoned;
 use jiff::civil::Date;
 use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::{Permit, ReadLinks, Whose};
@@ -13,7 +12,7 @@ use stint_model::domain::time_zone;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{Ranked, Report, ReportRequest, Selection, Top};
 
-use super::table::Table;
+use super::table::{Table, rfc_3339};
 use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::routes::links::list::{on_domain, whose};
@@ -21,7 +20,8 @@ use crate::http::state::Api;
 
 const DEFAULT_DAYS: u16 = 30;
 const DEFAULT_LIMIT: usize = 10;
-const MAX_LIMIT: usize = 100;
+const MAX_LIMIT: usize = 1000;
+const MAX_TOP_LINKS: usize = 100;
 /// The groups that have the links and the tags with the most clicks.
 const LINKS: &str = Kind::Code.name();
 const TAGS: &str = "tag";
@@ -34,6 +34,7 @@ pub(crate) struct StatsView {
     /// Which of [`LINKS`] and [`TAGS`] are wanted.
     tops: Vec<&'static str>,
     limit: usize,
+    campaign: Option<String>,
     /// Whether all clicks of a tag's present links were asked for.
     wants_current_links: bool,
     pub(crate) format: StatsFormat,
@@ -64,6 +65,9 @@ impl StatsParams {
         if self.tag.is_some() && self.tagged == Some(Tagged::Now) {
             return Err(refused("`tagged=now` can't be watched; leave it out"));
         }
+        if self.campaign.is_some() {
+            return Err(refused("a `campaign` can't be watched; leave it out"));
+        }
         self.selection(api, reader).await
     }
 
@@ -82,7 +86,7 @@ impl StatsParams {
 
     /// Whether more is wanted than the clicks on each day.
     pub(crate) const fn wants_period(&self) -> bool {
-        self.interval.is_some() || self.group.is_some()
+        self.interval.is_some() || self.group.is_some() || self.campaign.is_some()
     }
 
     /// The period, divided into these intervals.
@@ -123,13 +127,14 @@ impl StatsParams {
             return Err(refused("`group` has an unknown name; see /docs for all groups"));
         }
         let tops: Vec<_> = [LINKS, TAGS].into_iter().filter(|name| names.contains(name)).collect();
-        let top_links = if tops.is_empty() { 0 } else { limit };
+        let top_links = if tops.is_empty() { 0 } else { limit.min(MAX_TOP_LINKS) };
         Ok(StatsView {
             request: ReportRequest { top_links, ..ReportRequest::new(calendar, Depth::Full) },
             interval,
             groups: Kind::ALL.into_iter().filter(|kind| names.is_empty() || names.contains(&kind.name())).collect(),
             tops,
             limit,
+            campaign: self.campaign.clone().filter(|name| !name.is_empty()),
             wants_current_links: self.tagged == Some(Tagged::Now),
             format: self.format.unwrap_or(StatsFormat::Json),
         })
@@ -137,21 +142,31 @@ impl StatsParams {
 }
 
 impl StatsView {
+    async fn report(&self, api: &Api, of: &Selection) -> Result<Report, Problem> {
+        Ok(api.stats.report(&of.clone().in_campaign(self.campaign.as_deref()), &self.request).await?)
+    }
+
+    fn is_campaign_cut(&self, figures: &Figures) -> bool {
+        self.campaign.is_some() && figures.values.is_cut(Kind::UtmCampaign)
+    }
+
     /// Reads the statistics for a spreadsheet.
     pub(super) async fn table(&self, api: &Api, of: &Selection) -> Result<Table, Problem> {
-        let Report { period: figures, top, .. } = api.stats.report(of, &self.request).await?;
+        let Report { period: figures, top, .. } = self.report(api, of).await?;
         let mut table = Table::new(&self.request.period, self.interval, &figures);
         for (group, rows) in self.groups(api, &figures, top) {
             for row in rows {
                 table.add_value(&group, row.short_url.as_deref().or(row.value.as_deref()), row.people);
             }
         }
+        let kinds = self.groups.iter().copied().filter(|kind| *kind != Kind::UtmCampaign || self.campaign.is_none());
+        table.note_cuts(&figures, kinds.chain(self.campaign.as_ref().map(|_| Kind::UtmCampaign)));
         Ok(table)
     }
 
     /// Reads the statistics.
     pub(crate) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
-        let Report { period: figures, top, .. } = api.stats.report(of, &self.request).await?;
+        let Report { period: figures, top, .. } = self.report(api, of).await?;
         let calendar = &self.request.period;
         let intervals = calendar.starts().iter().zip(&figures.intervals).map(|(start, counts)| IntervalStats {
             start: rfc_3339(start),
@@ -168,22 +183,25 @@ impl StatsView {
             visitors: figures.total.visitors,
             intervals: intervals.collect(),
             partial: (top.is_partial || (self.wants_current_links && of.is_tagged_at_click())).then_some(true),
+            cut: self.is_campaign_cut(&figures).then_some(true),
             groups: self.groups(api, &figures, top),
         })
     }
 
     fn groups(&self, api: &Api, figures: &Figures, top: Top) -> BTreeMap<String, Vec<ValueStats>> {
-        let value = |value, people| ValueStats { value, short_url: None, people };
+        let cut = self.is_campaign_cut(figures).then_some(true);
+        let value = |value, people| ValueStats { value, short_url: None, people, cut };
         let of_kind = |kind: &Kind| {
             let ranking = figures.values.ranking(*kind, self.limit);
-            let top = ranking.top.into_iter().map(|(text, people)| value(Some(text), people));
+            let cut = ranking.is_cut.then_some(true);
+            let top = ranking.top.into_iter().map(|(text, people)| ValueStats { cut, ..value(Some(text), people) });
             (kind.name(), top.chain((ranking.others > 0).then(|| value(None, ranking.others))).collect::<Vec<_>>())
         };
-        let links = top.links.into_iter().take(self.limit).map(|Ranked { item: link, clicks, .. }| {
+        let links = top.links.into_iter().take(self.request.top_links).map(|Ranked { item: link, clicks, .. }| {
             let code = api.code(&link);
             ValueStats { short_url: Some(api.short_url(link.domain(), &code)), ..value(Some(code), clicks) }
         });
-        let tags = top.tags.into_iter().take(self.limit).map(|tag| value(Some(tag.item), tag.clicks));
+        let tags = top.tags.into_iter().take(self.request.top_links).map(|tag| value(Some(tag.item), tag.clicks));
         let tops =
             [(LINKS, links.collect()), (TAGS, tags.collect())].into_iter().filter(|(name, _)| self.tops.contains(name));
         let all = self.groups.iter().map(of_kind).chain(tops).filter(|(_, values)| !values.is_empty());
@@ -200,8 +218,4 @@ impl From<StatsInterval> for Interval {
             StatsInterval::Month => Self::Month,
         }
     }
-}
-
-pub(super) fn rfc_3339(moment: &Zoned) -> String {
-    moment.timestamp().display_with_offset(moment.offset()).to_string()
 }

@@ -32,12 +32,15 @@ pub(crate) struct StatsParams {
     /// value `qr` has the scans of QR codes. The default is all of these. For many links, `code` and `tag` list the links and tags with the most clicks.
     #[param(example = "referrer,country")]
     pub(super) group: Option<String>,
-    /// How many values of each group to show, 1 to 100. The default is 10.
-    #[param(minimum = 1, maximum = 100)]
+    /// How many values of each group to show, 1 to 1,000. The default is 10. `code` and `tag` have at most 100.
+    #[param(minimum = 1, maximum = 1000)]
     pub(super) limit: Option<usize>,
     /// `json` (default), or `csv` for spreadsheets.
     #[param(inline)]
     pub(super) format: Option<StatsFormat>,
+    /// Only clicks with this `utm_campaign`, in any letter case. Only `people` and the group `utm_source` are known of
+    /// them. For a single link, this adds `period` to the response, and applies only to that.
+    pub(super) campaign: Option<String>,
     /// Only links with this tag.
     pub(super) tag: Option<String>,
     /// Which clicks a `tag` has. The default is `then`.
@@ -123,6 +126,10 @@ pub(crate) struct StatsResponse {
     /// only the clicks that links got while they had it. Otherwise left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) partial: Option<bool>,
+    /// With `campaign`: true if there were too many campaigns to keep all, so that every number can be too low.
+    /// Otherwise left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) cut: Option<bool>,
 }
 
 /// Statistics of an hour, a day, a week or a month.
@@ -150,6 +157,9 @@ pub(crate) struct ValueStats {
     pub(super) short_url: Option<String>,
     /// Clicks by people.
     pub(super) people: u64,
+    /// True if there were too many values to keep all, so that this one can lack clicks. Otherwise left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) cut: Option<bool>,
 }
 
 /// How often links were followed so far.

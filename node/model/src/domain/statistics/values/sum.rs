@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use foldhash::fast::RandomState;
 
-use super::{Entry, MAX_REPORTED, Values, kind_and_text, split_entry, write_number};
+use super::{CAMPAIGN_AND_SOURCE, Entry, MAX_REPORTED, Values, kind_and_text, split_entry, write_number};
 
 /// Up to this many different values, all are counted exactly. They take about 4 MB.
 const MAX_RECENT: usize = 50_000;
@@ -26,6 +26,11 @@ impl Sum {
     pub(crate) fn add(&mut self, mut bytes: &[u8]) {
         let mut entries = Vec::with_capacity(bytes.len() / 4);
         while let Some((value, clicks, rest)) = split_entry(bytes) {
+            // The sources of campaigns come last, and no sum needs them.
+            if value[0] >= CAMPAIGN_AND_SOURCE {
+                bytes = &[];
+                break;
+            }
             entries.push((value, clicks));
             bytes = rest;
         }

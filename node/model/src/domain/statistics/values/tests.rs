@@ -27,8 +27,8 @@ fn clicks_are_counted_by_value_and_the_most_frequent_come_first() {
     values.count(Kind::Referrer, "");
     let top = |kind, limit| values.ranking(kind, limit);
     let three = [("DE".to_owned(), 8), ("AT".to_owned(), 7), ("JP".to_owned(), 7)];
-    assert_eq!(top(Kind::Country, 9), Ranking { top: three.to_vec(), others: 0 });
-    assert_eq!(top(Kind::Country, 1), Ranking { top: three[..1].to_vec(), others: 14 });
+    assert_eq!(top(Kind::Country, 9), Ranking { top: three.to_vec(), others: 0, is_cut: false });
+    assert_eq!(top(Kind::Country, 1), Ranking { top: three[..1].to_vec(), others: 14, is_cut: false });
     assert_eq!(top(Kind::Referrer, 9).top, [(String::new(), 2)]);
     assert_eq!(top(Kind::Device, 9), Ranking::default());
 }
@@ -49,7 +49,7 @@ fn whatever_visitors_send_a_row_stays_small_and_frequent_values_are_counted_exac
         // The row is read and written again for each click.
         row = Values::from_bytes(&row.to_bytes()).unwrap();
         row.merge(&click, MAX_STORED);
-        assert!(row.to_bytes().len() <= MAX_STORED && collected.to_bytes().len() <= MAX_STORED);
+        assert!(row.to_bytes().len().max(collected.to_bytes().len()) <= MAX_STORED + (16 << 10));
     }
     for values in [&row, &collected] {
         assert_eq!(values.ranking(Kind::Country, 9).top, [("AT".to_owned(), 1000)]);
@@ -104,8 +104,11 @@ fn a_sum_of_very_many_values_stays_small_and_loses_no_click() {
     sum.add(&[Kind::Country as u8, 2, 0xff, 7]);
     let sum = sum.finish();
     assert!(sum.size() <= MAX_REPORTED);
-    assert_eq!(sum.ranking(Kind::Referrer, 1), Ranking { top: vec![(String::new(), 120_000)], others: 60_000 });
-    assert_eq!(sum.ranking(Kind::Country, 1), Ranking { top: Vec::new(), others: 7 }, "a damaged text");
+    assert_eq!(
+        sum.ranking(Kind::Referrer, 1),
+        Ranking { top: vec![(String::new(), 120_000)], others: 60_000, is_cut: true }
+    );
+    assert_eq!(sum.ranking(Kind::Country, 1), Ranking { top: Vec::new(), others: 7, is_cut: true }, "a damaged text");
 }
 
 #[test]
@@ -126,5 +129,65 @@ fn damaged_bytes_are_refused() {
     let (swapped, endless) = ([&whole[6..], &whole[..6]].concat(), [&[1, 1], &[0xff; 10][..]].concat());
     for damaged in [&swapped[..], &endless, &[1, 2, 0xff, 1]] {
         assert_eq!(Values::from_bytes(damaged), None, "{damaged:?}");
+    }
+}
+
+/// A stored row after these clicks, each with a campaign, a source and a referrer.
+fn row_after(clicks: &[[String; 3]]) -> Values {
+    let mut row = Values::default();
+    for batch in clicks.chunks(50) {
+        let mut counted = Values::default();
+        for [campaign, source, referrer] in batch {
+            counted.count_source_of_campaign(campaign, source);
+            counted.count(Kind::UtmCampaign, campaign.clone());
+            counted.count(Kind::UtmSource, source.clone());
+            counted.count(Kind::Referrer, referrer.clone());
+        }
+        row = Values::from_bytes(&row.to_bytes()).unwrap();
+        row.merge(&counted, MAX_STORED);
+    }
+    row
+}
+
+#[test]
+fn two_hundred_campaigns_with_five_sources_are_exact_and_crowd_out_nothing() {
+    let clicks: Vec<_> = (0..1000)
+        .map(|n| [format!("{:064}", n / 5), format!("{:064}", n % 5), format!("{}.example", n % 200)])
+        .collect();
+    let row = row_after(&clicks);
+    assert!(Kind::ALL.iter().all(|kind| !row.is_cut(*kind)));
+    let (people, sources) = Values::stored_campaign(&row.to_bytes(), &clicks[999][0], true);
+    let top = clicks[..5].iter().map(|[_, source, _]| (source.clone(), 1)).collect();
+    assert_eq!((people, sources.ranking(Kind::UtmSource, 9)), (5, Ranking { top, others: 0, is_cut: false }));
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config {
+        cases: 24,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..Default::default()
+    })]
+    #[test]
+    fn a_reported_figure_is_exact_or_marked_as_cut(
+        draws in vec(proptest::array::uniform3(0..10_000_usize), 1..2500),
+        variety in [1..600_usize, 1..30_usize, 1..200_usize],
+        width in 1..64_usize,
+    ) {
+        let click = |draw: &[usize; 3]| [0, 1, 2].map(|at| format!("{:0width$}", draw[at] % variety[at]));
+        let clicks: Vec<_> = draws.iter().map(click).collect();
+        let (stored, mut report) = (row_after(&clicks).to_bytes(), Values::default());
+        report.merge_stored(&stored, MAX_REPORTED);
+        for sample in clicks.iter().step_by(100) {
+            let check = |figure: u64, is_cut: bool, same: &[usize]| {
+                let truth = clicks.iter().filter(|click| same.iter().all(|at| click[*at] == sample[*at])).count();
+                assert!(figure == truth as u64 || is_cut && figure < truth as u64, "{figure} of {truth}, {same:?}");
+            };
+            for (at, kind) in [Kind::UtmCampaign, Kind::UtmSource, Kind::Referrer].into_iter().enumerate() {
+                check(report.clicks_with(kind, &sample[at]), report.is_cut(kind), &[at]);
+            }
+            let (people, sources) = Values::stored_campaign(&stored, &sample[0], true);
+            check(people, sources.is_cut(Kind::UtmCampaign), &[0]);
+            check(sources.clicks_with(Kind::UtmSource, &sample[1]), sources.is_cut(Kind::UtmSource), &[0, 1]);
+        }
     }
 }

@@ -25,7 +25,7 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const ENCODED_TOGETHER: usize = 256;
 
 /// The result of one row.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 pub(crate) struct BulkResult {
     /// The index of the row, from 0.
     index: usize,
@@ -39,6 +39,12 @@ pub(crate) struct BulkResult {
     /// The short URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     short_url: Option<String>,
+    /// The fields that an update has changed, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    changed: Option<Vec<&'static str>>,
+    /// True if an update has brought a deleted link back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    was_deleted: Option<bool>,
     /// Why no link was created.
     #[serde(skip_serializing_if = "Option::is_none")]
     problem: Option<ProblemBody>,
@@ -100,15 +106,24 @@ impl BulkResult {
         let failed = |problem: &Problem| {
             let (status, problem) =
                 (problem.kind().status().as_u16(), Some(problem.body(api.settings.base_path(), request_id)));
-            Self { index, status, code: None, short_url: None, problem }
+            Self { index, status, problem, ..Self::default() }
         };
         match outcome {
-            Outcome::Done { key, alias, domain, created } => {
+            Outcome::Done { key, alias, domain, created, update } => {
                 let code = api.code_of(key, alias.as_ref());
                 let status = if created { StatusCode::CREATED } else { StatusCode::OK };
                 let short_url = Some(api.short_url(domain, &code));
-                Self { index, status: status.as_u16(), code: Some(code), short_url, problem: None }
+                Self {
+                    index,
+                    status: status.as_u16(),
+                    code: Some(code),
+                    short_url,
+                    changed: Some(update.changed.names().collect::<Vec<_>>()).filter(|names| !names.is_empty()),
+                    was_deleted: update.was_deleted.then_some(true),
+                    problem: None,
+                }
             }
+            Outcome::Accepted => Self { index, status: StatusCode::CREATED.as_u16(), ..Self::default() },
             Outcome::Failed(problem) => failed(&problem),
             Outcome::Limited => failed(&excess.expect("rows are only refused if a limit was reached").into()),
         }

@@ -13,6 +13,7 @@ use stint_service::bulk::{self, Bulk, Draft, Row};
 use stint_service::create::{Author, CreateRequest};
 use stint_service::creator::Creator;
 use stint_service::limits::Allowance;
+use stint_service::links::{RowMode, Update};
 
 use super::refusals::Refusals;
 use crate::http::account;
@@ -21,6 +22,7 @@ use crate::http::extract::{parse_fields, parse_object};
 use crate::http::layers::BULK;
 use crate::http::routes::links::count;
 use crate::http::routes::links::wire::CreateLinkRequest;
+use crate::http::routes::links::wire::mode::ModeRequest;
 use crate::http::state::{Api, RequestId};
 
 /// What a row weighs at least. With this, an owner's share has room for all rows that are created at the same time, and
@@ -32,22 +34,34 @@ pub(super) type Outcome = bulk::Outcome<Arc<Problem>>;
 pub(super) struct LinkDraft {
     api: Arc<Api>,
     request: Box<Result<CreateLinkRequest, Problem>>,
+    mode: RowMode,
 }
 
-/// The link of an imported row.
+/// The link of an imported row. In a dry run, a new link has no code or short URL.
+#[derive(Default)]
 pub struct Made {
     /// Its alias, or its code if it has none.
     pub code: String,
     pub short_url: String,
     /// Whether it is new. For a repeated row, whether it was new the first time.
     pub created: bool,
+    pub update: Update,
 }
 
 impl LinkDraft {
+    fn new(api: &Arc<Api>, parsed: Result<CreateLinkRequest, Problem>) -> Self {
+        let mut mode = RowMode::default();
+        let request = parsed.and_then(|mut request| {
+            mode = request.mode.take().map(ModeRequest::validate).transpose()?.unwrap_or_default();
+            Ok(request)
+        });
+        Self { api: Arc::clone(api), request: Box::new(request), mode }
+    }
+
     /// Waits until there is memory for a row, and parses it.
     pub(super) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
         let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(LEAST_WEIGHT)).await;
-        (Self { api: Arc::clone(api), request: Box::new(parse_object(text)) }, memory)
+        (Self::new(api, parse_object(text)), memory)
     }
 }
 
@@ -56,6 +70,10 @@ impl Draft for LinkDraft {
 
     fn names(&self) -> Vec<&str> {
         (*self.request).as_ref().map(CreateLinkRequest::names).unwrap_or_default()
+    }
+
+    fn mode(&self) -> RowMode {
+        self.mode
     }
 
     async fn validate(self, author: Author, idempotency_key: Option<String>) -> Result<CreateRequest, Problem> {
@@ -76,12 +94,12 @@ pub(super) async fn create_all(
     rows: BoxStream<'_, Row<LinkDraft>>,
 ) -> (Vec<Outcome>, Option<Allowance>) {
     let limits = api.clients.limits.clone();
-    let bulk = Bulk::new(Arc::clone(&api.create), api.callers.clone(), limits, creator, idempotency_key);
+    let bulk = Bulk::new(api.links.clone(), api.callers.clone(), limits, creator, idempotency_key);
     let (mut refusals, mut has_logged) = (Refusals::default(), false);
     let keep = |outcome| match outcome {
-        bulk::Outcome::Done { key, alias, domain, created } => {
+        bulk::Outcome::Done { key, alias, domain, created, update } => {
             count(&api.link_metrics, Ok(created));
-            Outcome::Done { key, alias, domain, created }
+            Outcome::Done { key, alias, domain, created, update }
         }
         bulk::Outcome::Failed(problem) => {
             count(&api.link_metrics, Err(&problem));
@@ -92,6 +110,7 @@ pub(super) async fn create_all(
             }
             Outcome::Failed(refusals.keep(problem))
         }
+        bulk::Outcome::Accepted => Outcome::Accepted,
         bulk::Outcome::Limited => {
             api.link_metrics.refused.increment(1);
             Outcome::Limited
@@ -113,16 +132,17 @@ pub async fn create_rows(
     let rows = stream::iter(rows)
         .then(|&(number, link)| async move {
             let memory = api.capacity.bulk_rows.take(party, LEAST_WEIGHT).await;
-            let draft = LinkDraft { api: Arc::clone(api), request: Box::new(parse_fields(link.fields())) };
+            let draft = LinkDraft::new(api, parse_fields(link.fields()));
             Row { number, draft: Ok((draft, memory)) }
         })
         .boxed();
     let (outcomes, allowance) = create_all(api, creator, Some(idempotency_key), request_id, rows).await;
     let result = |outcome| match outcome {
-        Outcome::Done { key, alias, domain, created } => {
+        Outcome::Done { key, alias, domain, created, update } => {
             let code = api.code_of(key, alias.as_ref());
-            Ok(Made { short_url: api.short_url(domain, &code), code, created })
+            Ok(Made { short_url: api.short_url(domain, &code), code, created, update })
         }
+        Outcome::Accepted => Ok(Made { created: true, ..Made::default() }),
         Outcome::Failed(problem) => Err(problem),
         Outcome::Limited => {
             let excess = allowance.expect("rows are only refused if a limit was reached").excess();

@@ -1,0 +1,57 @@
+//! Shows the plan of an import with all its doubts, and takes one answer to them.
+
+use anyhow::bail;
+use stint_import::{Format, Preview, column_flags};
+
+use crate::args::ImportArgs;
+use crate::client::Console;
+use crate::client::table::printable;
+
+const QUESTION: &str = "Type y for this plan, or corrections such as `Code=alias, day-first`. Enter alone stops:";
+
+/// Adds the answer of the person at the terminal to `args`. Without a terminal, it fails with the flags to add.
+pub(super) async fn settle(preview: &Preview, args: &mut ImportArgs, console: &mut Console<'_>) -> anyhow::Result<()> {
+    let Preview { layout, doubts, suggested, .. } = preview;
+    let plan = layout.plan(suggested).into_iter().map(|line| printable(&line));
+    if args.dry_run {
+        console.print_lines(plan)?;
+    } else {
+        plan.for_each(|line| console.note(line));
+    }
+    for doubt in doubts {
+        console.note(printable(&format!("doubt: {doubt}")));
+    }
+    while console.can_ask() && !args.dry_run {
+        let answer = console.ask(QUESTION).await?;
+        if matches!(&*answer.to_lowercase(), "" | "n" | "no") {
+            break;
+        }
+        let mut answered = args.clone();
+        answered.reading.column.extend(suggested.iter().cloned());
+        match answer.split(',').try_for_each(|part| apply(part.trim(), &mut answered)) {
+            Ok(()) => {
+                *args = answered;
+                return Ok(());
+            }
+            Err(mistake) => console.note(printable(&mistake)),
+        }
+    }
+    let effect = if args.dry_run { "the import would not begin" } else { "nothing was imported" };
+    if suggested.is_empty() {
+        bail!("{effect}; settle each doubt as it says");
+    }
+    let is_complete =
+        doubts.iter().all(|doubt| doubt.refusal.remedy.as_ref().is_some_and(|remedy| !remedy.suggestion().is_empty()));
+    let others = if is_complete { "" } else { "settle the other doubts, and " };
+    bail!("{effect}; for the plan above, {others}add {}", printable(&column_flags(suggested)))
+}
+
+fn apply(answer: &str, args: &mut ImportArgs) -> Result<(), String> {
+    match answer {
+        "y" | "Y" | "yes" => {}
+        "text" => args.format = Format::Text,
+        "csv" => args.format = Format::Csv,
+        _ => args.reading.answer(answer)?,
+    }
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! Chooses the fields that a row changes if its link exists: those that the input has columns for.
+
+use std::borrow::Cow;
+
+use serde_json::{Value, json};
+
+use crate::field::Field;
+use crate::plan::cells::is_any;
+use crate::plan::columns::{Column, Mapping};
+use crate::record::Record;
+
+/// An empty cell clears these.
+const CLEARABLE: [Field; 5] = [Field::Title, Field::Notes, Field::Tags, Field::ForwardQuery, Field::ForwardPath];
+/// Only a word such as `never` removes these.
+const LIMITS: [Field; 3] = [Field::ValidFrom, Field::ExpiresAt, Field::MaxVisits];
+
+/// The fields that the cells of a row set or clear, besides the protection that the row has.
+pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<Field> {
+    let is_set = |(at, column): &(usize, &Column)| {
+        let cell = cells.get(*at).map_or("", |cell| cell.trim());
+        CLEARABLE.contains(&column.field)
+            || LIMITS.contains(&column.field) && is_any(cell, &["never", "unlimited"])
+            || column.field == Field::Rules && cell.contains('{')
+    };
+    mapping.columns.iter().enumerate().filter(is_set).map(|(_, column)| column.field).collect()
+}
+
+/// The same for an object with Stint's own fields.
+pub(super) fn fields_of_object(object: &Record) -> Vec<Field> {
+    let has_rules = object.get("rules").and_then(Value::as_array).is_some_and(|rules| !rules.is_empty());
+    CLEARABLE
+        .into_iter()
+        .filter(|field| object.get(&field.to_string()).is_some())
+        .chain(has_rules.then_some(Field::Rules))
+        .collect()
+}
+
+/// Makes a create request update its link. `needs_password` is for a link whose password the input lacks.
+pub(super) fn mark_as_update(request: &mut Record, fields: &[Field], needs_password: bool) {
+    if request.is_deleted() || request.get("alias").is_none() && !needs_password {
+        return;
+    }
+    let protection = LIMITS.iter().chain(&[Field::Password, Field::Disabled]).map(Field::to_string);
+    let mut names: Vec<String> = protection.filter(|name| request.get(name).is_some()).collect();
+    names.extend(request.restored("password_hash").map(|_| "password".to_owned()));
+    names.extend(fields.iter().map(Field::to_string).chain(["url", "other_names"].map(str::to_owned)));
+    request.set("mode", json!({ "update": names, "needs_password": needs_password }));
+}

@@ -1,0 +1,85 @@
+//! Watches a column that is imported only because of a heading with several meanings: `code` can be a name, or an HTTP
+//! status.
+
+use super::columns::{Column, Mapping};
+use super::headings::words;
+use super::products::Product;
+use crate::field::{Field, is_among, plain};
+use crate::refusal::{Refusal, Remedy, quote};
+
+/// Words in the heading of a column of things that have their own start and end.
+const OCCASIONS: &str = "event conference course webinar workshop session venue trip tour";
+
+#[derive(Debug)]
+pub(super) struct Misfit {
+    meaning: OtherMeaning,
+    /// How many more cells have the other meaning than not.
+    surplus: i64,
+    /// The first of these cells, and its row.
+    first: Option<(u64, String)>,
+}
+
+#[derive(Debug)]
+enum OtherMeaning {
+    HttpStatus,
+    /// Such as a street under `address`.
+    Text,
+    CampaignSource {
+        has_medium: bool,
+    },
+    /// The column with this heading has the occasion.
+    DateOf(String),
+}
+
+impl Misfit {
+    /// `None` if the heading is clear.
+    pub(super) fn watch(column: &Column, mapping: &Mapping) -> Option<Self> {
+        let meaning = match (&*plain(&column.name), column.field) {
+            ("code", Field::Alias) => OtherMeaning::HttpStatus,
+            _ if mapping.product.is_some_and(|product| product != Product::Kutt) => return None,
+            ("address" | "key" | "keyword", Field::Alias) => OtherMeaning::Text,
+            ("source", Field::Alias) => {
+                OtherMeaning::CampaignSource { has_medium: mapping.find_named("medium").is_some() }
+            }
+            ("startdate" | "startsat", Field::ValidFrom) | ("enddate" | "endsat", Field::ExpiresAt) => {
+                let is_occasion = |other: &&Column| words(&other.name).iter().any(|word| is_among(word, OCCASIONS));
+                OtherMeaning::DateOf(mapping.columns.iter().find(is_occasion)?.name.clone())
+            }
+            _ => return None,
+        };
+        Some(Self { meaning, surplus: 0, first: None })
+    }
+
+    pub(super) fn examine(&mut self, line: u64, cell: &str, target: &str) {
+        let fits = match &self.meaning {
+            OtherMeaning::HttpStatus => is_among(cell, "301 302 303 307 308 404 410"),
+            OtherMeaning::Text => cell.contains(' '),
+            OtherMeaning::CampaignSource { has_medium } => {
+                !cell.contains('/') && (*has_medium || target.contains(&format!("utm_source={cell}")))
+            }
+            OtherMeaning::DateOf(_) => true,
+        };
+        self.surplus += if fits { 1 } else { -1 };
+        if fits {
+            self.first.get_or_insert_with(|| (line, cell.to_owned()));
+        }
+    }
+
+    /// The first row that shows the other meaning, if most rows do.
+    pub(super) fn verdict(&self, heading: &str, field: Field) -> Option<(u64, Refusal)> {
+        let (line, cell) = self.first.as_ref().filter(|_| self.surplus > 0)?;
+        let meaning = match &self.meaning {
+            OtherMeaning::HttpStatus => "an HTTP status, and not the name".to_owned(),
+            OtherMeaning::Text => "ordinary text, and not the name".to_owned(),
+            OtherMeaning::CampaignSource { .. } => "the source of a campaign, and not the name".to_owned(),
+            OtherMeaning::DateOf(occasion) => format!("a date of the {}, and not", quote(occasion)),
+        };
+        let likely: &[Field] = match field {
+            Field::ValidFrom => &[Field::Ignore, Field::ValidFrom],
+            Field::ExpiresAt => &[Field::Ignore, Field::ExpiresAt],
+            _ => &[Field::Ignore, Field::Alias],
+        };
+        let refusal = Refusal::invalid(format!("{} seems to be {meaning} of the link", quote(cell)));
+        Some((*line, refusal.in_column(heading).with(Remedy::Column(heading.to_owned(), likely))))
+    }
+}

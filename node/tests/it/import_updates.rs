@@ -1,0 +1,93 @@
+//! `stint links import --update` corrects the team's links, and opens none that was closed.
+
+use serde_json::json;
+
+use crate::import_products::import;
+use crate::support::TestNode;
+use crate::support::short_domains::{LINKS, link, visit};
+
+async fn update(node: &TestNode, file: &str, more: &[&str]) -> (i32, String, String) {
+    import(node, &node.key, file.replace('@', "https://example.com/"), &[&["--update"], more].concat()).await
+}
+
+#[tokio::test]
+async fn a_wrong_import_is_redone_whether_its_links_are_live_in_the_bin_or_erased() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    update(&node, "alias,url\nlive,@wrong\nbinned,@wrong\nerased,@wrong\nsame,@right\n", &[]).await;
+    assert_eq!(admin.post("/api/v1/links/binned/bin", &json!({})).await.status, 204);
+    admin.delete("/api/v1/links/erased").await;
+    let file = "alias,url\nlive,@right\nbinned,@right\nerased,@right\nsame,@right\nfresh,@right\n";
+    let targets = async || {
+        let mut targets = Vec::new();
+        for name in ["live", "binned", "erased", "fresh"] {
+            targets.push(visit(&admin, "localhost", name).await);
+        }
+        targets
+    };
+    let (_, _, said) = import(&node, &node.key, "alias,url\nerased,https://example.com/right\n", &[]).await;
+    assert!(said.contains("--update"), "{said}");
+
+    let (_, shown, _) = update(&node, file, &["--dry-run"]).await;
+    assert!(shown.contains("5 would be imported (1 changed, 2 brought back), 0 refused"), "{shown}");
+    assert!(shown.find("/erased: was deleted").unwrap() < shown.find("/live: new target").unwrap(), "{shown}");
+    assert_eq!(targets().await, ["wrong", "410", "410", "404"]);
+
+    let (code, total, said) = update(&node, file, &[]).await;
+    assert_eq!(
+        (code, &*total),
+        (0, "imported 5 lines: 1 created, 1 reused, 0 refused, 1 changed, 2 brought back\n"),
+        "{said}"
+    );
+    assert!(said.starts_with("these deleted links will work again"), "{said}");
+    assert_eq!(targets().await, ["right"; 4]);
+    assert!(admin.get("/api/v1/links/live/history").await.text().contains("https://example.com/wrong"));
+    assert_eq!(update(&node, file, &[]).await.1, "imported 5 lines: 0 created, 5 reused, 0 refused\n");
+}
+
+#[tokio::test]
+async fn only_the_files_columns_change_and_no_empty_cell_removes_protection() {
+    let node = TestNode::start().await;
+    let mut expected = node
+        .client()
+        .create(&json!({ "url": "https://example.com/", "alias": "sale", "title": "Old", "tags": ["print"],
+            "password": "sesame", "expires_at": "2090-01-01T00:00:00Z", "max_visits": 5, "disabled": {} }))
+        .await;
+    let header = "alias,url,title,password,expires_at,max_visits,status\n";
+    for (row, changes) in [
+        ("sale,@new,,,,,active", json!({ "url": "https://example.com/new", "title": null, "version": 2 })),
+        ("sale,@new,,sesame,,,", json!({})),
+        ("sale,@new,,yes,never,9,", json!({ "expires_at": null, "max_visits": 9, "version": 3 })),
+    ] {
+        let (code, _, said) = update(&node, &format!("{header}{row}\n"), &[]).await;
+        expected.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        assert_eq!((code, &node.client().get("/api/v1/links/sale").await.json()), (0, &expected), "{row}: {said}");
+    }
+}
+
+#[tokio::test]
+async fn rows_that_would_take_or_open_a_link_are_refused_also_in_a_dry_run() {
+    let node = TestNode::start().await;
+    let admin = node.client();
+    node.client_of("hr", &LINKS).await.create(&link(None, Some("theirs"), "old")).await;
+    admin.create(&json!({ "url": "https://example.com/old", "alias": "first", "other_names": ["second"] })).await;
+    admin
+        .create(&json!({ "url": "https://example.com/old", "alias": "unlawful", "disabled": { "status": 451 } }))
+        .await;
+    admin.post("/api/v1/links/unlawful/bin", &json!({})).await;
+    let file =
+        "alias,url,password\ntheirs,@new,\nsecond,@new,\nunlawful,@new,\nlocked,@new,yes\ntwice,@old,\ntwice,@new,\n";
+    for flags in [&["--dry-run"][..], &[]] {
+        let (code, shown, said) = update(&node, file, flags).await;
+        assert!(code == 1 && shown.contains("5 refused"), "{shown}{said}");
+    }
+    for (name, expected) in
+        [("theirs", "old"), ("first", "old"), ("unlawful", "410"), ("locked", "404"), ("twice", "old")]
+    {
+        assert_eq!(visit(&admin, "localhost", name).await, expected, "{name}");
+    }
+    let rows = json!([{ "url": "https://example.com/new", "alias": "theirs", "mode": { "update": ["url"] } }]);
+    for client in [node.client_of("hr", &["links:shorten"]).await, node.visitor()] {
+        assert_eq!(client.post("/api/v1/links/bulk", &rows).await.json()[0]["status"], 403);
+    }
+}
