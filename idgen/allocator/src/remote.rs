@@ -25,7 +25,7 @@ use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, PatternStatus, Po
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
-use self::attempts::ATTEMPT_TIMEOUT;
+use self::attempts::{ATTEMPT_TIMEOUT, Retry};
 use self::error::{NoAnswer, RemoteError};
 use self::roster::Roster;
 use super::audit;
@@ -218,7 +218,8 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn submit(&self, command: Command) -> Result<Reply, CoordinationError> {
-        let answer = self.ask(path::SUBMIT, command.encode().into(), self.patience).await?;
+        let retry = if matches!(command, Command::TakeCompact { .. }) { Retry::AfterFailover } else { Retry::Soon };
+        let answer = self.ask_with(retry, path::SUBMIT, command.encode().into(), self.patience).await?;
         Reply::decode(&answer).map_err(unreadable)
     }
 

@@ -205,6 +205,49 @@ func NewWithCA(config Config, caFile string) (*IDs, error) {
 	return ids, nil
 }
 
+// Client issues the IDs of any number of namespaces, such as one for each tenant. All goroutines can share it.
+type Client struct {
+	template *IDs     // has the settings, and issues nothing
+	byName   sync.Map // the *IDs of each namespace
+}
+
+// NewClient is like New, for any number of namespaces. It ignores Config.Namespace.
+func NewClient(config Config) *Client { return &Client{template: New(config)} }
+
+// NewClientWithCA is like NewWithCA, for any number of namespaces.
+func NewClientWithCA(config Config, caFile string) (*Client, error) {
+	template, err := NewWithCA(config, caFile)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{template: template}, nil
+}
+
+// Next is like IDs.Next for this namespace.
+func (c *Client) Next(ctx context.Context, namespace string) (int64, error) {
+	ids, isKnown := c.byName.Load(namespace)
+	if !isKnown {
+		config := c.template.config
+		config.Key, config.Namespace = c.template.key(), namespace
+		created := New(config)
+		created.http.Transport = c.template.http.Transport
+		ids, _ = c.byName.LoadOrStore(namespace, created)
+	}
+	if c.template.closing.Err() != nil {
+		return 0, ErrClosed
+	}
+	return ids.(*IDs).Next(ctx)
+}
+
+// Close drops the reserved IDs and ends all waiting calls.
+func (c *Client) Close() {
+	c.template.Close()
+	c.byName.Range(func(_, ids any) bool {
+		ids.(*IDs).Close()
+		return true
+	})
+}
+
 // Next returns an ID that nobody else gets. If no reserved IDs are left, it waits for new ones until the context ends.
 // Errors are a *RefusedError, an *UnavailableError or ErrClosed.
 func (ids *IDs) Next(ctx context.Context) (int64, error) {

@@ -52,3 +52,31 @@ export class Ids<Big extends boolean = false> {
     /** Drops the reserved IDs and ends all waiting calls. */
     close(): void;
 }
+/**
+ * Issues the IDs of any number of namespaces, such as one for each tenant.
+ *
+ * @template {boolean} [Big=false] the option `bigint`
+ */
+export class Client<Big extends boolean = false> {
+    /**
+     * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
+     * @param {string} key the API key
+     * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string }} [options]
+     */
+    constructor(servers: string | readonly string[], key: string, options?: {
+        reserve?: number;
+        timeout?: number;
+        patience?: number;
+        bigint?: Big;
+        caFile?: string;
+    });
+    /**
+     * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.
+     *
+     * @param {string} namespace
+     * @returns {Promise<Big extends true ? bigint : number>}
+     */
+    next(namespace: string): Promise<Big extends true ? bigint : number>;
+    /** Drops the reserved IDs and ends all waiting calls. */
+    close(): void;
+}

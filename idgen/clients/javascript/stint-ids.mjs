@@ -20,6 +20,7 @@ const TOO_FEW_LEFT = ['ids-exhausted', 'namespace-paused', 'period-full', 'quota
 // The most IDs in one request. This limits the gap that a process leaves, and is the most for Snowflake IDs.
 const MAX_COUNT = 100_000;
 const MAX_ANSWER_BYTES = 8 << 20; // enough for that many IDs, even if each has its own range
+const AUTHORITIES = Symbol('authorities'); // the option with which a `Client` passes on the file that it has read
 const FOREIGN = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY = "the API key contains a line break or another character that isn't printable ASCII";
 
@@ -95,7 +96,7 @@ export class Ids {
     }
     // Each request has its own connection, so that a load balancer can choose another node.
     this.#headers = { Authorization: `Bearer ${this.#key}`, 'Content-Type': 'application/json', Connection: 'close' };
-    this.#authorities = caFile === undefined ? undefined : readAuthorities(caFile);
+    this.#authorities = caFile === undefined ? options[AUTHORITIES] : readAuthorities(caFile);
     this.#namespace = namespace;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.#maxAge = namespace === 'snowflake' ? Math.max(2 * reserve, 1_000) : Infinity;
@@ -315,6 +316,48 @@ export class Ids {
 
   #wake() {
     for (const done of this.#waiting) done();
+  }
+}
+
+/**
+ * Issues the IDs of any number of namespaces, such as one for each tenant.
+ *
+ * @template {boolean} [Big=false] the option `bigint`
+ */
+export class Client {
+  #create;
+  #byName = new Map();
+  #isClosed = false;
+
+  /**
+   * @param {string | readonly string[]} servers URLs such as `http://node-1:8080`
+   * @param {string} key the API key
+   * @param {{ reserve?: number, timeout?: number, patience?: number, bigint?: Big, caFile?: string }} [options]
+   */
+  constructor(servers, key, options = {}) {
+    const authorities = options.caFile === undefined ? undefined : readAuthorities(options.caFile);
+    const shared = { ...options, caFile: undefined, [AUTHORITIES]: authorities };
+    const urls = [servers].flat();
+    this.#create = (namespace) => new Ids(urls, key, namespace, shared);
+    this.#create(''); // This checks the URLs.
+  }
+
+  /**
+   * Returns an ID of this namespace that nobody else gets. Throws `Refused` or `Unavailable`.
+   *
+   * @param {string} namespace
+   * @returns {Promise<Big extends true ? bigint : number>}
+   */
+  async next(namespace) {
+    if (this.#isClosed) throw new Error('the client is closed');
+    if (!this.#byName.has(namespace)) this.#byName.set(namespace, this.#create(namespace));
+    return this.#byName.get(namespace).next();
+  }
+
+  /** Drops the reserved IDs and ends all waiting calls. */
+  close() {
+    this.#isClosed = true;
+    for (const ids of this.#byName.values()) ids.close();
   }
 }
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import collections
 import contextlib
+import copy
 import http.client
 import json
 import math
@@ -81,12 +82,15 @@ class Ids:
         if not self._servers or any(url.scheme not in ("http", "https") for url in self._servers):
             raise ValueError(f"servers must be URLs such as http://node-1:8080, not {servers!r}")
         self._key = str.strip(key, " \t\r\n")  # Keys from files end with a line break.
-        self._namespace, self._timeout, self._patience = namespace, timeout, patience
-        # Snowflake IDs contain the time of their reservation, so old ones are dropped.
-        self._max_age = max(2 * reserve, 1) if namespace == "snowflake" else math.inf
-        self._reserve = reserve
+        self._reserve, self._timeout, self._patience = reserve, timeout, patience
         self._authorities = None if ca_file is None else _read_authorities(ca_file)
         self._is_closed = False
+        self._use(namespace)
+
+    def _use(self, namespace: str) -> None:
+        self._namespace = namespace
+        # Snowflake IDs contain the time of their reservation, so old ones are dropped.
+        self._max_age = max(2 * self._reserve, 1) if namespace == "snowflake" else math.inf
         self._by_process: dict[tuple[int, int], _Reserved] = {}
 
     def next(self) -> int:
@@ -138,6 +142,35 @@ class Ids:
         # There is no lock here: if another thread held it during the fork, the child would wait forever.
         process = os.getpid(), _forks
         return self._by_process.get(process) or self._by_process.setdefault(process, _Reserved(self))
+
+
+class Client:
+    """Issues the IDs of any number of namespaces, such as one for each tenant. It takes the options of `Ids`."""
+
+    def __init__(self, servers: str | Iterable[str], key: str, **options: Any) -> None:
+        self._template = Ids(servers, key, "", **options)
+        self._by_name: dict[str, Ids] = {}
+
+    def next(self, namespace: str) -> int:
+        """Returns an ID of this namespace that nobody else gets. Raises `Refused` or `Unavailable`."""
+        return self._ids(namespace).next()
+
+    async def next_async(self, namespace: str) -> int:
+        """Like `next`, but other tasks of asyncio run while it waits."""
+        return await self._ids(namespace).next_async()
+
+    def close(self) -> None:
+        """Drops the reserved IDs and ends all waiting calls."""
+        self._template.close()
+        for ids in self._by_name.copy().values():
+            ids.close()
+
+    def _ids(self, namespace: str) -> Ids:
+        if namespace not in self._by_name:  # No lock, because a fork could copy it while it is held.
+            ids = copy.copy(self._template)
+            ids._use(namespace)
+            self._by_name.setdefault(namespace, ids)
+        return self._template if self._template._is_closed else self._by_name[namespace]
 
 
 class MigrationDefault:

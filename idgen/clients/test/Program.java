@@ -17,12 +17,14 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.stream.Stream;
 import stint.Ids;
 
 /** The test program of the Java client. See program.py. */
 public class Program {
   private static final ExecutorService THREADS = Executors.newFixedThreadPool(4);
   private static Ids ids;
+  private static Ids.Client client;
   private static RuntimeException lastError;
 
   public static void main(String[] arguments) {
@@ -38,9 +40,11 @@ public class Program {
         case "open" -> {
           String key = URLDecoder.decode(line[2], StandardCharsets.UTF_8);
           ids = new Ids(List.of(line[1].split(",")), key, line[3], time(line[4]), time(line[5]), time(line[6]));
+          client = new Ids.Client(List.of(line[1].split(",")), key, time(line[4]), time(line[5]), time(line[6]), null);
           yield "ok";
         }
         case "next" -> next(Integer.parseInt(line[1]));
+        case "each" -> String.join(" ", Stream.of(line[1].split(",")).map(name -> "" + client.next(name)).toList());
         case "runs" -> runs(Integer.parseInt(line[1]));
         case "repeat" -> repeat(line[1].equals("id"), Integer.parseInt(line[2]));
         case "text" -> ids.text(line[1]);
@@ -53,6 +57,7 @@ public class Program {
         }
         default -> {
           ids.close();
+          client.close();
           yield "ok";
         }
       };

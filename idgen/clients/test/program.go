@@ -19,6 +19,7 @@ import (
 
 var (
 	ids       *stint.IDs
+	client    *stint.Client
 	patience  time.Duration
 	config    stint.Config
 	lastError error
@@ -58,7 +59,9 @@ func run(line []string) (string, error) {
 			Reserve:   seconds(line[4]) + 1, // 0 would mean the default.
 			Timeout:   seconds(line[5]),
 		}
-		ids = stint.New(config)
+		ids, client = stint.New(config), stint.NewClient(config)
+	case "each":
+		return each(ctx, strings.Split(line[1], ","))
 	case "next":
 		count, _ := strconv.Atoi(line[1])
 		return next(ctx, count)
@@ -75,6 +78,7 @@ func run(line []string) (string, error) {
 		return strings.Join(strings.Fields(text), " "), nil
 	case "close":
 		ids.Close()
+		client.Close()
 	}
 	return "ok", nil
 }
@@ -95,6 +99,18 @@ func repeat(ctx context.Context, isID bool, count int) (err error) {
 		}
 	}
 	return err
+}
+
+func each(ctx context.Context, namespaces []string) (string, error) {
+	var drawn []any
+	for _, namespace := range namespaces {
+		id, err := client.Next(ctx, namespace)
+		if err != nil {
+			return "", err
+		}
+		drawn = append(drawn, id)
+	}
+	return fmt.Sprint(drawn...), nil
 }
 
 func runs(ctx context.Context, count int) (string, error) {

@@ -2,9 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { createInterface } from 'node:readline/promises';
 import { inspect } from 'node:util';
-import { Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
+import { Client, Ids, Refused, Unavailable } from '../javascript/stint-ids.mjs';
 
 let ids;
+let client;
 let withNumbers; // the same client without `bigint`, as it is by default
 let lastError;
 const commands = {
@@ -12,6 +13,7 @@ const commands = {
     const [reserve, timeout, patience] = seconds.map((time) => time * 1_000);
     const options = { reserve, timeout, patience, bigint: true };
     ids = new Ids(servers.split(','), decodeURIComponent(key), namespace, options);
+    client = new Client(servers.split(','), decodeURIComponent(key), options);
     withNumbers = new Ids(servers.split(','), decodeURIComponent(key), namespace, { ...options, bigint: false });
     return 'ok';
   },
@@ -27,6 +29,11 @@ const commands = {
       for (let i = 0; i < count / 4; i++) drawn.push(await ids.next());
     };
     await Promise.all([draw(), draw(), draw(), draw()]);
+    return drawn.join(' ');
+  },
+  async each(namespaces) {
+    const drawn = [];
+    for (const namespace of namespaces.split(',')) drawn.push(await client.next(namespace));
     return drawn.join(' ');
   },
   async runs(count) {
@@ -48,6 +55,7 @@ const commands = {
   why: () => inspect([lastError, ids], { showHidden: true, depth: 5 }).replace(/\s+/g, ' '),
   close() {
     ids.close();
+    client.close();
     return 'ok';
   },
 };

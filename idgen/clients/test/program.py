@@ -5,6 +5,7 @@ It reads commands from stdin and answers each with a line:
     open SERVERS KEY NAMESPACE RESERVE TIMEOUT PATIENCE    ok (SERVERS are separated by commas, times are seconds)
     next COUNT                                             new IDs, drawn by 4 threads
     runs COUNT                                             new IDs, drawn one by one, written as FIRST-LAST
+    each NAMESPACES                                        a new ID of each, from one client for all namespaces
     repeat id|uuid COUNT                                   ok, after making that many IDs or random UUIDs (to time them)
     text PREFIX                                            a new ID as text
     close                                                  ok
@@ -94,6 +95,9 @@ for line in sys.stdin:
             ids = stint_ids.Ids(
                 servers.split(","), key, namespace, reserve=reserve, timeout=timeout, patience=patience
             )
+            client = stint_ids.Client(servers.split(","), key, reserve=reserve, timeout=timeout, patience=patience)
+        elif command == "each":
+            answer = [client.next(namespace) for namespace in arguments[0].split(",")]
         elif command == "next":
             answer = draw_in_threads(int(arguments[0]))
         elif command == "runs":
@@ -113,6 +117,7 @@ for line in sys.stdin:
             answer = [pickled(last_error)]
         elif command == "close":
             ids.close()
+            client.close()
     except stint_ids.Refused as error:
         answer, last_error = ["refused", error.status, error.type], error
     except stint_ids.Unavailable as error:

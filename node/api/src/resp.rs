@@ -6,6 +6,7 @@
 mod answer;
 mod command;
 mod keys;
+mod pipeline;
 mod request;
 mod session;
 mod transaction;
@@ -121,8 +122,8 @@ async fn answer(session: &mut Session<'_>, input: &[u8], output: &mut Vec<u8>) -
         }
         match request::parse(&input[used..]) {
             Ok(Some(request)) => {
-                session.answer(&request, output).await;
                 used += request.bytes.len();
+                session.answer(&request, &input[used..], output).await;
             }
             Ok(None) => break,
             Err(reason) => session.close(reason, output),

@@ -186,7 +186,7 @@ impl Visit {
         match problem.kind() {
             kind if kind.status().is_server_error() => Err(problem),
             ProblemKind::QuotaReached => Ok("Its limit is reached. An admin can raise it.".to_owned()),
-            ProblemKind::IdsNotReservable => Ok("Numbers with a date can’t be drawn as “From–to”.".to_owned()),
+            ProblemKind::IdsNotReservable => Ok("Compact or dated numbers can’t be drawn as “From–to”.".to_owned()),
             ProblemKind::NamespaceNotFound => Ok("There is no such namespace.".to_owned()),
             _ => Ok(sentence(problem.detail())),
         }
@@ -196,7 +196,7 @@ impl Visit {
         let layout = Layout::new(api, Some(session), Section::Ids);
         let supplies = api.namespaces.supplies(&session.identity, api.clock.unix_ms()).await?;
         let patterns = match session.permit::<Administer>() {
-            Ok(admin) => api.patterns.list(&admin).await?,
+            Ok(admin) => api.patterns.list(&admin).await?.into_iter().map(|pattern| pattern.status).collect(),
             Err(_) => Vec::new(),
         };
         if let Some(form) = self.new_quota.as_mut().filter(|_| self.quota_refusal.is_none()) {

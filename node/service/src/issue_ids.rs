@@ -25,8 +25,8 @@ pub enum IssueError {
     /// Consecutive IDs were requested from a namespace that has none.
     #[error("the namespace has no consecutive IDs")]
     NotConsecutive(GapCause),
-    /// Ranges of a periodic namespace were requested. Clients would issue them after the end of their period.
-    #[error("the numbers of a periodic namespace can't be reserved")]
+    /// Ranges of a periodic or compact namespace were requested. Reserved IDs would outlive their period, or be gaps.
+    #[error("the numbers of a periodic or compact namespace can't be reserved")]
     NotReservable,
     /// The request is for no IDs, or for too many.
     #[error("{asked} IDs were requested; the maximum is {most}")]
@@ -96,10 +96,11 @@ impl IssueIds {
             let issuer = self.snowflakes.as_ref().ok_or(IssueError::NoSnowflakes)?;
             IdRun::join_all(issuer.draw(count).await?.into_iter().map(IdRun::one))
         } else {
-            match if as_ranges { self.issuer.shape(namespace).await? } else { None } {
-                Some(Shape::Periodic(_)) => return Err(IssueError::NotReservable),
-                Some(Shape::Scrambled { .. }) => check(sender, namespace, count, MAX_COUNT)?,
-                None => {}
+            if as_ranges && !self.issuer.is_reservable(namespace).await? {
+                return Err(IssueError::NotReservable);
+            }
+            if as_ranges && matches!(self.issuer.shape(namespace).await?, Some(Shape::Scrambled { .. })) {
+                check(sender, namespace, count, MAX_COUNT)?;
             }
             self.issuer.issue(namespace, count).await?
         };
@@ -136,6 +137,11 @@ impl IssueIds {
         let id = self.issuer.issue_reserved(namespace)?;
         self.count(sender, namespace, 1);
         Some(id)
+    }
+
+    /// The stride of a namespace, if this node knows that each request for its IDs waits for a commit.
+    pub fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64> {
+        self.issuer.stride_if_ordered(namespace)
     }
 
     /// Checks that `sender` can ask this node for IDs of `namespace`. It issues none, but the node starts to reserve

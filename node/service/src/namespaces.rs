@@ -34,6 +34,14 @@ pub enum NamespaceError {
     /// A setting is invalid.
     #[error("a setting is invalid")]
     Setting(#[from] BadSetting),
+    /// The highest IDs of a pattern's namespaces can't be used.
+    #[error("{reason}")]
+    HighestIds {
+        /// The field of the request.
+        field: &'static str,
+        /// What is wrong, and what to do.
+        reason: String,
+    },
     /// The allocator refused the request, or didn't respond.
     #[error("the request to the allocator failed")]
     Source(#[from] IdError),
@@ -100,11 +108,17 @@ impl ManageNamespaces {
         };
         let creation = match shape.clone() {
             Some(shape) => Creation::Shaped { name, shape, key: None, quota: spec.quota, max_block: spec.max_block },
+            None if settings.compact => Creation::CompactCounter { name, spec },
             None => Creation::Counter { name, spec, ordered: settings.ordered },
         };
         let creating = self.issuer.create_namespace(creation, settings.never_existed);
         let (spec, is_new) = self.audit.record_for_allocators(by, "namespace.create", details, creating).await?;
-        Ok(Created { spec, shape, ordered: settings.ordered || settings.kind == Kind::Periodic, is_new })
+        Ok(Created {
+            spec,
+            shape,
+            ordered: settings.ordered || settings.compact || settings.kind == Kind::Periodic,
+            is_new,
+        })
     }
 
     /// Changes a namespace, and returns it. Nodes keep the IDs that they have reserved.

@@ -1,5 +1,8 @@
 //! Creates, changes and lists patterns such as `tickets.*`, whose namespaces begin at their first use.
 
+mod resume;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use stint_idgen::allocator::{Command, Creation, NamespaceName, PatternAction, PatternStatus, Refusal, Reply};
@@ -14,14 +17,27 @@ use crate::namespaces::{BadSetting, NamespaceChange, NamespaceError, NamespaceSe
 const DEFAULT_MAX_NAMESPACES: u32 = 1_000;
 
 /// A change to a pattern. What is left out stays as it is.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct PatternChange {
     /// How many namespaces it may have.
     pub max_namespaces: Option<u32>,
     /// The lowest ID at which new namespaces begin.
     pub floor: Option<u64>,
-    /// Whether `floor` is above the IDs of all its namespaces, so that their pause can end.
+    /// Whether to end the pause: of the namespaces in `highest_ids`, and with `floor` or `complete` of all others.
     pub resume: bool,
+    /// The highest ID in use of some of its namespaces. Each continues above its own.
+    pub highest_ids: BTreeMap<NamespaceName, u64>,
+    /// Whether all namespaces that have issued IDs were named, in this change or in earlier ones.
+    pub complete: bool,
+}
+
+/// A pattern with all its settings.
+#[derive(Debug)]
+pub struct PatternReport {
+    /// Its settings and use.
+    pub status: PatternStatus,
+    /// Whether its namespaces never skip IDs.
+    pub compact: bool,
 }
 
 /// Creates, changes and lists patterns.
@@ -52,7 +68,11 @@ impl ManagePatterns {
     ) -> Result<(PatternStatus, bool), NamespaceError> {
         let prefix = prefix_of(pattern).ok_or(BadSetting::Pattern)?;
         let (spec, max_namespaces) = (settings.spec()?, max_namespaces.unwrap_or(DEFAULT_MAX_NAMESPACES));
-        let creation = Creation::Pattern { prefix: prefix.clone(), spec, ordered: settings.ordered, max_namespaces };
+        let creation = if settings.compact {
+            Creation::CompactPattern { prefix: prefix.clone(), spec, max_namespaces }
+        } else {
+            Creation::Pattern { prefix: prefix.clone(), spec, ordered: settings.ordered, max_namespaces }
+        };
         let details = format!("at most {max_namespaces} namespaces, starting at {}", spec.start);
         self.apply(by, &prefix, ("pattern.create", details), creation.request(settings.never_existed)).await
     }
@@ -62,10 +82,14 @@ impl ManagePatterns {
         &self,
         by: &Permit<Administer>,
         prefix: &NamespaceName,
-        PatternChange { max_namespaces, floor, resume }: PatternChange,
-    ) -> Result<PatternStatus, NamespaceError> {
-        let found = self.allocator.pattern_of(prefix).await?.filter(|found| found.prefix == *prefix);
-        let mut pattern = found.ok_or_else(|| IdError::Refused(Refusal::UnknownPattern(prefix.clone())))?;
+        change: PatternChange,
+    ) -> Result<PatternReport, NamespaceError> {
+        let found = self.list(by).await?.into_iter().find(|found| found.status.prefix == *prefix);
+        let PatternReport { status: mut pattern, compact } =
+            found.ok_or_else(|| IdError::Refused(Refusal::UnknownPattern(prefix.clone())))?;
+        let floors = self.own_floors(&pattern, &change).await?;
+        let PatternChange { max_namespaces, floor, complete, .. } = change;
+        let resume = change.resume && (floor.is_some() || floors.is_empty() && !complete);
         let (_, counter) = NamespaceChange { floor, resume, ..NamespaceChange::default() }.applied_to(pattern.spec)?;
         let command = |action| Command::Pattern { prefix: prefix.clone(), action };
         // The floor comes last, because it can't be undone.
@@ -73,6 +97,16 @@ impl ManagePatterns {
             let action = PatternAction::SetMaxNamespaces(most);
             (pattern, _) =
                 self.apply(by, prefix, ("pattern.max_namespaces", most.to_string()), command(action)).await?;
+        }
+        if !floors.is_empty() {
+            pattern = self.resume_each(by, pattern, &floors).await?;
+        }
+        if complete {
+            self.check_complete(&pattern).await?;
+            let action = PatternAction::Resume(pattern.floor);
+            (pattern, _) = self
+                .apply(by, prefix, ("pattern.resume", "all other namespaces are unused".to_owned()), command(action))
+                .await?;
         }
         if let Some((id, counter)) = floor.zip(counter) {
             let (name, action) = if resume {
@@ -82,12 +116,17 @@ impl ManagePatterns {
             };
             (pattern, _) = self.apply(by, prefix, (name, id.to_string()), command(action)).await?;
         }
-        Ok(pattern)
+        Ok(PatternReport { status: pattern, compact })
     }
 
     /// All patterns, sorted by prefix.
-    pub async fn list(&self, _: &Permit<Administer>) -> Result<Vec<PatternStatus>, NamespaceError> {
-        Ok(self.allocator.status_with(&Listed::Nothing).await?.1.patterns)
+    pub async fn list(&self, _: &Permit<Administer>) -> Result<Vec<PatternReport>, NamespaceError> {
+        let (_, condition) = self.allocator.status_with(&Listed::Nothing).await?;
+        let report = |status: PatternStatus| PatternReport {
+            compact: condition.compact_patterns.contains(&status.prefix),
+            status,
+        };
+        Ok(condition.patterns.into_iter().map(report).collect())
     }
 
     async fn apply(

@@ -211,8 +211,9 @@ impl Fleet {
             return Ok(());
         };
         namespaces::check_unused(&**allocators, !recorded.is_empty()).await?;
-        if !copy.patterns.is_empty() || copy.namespaces.iter().any(|namespace| namespace.shape.is_some()) {
-            namespaces::check_version(&**allocators).await?;
+        let has_compact = copy.patterns.iter().any(|it| it.compact) || copy.namespaces.iter().any(|it| it.compact);
+        if has_compact || !copy.patterns.is_empty() || copy.namespaces.iter().any(|it| it.shape.is_some()) {
+            namespaces::check_version(&**allocators, has_compact).await?;
         }
         pools::check_unused(&copy.pools, &**allocators).await
     }

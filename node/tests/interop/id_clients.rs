@@ -10,7 +10,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
 
-use crate::support::{Cluster, DEADLINE, TestNode, create_orders, eventually, in_parallel};
+use crate::support::{Cluster, DEADLINE, TestNode, create_orders, eventually, free_address, in_parallel};
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
 pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
@@ -44,7 +44,7 @@ pub(crate) struct TestClient {
     stdin: ChildStdin,
     stdout: Lines<BufReader<ChildStdout>>,
     /// Killed when it is dropped.
-    _program: Child,
+    program: Child,
 }
 
 impl TestClient {
@@ -54,7 +54,7 @@ impl TestClient {
         let mut program = command.spawn().expect("it was built");
         let stdin = program.stdin.take().expect("stdin is a pipe");
         let stdout = BufReader::new(program.stdout.take().expect("stdout is a pipe")).lines();
-        Self { stdin, stdout, _program: program }
+        Self { stdin, stdout, program }
     }
 
     pub(crate) async fn ask(&mut self, command: &str) -> String {
@@ -182,6 +182,35 @@ async fn clients_begin_a_namespace_of_a_pattern_and_say_when_it_is_full() {
     ids.dedup();
     assert_eq!(ids.len(), 2_000);
     all_are_refused(&node, "shop.second", "refused 409 pattern-full").await;
+}
+
+#[tokio::test]
+async fn one_client_gives_each_of_100_tenants_1_2_3_across_restarts_with_few_threads() {
+    let (address, mut clients) = (free_address(), Vec::new());
+    let settings = [("http.listen", address.as_str())];
+    let mut node = TestNode::start_with(&settings).await;
+    let made = node.client().post("/api/v1/patterns", &json!({ "pattern": "t.*", "compact": true })).await;
+    assert_eq!(made.status, 201, "{made:?}");
+    for language in LANGUAGES {
+        let mut client = TestClient::start(language).await;
+        assert_eq!(client.ask(&format!("open http://{address} {} unused 60 30 60", node.key)).await, "ok");
+        clients.push((language, client));
+    }
+    let (tenants, mut expected) = ((0..100).map(|number| format!("t.{number}")).collect::<Vec<_>>().join(","), 0);
+    for _ in 0..2 {
+        for (language, client) in &mut clients {
+            expected += 1;
+            assert_eq!(numbers(&client.ask(&format!("each {tenants}")).await), [expected; 100], "{language}");
+        }
+        node = node.restart_with(&settings).await;
+    }
+    for (language, client) in &mut clients {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", client.program.id().unwrap())).unwrap().count();
+        assert!(threads < 100, "{language} has {threads} threads");
+        assert_eq!(client.ask("each t.a\"b").await, "refused 422 invalid-field", "{language}");
+        client.ask("close").await;
+        assert_eq!([client.ask("each t.1").await, client.ask("each t.new").await], ["closed"; 2], "{language}");
+    }
 }
 
 /// Draws until `stop` is set, and returns all IDs. Any error fails the test.

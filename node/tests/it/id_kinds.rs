@@ -1,6 +1,7 @@
 //! Periodic and scrambled namespaces, and patterns: over HTTP, the Redis protocol and the commands.
 
 mod commands;
+mod compact;
 mod page;
 mod patterns;
 mod periodic;

@@ -2,6 +2,7 @@
 
 mod keys;
 mod like_redis;
+mod pipelines;
 mod replays;
 mod transactions;
 

@@ -16,7 +16,6 @@ use stint_idgen::allocator::{GrantId, HolderId, LeaseId, NamespaceName, Namespac
 use stint_idgen::snowflake::WorkerId;
 
 use crate::invariants::{self, Invariant};
-use crate::kinds::PERIODIC;
 
 /// How many of the last events are printed when an invariant is violated.
 const SHOWN: usize = 60;
@@ -30,6 +29,8 @@ pub(crate) enum Event {
     Answered { holder: HolderId, request: u64, reply: Reply },
     /// A raw client's report on a grant was accepted.
     Returned { grant: GrantId, unused: u64 },
+    /// A holder is about to request IDs of the compact namespace.
+    WantsCompact { process: u64 },
     /// A holder issued IDs.
     Drew { process: u64, namespace: NamespaceName, range: IdRange },
     /// A holder issued Snowflake IDs. `lease` is the lease of the last one.
@@ -90,8 +91,8 @@ struct Inner {
     processes: u64,
     /// When each client last received each thing that it requests.
     served: BTreeMap<(String, &'static str), Duration>,
-    /// One past the highest periodic number that was issued.
-    periodic_end: u64,
+    /// For each namespace, one past the highest ID that was issued.
+    ends: BTreeMap<NamespaceName, u64>,
 }
 
 impl History {
@@ -108,7 +109,7 @@ impl History {
             violation: None,
             processes: 0,
             served: BTreeMap::new(),
-            periodic_end: 0,
+            ends: BTreeMap::new(),
         })))
     }
 
@@ -135,10 +136,9 @@ impl History {
             let now = inner.now;
             inner.served.insert((host.clone(), what), now);
         }
-        if let Event::Drew { namespace, range, .. } = event
-            && namespace.as_str() == PERIODIC
-        {
-            inner.periodic_end = inner.periodic_end.max(range.end());
+        if let Event::Drew { namespace, range, .. } = event {
+            let end = inner.ends.entry(namespace.clone()).or_default();
+            *end = range.end().max(*end);
         }
         inner.judge(|invariant, now| invariant.event(now, event));
         if matches!(event, Event::Restored) {
@@ -176,9 +176,9 @@ impl History {
         self.inner().served.get(&(host.to_owned(), what)).copied()
     }
 
-    /// One past the highest periodic number that was issued, as the users of the namespace know it.
-    pub(crate) fn periodic_end(&self) -> u64 {
-        self.inner().periodic_end
+    /// One past the highest ID that was issued, as the users of the namespace know it.
+    pub(crate) fn end_of(&self, namespace: &NamespaceName) -> u64 {
+        self.inner().ends.get(namespace).copied().unwrap_or(0)
     }
 
     /// A number for a new process.

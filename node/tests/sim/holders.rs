@@ -172,6 +172,9 @@ impl HolderHost {
         for what in kinds::ALL.into_iter().cycle() {
             self.pause(&mut random).await;
             let namespace = kinds::pick(what, &mut random);
+            if what == kinds::COMPACT {
+                self.history.record(&Event::WantsCompact { process });
+            }
             if self.issue(process, ids, &namespace, random.between(1..=6)).await {
                 self.history.record(&Event::Served { host: self.name.clone(), what });
             }

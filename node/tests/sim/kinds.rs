@@ -1,18 +1,21 @@
-//! What every run has besides its plain namespaces: a periodic one, a scrambled one, and a pattern.
+//! What every run has besides its plain namespaces: a periodic one, a scrambled one, a compact one, and a pattern.
 
 use std::ops::Range;
 
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternAction, PeriodUnit, Periodic, Shape};
+use stint_idgen::allocator::{
+    Command, Creation, NamespaceName, NamespaceSpec, PatternAction, PeriodUnit, Periodic, Shape,
+};
 use stint_idgen::scramble::ScrambleKey;
 
 use crate::random::Random;
 
 pub(crate) const PERIODIC: &str = "periodic";
 pub(crate) const SCRAMBLED: &str = "scrambled";
+pub(crate) const COMPACT: &str = "compact";
 /// The prefix of the pattern.
 pub(crate) const TENANTS: &str = "tenant.";
 /// What a holder requests, one after the other.
-pub(crate) const ALL: [&str; 3] = [PERIODIC, SCRAMBLED, TENANTS];
+pub(crate) const ALL: [&str; 4] = [PERIODIC, COMPACT, SCRAMBLED, TENANTS];
 
 /// The numbers of the two days of a run.
 pub(crate) const DAYS: [Range<u64>; 2] =
@@ -29,7 +32,7 @@ pub(crate) fn name(text: &str) -> NamespaceName {
 }
 
 /// The commands that create them.
-pub(crate) fn create(random: &mut Random) -> [Command; 3] {
+pub(crate) fn create(random: &mut Random) -> [Command; 4] {
     let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
     let max_block = random.between(5..=60);
     let shaped = |text: &str, shape, key| Command::CreateShapedNamespace {
@@ -45,6 +48,7 @@ pub(crate) fn create(random: &mut Random) -> [Command; 3] {
     [
         shaped(PERIODIC, Shape::Periodic(daily), None),
         shaped(SCRAMBLED, Shape::Scrambled { digits: 15 }, Some(key)),
+        Creation::CompactCounter { name: name(COMPACT), spec }.into(),
         Command::Pattern { prefix: name(TENANTS), action },
     ]
 }

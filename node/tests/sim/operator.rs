@@ -107,16 +107,15 @@ impl Operator {
         }
     }
 
-    /// Names a floor whenever the periodic namespace is paused; never returns.
+    /// Names a floor whenever the periodic or the compact namespace is paused; never returns.
     async fn resume(&self, allocator: &dyn Allocator) {
-        let namespace = kinds::name(kinds::PERIODIC);
-        loop {
-            sleep(Duration::from_millis(250)).await;
+        for namespace in [kinds::PERIODIC, kinds::COMPACT].map(kinds::name).into_iter().cycle() {
+            sleep(Duration::from_millis(125)).await;
             if self.may_resume.load(Ordering::Relaxed)
                 && let Ok(Some(found)) = allocator.namespace(&namespace).await
                 && found.paused
             {
-                let floor = found.status.floor.max(self.history.periodic_end());
+                let floor = found.status.floor.max(self.history.end_of(&namespace));
                 let reply = allocator.submit(Command::Resume { namespace: namespace.clone(), floor }).await;
                 self.history.record(&Event::Note(format!("resume at {floor}: {:?}", reply.ok())));
             }

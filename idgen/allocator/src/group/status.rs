@@ -151,9 +151,11 @@ impl Group {
             }
             status.namespaces = listed.among(state);
             condition.patterns = state.patterns().collect();
+            condition.compact_patterns.clone_from(state.compact_patterns());
             for NamespaceStatus { name, .. } in &status.namespaces {
                 status.activity.granted.extend(state.recent_grants(name).map(|recent| (name.clone(), recent)));
                 condition.shapes.extend(state.shape(name).map(|shape| (name.clone(), shape.clone())));
+                condition.compact.extend(state.is_compact(name).then(|| name.clone()));
                 condition.paused.extend(self.is_paused(state, name, now_ms).then(|| name.clone()));
             }
         });

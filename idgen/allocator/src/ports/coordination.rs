@@ -290,6 +290,12 @@ pub struct Condition {
     /// The patterns of namespaces, sorted by prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<PatternStatus>,
+    /// The namespaces that never skip IDs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub compact: BTreeSet<NamespaceName>,
+    /// The prefixes of the patterns that begin such namespaces.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub compact_patterns: BTreeSet<NamespaceName>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
     #[serde(skip)]
     pub commit_error: Option<String>,
@@ -305,6 +311,7 @@ impl Condition {
             paused: self.paused.contains(&status.name),
             shape: self.shapes.get(&status.name).cloned(),
             key: None,
+            compact: self.compact.contains(&status.name),
             pattern: self.pattern_of(&status.name).map(|pattern| pattern.prefix.clone()),
             status,
         }
@@ -333,6 +340,9 @@ pub struct NamespaceReport {
     /// The prefix of the pattern that covers it.
     #[serde(default)]
     pub pattern: Option<NamespaceName>,
+    /// Whether it never skips IDs. A restore pauses it instead.
+    #[serde(default)]
+    pub compact: bool,
 }
 
 impl NamespaceReport {
@@ -343,6 +353,7 @@ impl NamespaceReport {
             paused: state.is_paused(name),
             shape: state.shape(name).cloned(),
             key: state.scramble_key(name),
+            compact: state.is_compact(name),
             pattern: state.pattern_of(name).map(|pattern| pattern.prefix),
         })
     }

@@ -25,10 +25,32 @@ pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The calls that older members don't know. Such a member is asked in another way, instead of asking the next one.
 const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
 
+/// If a member reports an unknown outcome this late, the commit is slow. A new leader is elected sooner.
+const SLOW_COMMIT: Duration = Duration::from_secs(2);
+
+/// When a call without an answer is sent to the next member.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retry {
+    /// As soon as the called member gives no sign of a leader.
+    Soon,
+    /// Only if another member has a leader by then. While the whole group is slow, a retry would only leave a gap.
+    AfterFailover,
+}
+
 impl RemoteAllocator {
     /// Calls one member after the other until one answers, or for `patience`. A member without a leader may be cut off,
     /// so its answer counts only if no other member has a better one.
     pub(super) async fn ask(&self, path: &'static str, body: Bytes, patience: Duration) -> Result<Bytes, NoAnswer> {
+        self.ask_with(Retry::Soon, path, body, patience).await
+    }
+
+    pub(super) async fn ask_with(
+        &self,
+        retry: Retry,
+        path: &'static str,
+        body: Bytes,
+        patience: Duration,
+    ) -> Result<Bytes, NoAnswer> {
         self.prepared.get_or_init(|| Box::pin(self.prepare())).await;
         let deadline = Instant::now() + patience;
         let (mut best_error, mut may_have_worked) = (None, false);
@@ -36,10 +58,17 @@ impl RemoteAllocator {
             let (mut all_misconfigured, mut best_answer) = (true, None);
             let channels = self.roster.lock().by_preference();
             for channel in channels {
-                let seen = *self.seen.lock();
-                match self.attempt(&channel, path, seen, body.clone(), deadline).await {
+                let (seen, began) = (*self.seen.lock(), Instant::now());
+                match self.attempt(&channel, path, seen, body.clone(), (retry, deadline)).await {
                     Err(error @ CallError::NoSuchCall { .. }) if NEWER_CALLS.contains(&path) => {
                         return Err(NoAnswer { error: error.into(), may_have_worked });
+                    }
+                    Err(error)
+                        if retry == Retry::AfterFailover
+                            && error.refusal() == Some(RefusalKind::Unknown)
+                            && began.elapsed() >= SLOW_COMMIT =>
+                    {
+                        return Err(NoAnswer { error: error.into(), may_have_worked: true });
                     }
                     Ok(answer) if answer.headers().contains_key(LEADERLESS) => {
                         best_answer.get_or_insert((channel, seen, answer));
@@ -84,14 +113,14 @@ impl RemoteAllocator {
         path: &'static str,
         seen: Option<Position>,
         body: Bytes,
-        deadline: Instant,
+        (retry, deadline): (Retry, Instant),
     ) -> Result<Response<Bytes>, CallError> {
         let (began, shortest) = (Instant::now(), self.round_trip.scale(ATTEMPT_TIMEOUT));
         let mut headers = self.headers();
         Position::put_into(seen, &mut headers);
         let hopeless = async {
             sleep(shortest / 2).await;
-            while Box::pin(self.has_leader(channel, shortest / 2)).await {
+            while Box::pin(self.is_worth_waiting(channel, retry, shortest / 2)).await {
                 sleep(shortest / 2).await;
             }
             sleep_until(began + shortest).await;
@@ -105,6 +134,18 @@ impl RemoteAllocator {
             self.roster.lock().set_avoided(channel.address(), answer.is_err());
         }
         answer
+    }
+
+    async fn is_worth_waiting(&self, channel: &Channel, retry: Retry, within: Duration) -> bool {
+        let has_leader = self.has_leader(channel, within).await;
+        if has_leader || retry == Retry::Soon {
+            return has_leader;
+        }
+        let mut others = self.roster.lock().by_preference();
+        others.retain(|other| other.address() != channel.address());
+        let is_led = join_all(others.iter().map(|other| self.has_leader(other, within))).await.contains(&true);
+        // The whole group may have recovered since the first question.
+        !is_led || self.has_leader(channel, within).await
     }
 
     async fn has_leader(&self, channel: &Channel, within: Duration) -> bool {

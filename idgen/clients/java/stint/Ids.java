@@ -32,6 +32,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -67,6 +68,41 @@ public final class Ids implements AutoCloseable {
   public static final class UnavailableException extends RuntimeException {
     private UnavailableException(String message) {
       super(message);
+    }
+  }
+
+  /** Issues the IDs of any number of namespaces, such as one for each tenant. Share one object between all threads. */
+  public static final class Client implements AutoCloseable {
+    private final Function<String, Ids> create;
+    private final Map<String, Ids> byName = new ConcurrentHashMap<>();
+    private volatile boolean isClosed;
+
+    /** Creates a client with a reserve of 60 s, a timeout of 3 s and a patience of 10 s. */
+    public Client(List<String> servers, String key) {
+      this(servers, key, Duration.ofSeconds(60), Duration.ofSeconds(3), Duration.ofSeconds(10), null);
+    }
+
+    /** Creates a client with the options of {@link Ids}. */
+    public Client(
+        List<String> servers, String key, Duration reserve, Duration timeout, Duration patience, Path caFile) {
+      var http = httpClient(caFile);
+      var urls = List.copyOf(servers);
+      create = namespace -> new Ids(http, urls, key, namespace, reserve, timeout, patience);
+      create.apply(""); // This checks the URLs.
+    }
+
+    /** Like {@link Ids#next} for this namespace. */
+    public long next(String namespace) {
+      Ids ids = byName.computeIfAbsent(namespace, create);
+      if (isClosed) ids.close();
+      return ids.next();
+    }
+
+    /** Drops the reserved IDs and ends all waiting calls. */
+    @Override
+    public void close() {
+      isClosed = true;
+      byName.values().forEach(Ids::close);
     }
   }
 
@@ -271,6 +307,12 @@ public final class Ids implements AutoCloseable {
   public Ids(
       List<String> servers, String key, String namespace, Duration reserve, Duration timeout, Duration patience,
       Path caFile) {
+    this(httpClient(caFile), servers, key, namespace, reserve, timeout, patience);
+  }
+
+  private Ids(
+      HttpClient http, List<String> servers, String key, String namespace, Duration reserve, Duration timeout,
+      Duration patience) {
     if (servers.isEmpty()) throw new IllegalArgumentException("there must be at least one server");
     for (String server : servers) due.put(URI.create(server.replaceAll("/+$", "") + "/api/v1/ids"), -Math.random());
     // Keys from files end with a line break.
@@ -279,15 +321,21 @@ public final class Ids implements AutoCloseable {
       refusal = new Problem(401, "unauthorized", INVALID_KEY);
       refusedUntil = NEVER;
     }
-    this.namespace = namespace;
+    // Characters that JSON would have to escape are in no valid name, and neither is `?`.
+    this.namespace = String.valueOf(namespace).replaceAll("[\"\\\\\\p{Cntrl}]", "?");
     this.reserve = reserve.toMillis() / 1e3;
     // Snowflake IDs contain the time of their reservation, so old ones are dropped.
     this.maxAge = "snowflake".equals(namespace) ? Math.max(2 * this.reserve, 1) : NEVER;
     this.timeout = timeout.toMillis() / 1e3;
     this.patience = patience.toMillis() / 1e3;
+    this.http = http;
+  }
+
+  /** Each HttpClient has threads of its own. */
+  private static HttpClient httpClient(Path caFile) {
     // With the default version, the client would first try to change to HTTP/2.
     var builder = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1);
-    this.http = (caFile == null ? builder : builder.sslContext(trusting(caFile))).build();
+    return (caFile == null ? builder : builder.sslContext(trusting(caFile))).build();
   }
 
   private static SSLContext trusting(Path caFile) {

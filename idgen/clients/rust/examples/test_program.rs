@@ -9,11 +9,12 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use stint_ids::{Error, Ids};
+use stint_ids::{Client, Error, Ids};
 
 #[derive(Default)]
 struct Program {
     ids: Option<Ids>,
+    client: Option<Client>,
     authority: Option<Vec<u8>>,
     last_error: Option<Error>,
 }
@@ -39,10 +40,16 @@ impl Program {
                 if let Some(pem) = self.authority.take() {
                     builder = builder.certificate_authority(pem);
                 }
+                self.client = Some(builder.clone().build_client()?);
                 self.ids = Some(builder.build()?);
             }
             ["trust", file] => self.authority = Some(std::fs::read(decode(file)).expect("the file can be read")),
             ["next", count] => return next(ids()?, number(count)),
+            ["each", namespaces] => {
+                let client = self.client.as_ref().ok_or(Error::Closed)?;
+                let drawn = namespaces.split(',').map(|namespace| Ok(client.next(namespace)?.to_string()));
+                return Ok(drawn.collect::<Result<Vec<_>, Error>>()?.join(" "));
+            }
             ["runs", count] => return runs(ids()?, number(count)),
             ["repeat", "id", count] => {
                 let ids = ids()?;
@@ -62,7 +69,10 @@ impl Program {
                 let error = self.last_error.as_ref().expect("there was an error");
                 return Ok(format!("{error} {error:?} {:?}", self.ids).replace('\n', " "));
             }
-            ["close"] => ids()?.close(),
+            ["close"] => {
+                self.client.iter().for_each(Client::close);
+                ids()?.close();
+            }
             ["drop"] => self.ids = None,
             _ => panic!("unknown command: {command:?}"),
         }

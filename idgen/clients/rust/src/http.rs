@@ -47,11 +47,10 @@ pub(crate) enum Form {
 pub(crate) struct Http {
     agent: Agent,
     key: String,
-    namespace: String,
 }
 
 impl Http {
-    pub(crate) fn new(key: String, namespace: String, timeout: Duration, tls: TlsConfig) -> Result<Self, Error> {
+    pub(crate) fn new(key: String, timeout: Duration, tls: TlsConfig) -> Result<Self, Error> {
         if timeout.is_zero() {
             return Err(Error::Setup("the timeout is 0, so no request could succeed".to_owned()));
         }
@@ -64,11 +63,7 @@ impl Http {
             .max_idle_connections(0)
             // ureq would send even plain HTTP, with the key, through a proxy that is meant for the internet.
             .proxy(None);
-        Ok(Self { agent: config.build().new_agent(), key, namespace })
-    }
-
-    pub(crate) fn namespace(&self) -> &str {
-        &self.namespace
+        Ok(Self { agent: config.build().new_agent(), key })
     }
 
     /// Refuses a key that can't be sent in a header.
@@ -85,9 +80,9 @@ impl Http {
     }
 
     /// Returns valid ranges with 1 to `count` IDs. Strings become exactly `count` ranges of one ID.
-    pub(crate) fn post(&self, server: &str, count: u64, form: Form) -> Result<Vec<Range>, Failure> {
+    pub(crate) fn post(&self, server: &str, namespace: &str, count: u64, form: Form) -> Result<Vec<Range>, Failure> {
         // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
-        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, count, form)))
+        let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, namespace, count, form)))
             .map_err(|_| Failure::NoAnswer("the HTTP client panicked".to_owned()))?
             .map_err(|error| Failure::NoAnswer(self.quote(&error.to_string())))?;
         let status = answer.status().as_u16();
@@ -105,14 +100,14 @@ impl Http {
         Err(Failure::Temporary { problem, retry_after: Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER) })
     }
 
-    fn send(&self, server: &str, count: u64, form: Form) -> Result<Response<Vec<u8>>, ureq::Error> {
+    fn send(&self, server: &str, namespace: &str, count: u64, form: Form) -> Result<Response<Vec<u8>>, ureq::Error> {
         let (head, body) = self
             .agent
             .post(format!("{server}/api/v1/ids"))
             .header("Authorization", format!("Bearer {}", self.key))
             .header("Connection", "close")
             .content_type("application/json")
-            .send(json!({ "namespace": self.namespace, "count": count, "as": form }).to_string())?
+            .send(json!({ "namespace": namespace, "count": count, "as": form }).to_string())?
             .into_parts();
         Ok(Response::from_parts(head, body.into_with_config().limit(MAX_ANSWER_BYTES).read_to_vec()?))
     }

@@ -13,6 +13,7 @@
 
 #![warn(missing_docs)]
 
+mod client;
 mod error;
 mod http;
 mod refill;
@@ -21,15 +22,14 @@ mod stock;
 #[cfg(test)]
 mod tests;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, thread};
 
+pub use crate::client::Client;
 pub use crate::error::{Error, Problem};
 use crate::http::Http;
-use crate::refill::Refill;
 use crate::shared::Shared;
-use crate::stock::Stock;
 
 /// Longer times count as this one, so that adding them to the clock can't overflow.
 const YEAR: Duration = Duration::from_hours(365 * 24);
@@ -39,7 +39,11 @@ const YEAR: Duration = Duration::from_hours(365 * 24);
 /// Create one when your program starts. Clones are cheap and share the reserved IDs. Dropping the last one
 /// [closes](Self::close) the client.
 #[derive(Clone)]
-pub struct Ids(Arc<Client>);
+pub struct Ids {
+    client: Client,
+    namespace: Arc<str>,
+    shared: Arc<Shared>,
+}
 
 impl Ids {
     /// Creates a client with the default options. It sends no request until you need an ID.
@@ -79,9 +83,10 @@ impl Ids {
     /// # Errors
     ///
     /// [`Error::Refused`] or [`Error::Unavailable`] if no IDs are left and no server issues new ones. [`Error::Closed`]
-    /// or [`Error::Forked`] if the client can't be used any more.
+    /// or [`Error::Forked`] if the client can't be used any more. [`Error::Setup`] if no thread can be started.
     pub fn next(&self) -> Result<i64, Error> {
-        self.0.shared()?.next()
+        self.client.check_process()?;
+        self.shared.next()
     }
 
     /// Like [`next`](Self::next), but waits without blocking the thread. It works on any runtime, and loses no
@@ -91,7 +96,8 @@ impl Ids {
     ///
     /// As for [`next`](Self::next).
     pub async fn next_async(&self) -> Result<i64, Error> {
-        self.0.shared()?.next_async().await
+        self.client.check_process()?;
+        self.shared.next_async().await
     }
 
     /// Returns a new ID as text, such as `ord_00000000004k8`. These texts sort like the IDs, also in columns that
@@ -116,17 +122,17 @@ impl Ids {
     /// Gives up the reserved IDs, and ends all waiting calls, the request in progress and the client's threads. This
     /// applies to all clones, and doesn't wait.
     pub fn close(&self) {
-        self.0.close();
+        self.client.close();
     }
 }
 
 impl fmt::Debug for Ids {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Ids").field("namespace", &self.0.http.namespace()).finish_non_exhaustive()
+        f.debug_struct("Ids").field("namespace", &self.namespace).finish_non_exhaustive()
     }
 }
 
-/// The options of a client, from [`Ids::builder`]. Times above a year count as a year.
+/// The options of a client, from [`Ids::builder`] or [`Client::builder`]. Times above a year count as a year.
 #[derive(Clone)]
 #[must_use = "call `build` to create the client"]
 pub struct Builder {
@@ -172,19 +178,22 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// [`Error::Setup`] if a URL or an option is invalid, or if the system can't start a thread.
+    /// [`Error::Setup`] if a URL or an option is invalid.
     pub fn build(self) -> Result<Ids, Error> {
+        let namespace = self.namespace.clone();
+        let client = self.build_client()?;
+        Ok(Ids { shared: client.namespace(&namespace)?, namespace: namespace.into(), client })
+    }
+
+    /// Creates a client for any number of namespaces. It sends no request until you need an ID.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Setup`] if a URL or an option is invalid.
+    pub fn build_client(self) -> Result<Client, Error> {
         let servers = http::urls(&self.servers)?;
         let tls = http::tls(&servers, &self.authorities)?;
-        let stock = Stock::new(self.reserve, self.namespace == "snowflake");
-        let http = Arc::new(Http::new(self.key, self.namespace, self.timeout, tls)?);
-        let shared = Arc::new(Shared::new(stock, self.patience));
-        let refill = Refill::new(servers, Arc::clone(&http), Arc::clone(&shared));
-        // If only the first thread starts, dropping this ends it.
-        let client = Client { process: std::process::id(), http, shared: Arc::clone(&shared) };
-        spawn("stint-ids", move || refill.run())?;
-        spawn("stint-ids-timer", move || shared.wake_calls_at_their_deadlines())?;
-        Ok(Ids(Arc::new(client)))
+        Ok(Client::with(servers, Http::new(self.key, self.timeout, tls)?, self.reserve, self.patience))
     }
 }
 
@@ -198,39 +207,6 @@ impl fmt::Debug for Builder {
             .field("patience", &self.patience)
             .finish_non_exhaustive()
     }
-}
-
-/// What the clones of an [`Ids`] own. The threads hold only its parts, so they don't keep it from being dropped.
-struct Client {
-    process: u32,
-    http: Arc<Http>,
-    shared: Arc<Shared>,
-}
-
-impl Client {
-    /// After a fork, the child must touch nothing: the IDs and the socket are still its parent's, and the lock may be
-    /// held by a thread that the child doesn't have.
-    fn shared(&self) -> Result<&Shared, Error> {
-        if std::process::id() == self.process { Ok(&self.shared) } else { Err(Error::Forked) }
-    }
-
-    fn close(&self) {
-        if let Ok(shared) = self.shared() {
-            shared.close();
-            self.http.interrupt();
-        }
-    }
-}
-
-impl Drop for Client {
-    fn drop(&mut self) {
-        self.close();
-    }
-}
-
-fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), Error> {
-    let started = thread::Builder::new().name(name.to_owned()).spawn(work);
-    started.map(drop).map_err(|error| Error::Setup(format!("a thread can't be started: {error}")))
 }
 
 fn as_text(prefix: &str, id: i64) -> String {

@@ -21,7 +21,8 @@ pub(crate) struct Refill {
     /// At least one, in a random order, so that clients spread over them.
     servers: Vec<Server>,
     http: Arc<Http>,
-    shared: Arc<Shared>,
+    namespace: String,
+    was_refused: bool,
     /// Strings, once Stint has said that these IDs can't be reserved.
     form: Form,
 }
@@ -38,27 +39,24 @@ struct Server {
 }
 
 impl Refill {
-    pub(crate) fn new(mut urls: Vec<String>, http: Arc<Http>, shared: Arc<Shared>) -> Self {
+    pub(crate) fn new(mut urls: Vec<String>, http: Arc<Http>, namespace: String) -> Self {
         urls.sort_by_cached_key(|_| random());
         let servers = urls.into_iter().map(|url| Server { url, ..Server::default() }).collect();
-        Self { servers, http, shared, form: Form::Ranges }
+        Self { servers, http, namespace, was_refused: false, form: Form::Ranges }
     }
 
-    /// Runs until the client is closed.
-    pub(crate) fn run(mut self) {
-        let mut was_refused = false;
-        while let Some(mut count) = self.shared.wait_for_order() {
-            // Confirming a refusal takes fewer answers.
-            let needed = if was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.servers.len()) };
-            let Some(answer) = self.request(&mut count, needed) else { return };
-            was_refused = answer.is_err();
-            self.shared.deliver(count, answer);
-        }
+    /// Requests `count` IDs and delivers the answer, unless the client is closed.
+    pub(crate) fn fill(&mut self, shared: &Shared, mut count: u64) {
+        // Confirming a refusal takes fewer answers.
+        let needed = if self.was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.servers.len()) };
+        let Some(answer) = self.request(shared, &mut count, needed) else { return };
+        self.was_refused = answer.is_err();
+        shared.deliver(count, answer);
     }
 
     /// Asks the servers until one issues IDs, or each has refused `needed` times in a row. Lowers `count` if fewer IDs
     /// may be left. Returns the IDs to reserve, or nothing if the client is closed.
-    fn request(&mut self, count: &mut u64, needed: usize) -> Option<Result<Vec<Range>, Problem>> {
+    fn request(&mut self, shared: &Shared, count: &mut u64, needed: usize) -> Option<Result<Vec<Range>, Problem>> {
         if let Err(problem) = self.http.check_key() {
             return Some(Err(problem));
         }
@@ -68,17 +66,17 @@ impl Refill {
         let mut pause = FIRST_PAUSE;
         loop {
             let server = self.servers.iter_mut().min_by_key(|server| server.due)?;
-            self.shared.pause(server.due)?;
-            let calls = (self.form == Form::String).then(|| self.shared.oldest_calls(*count));
+            shared.pause(server.due)?;
+            let calls = (self.form == Form::String).then(|| shared.oldest_calls(*count));
             let asked = calls.as_ref().map_or(*count, |calls| calls.len() as u64);
             if asked == 0 {
                 return Some(Ok(Vec::new())); // All calls have given up.
             }
-            let failure = match self.http.post(&server.url, asked, self.form) {
+            let failure = match self.http.post(&server.url, &self.namespace, asked, self.form) {
                 Ok(ranges) => {
                     server.due = None;
                     let Some(calls) = calls else { return Some(Ok(ranges)) };
-                    self.shared.serve(&calls, &ranges);
+                    shared.serve(&calls, &ranges);
                     return Some(Ok(Vec::new()));
                 }
                 Err(Failure::Refused(Problem { status: 409, kind, .. }))
@@ -101,7 +99,7 @@ impl Refill {
             {
                 return Some(Err(problem));
             }
-            self.shared.report(self.servers.iter().filter_map(|server| server.failure.clone()).collect());
+            shared.report(self.servers.iter().filter_map(|server| server.failure.clone()).collect());
         }
     }
 }

@@ -1,13 +1,14 @@
-//! Where calls and the client's two threads meet. Calls take IDs and order more, and `refill` delivers them. Nobody
+//! Where calls and a namespace's threads meet. Calls take IDs and order more, and `refill` delivers them. Nobody
 //! holds the lock during a request, or while waking or dropping a waker, which runs other people's code.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
-use std::{future, mem};
+use std::{future, mem, thread};
 
 use crate::error::{Error, Problem};
+use crate::refill::Refill;
 use crate::stock::{Range, Stock};
 
 /// For this time after a refusal, calls get it without another request.
@@ -16,6 +17,8 @@ const REFUSAL_LASTS: Duration = Duration::from_secs(1);
 pub(crate) struct Shared {
     patience: Duration,
     state: Mutex<State>,
+    /// Used by the thread that each order starts.
+    refill: Mutex<Refill>,
     /// Notified of everything that a blocking call or a thread may wait for.
     changed: Condvar,
 }
@@ -35,6 +38,8 @@ struct State {
     /// The async calls that wait.
     waiting: BTreeMap<Ticket, Waker>,
     tickets: u64,
+    /// Whether a thread watches the deadlines of the async calls.
+    has_timer: bool,
     is_closed: bool,
 }
 
@@ -49,14 +54,24 @@ impl State {
 
 /// For calls.
 impl Shared {
-    pub(crate) fn new(stock: Stock, patience: Duration) -> Self {
+    pub(crate) fn new(stock: Stock, refill: Refill, patience: Duration) -> Self {
         let (failures, calls, served, waiting) = Default::default();
-        let state =
-            State { stock, order: None, refusal: None, failures, calls, served, waiting, tickets: 0, is_closed: false };
-        Self { patience, state: Mutex::new(state), changed: Condvar::new() }
+        let state = State {
+            stock,
+            order: None,
+            refusal: None,
+            failures,
+            calls,
+            served,
+            waiting,
+            tickets: 0,
+            has_timer: false,
+            is_closed: false,
+        };
+        Self { patience, state: Mutex::new(state), refill: Mutex::new(refill), changed: Condvar::new() }
     }
 
-    pub(crate) fn next(&self) -> Result<i64, Error> {
+    pub(crate) fn next(self: &Arc<Self>) -> Result<i64, Error> {
         let (mut state, mut ticket) = (self.lock(), None);
         loop {
             if let Some(result) = self.take(&mut state, ticket) {
@@ -70,7 +85,7 @@ impl Shared {
         }
     }
 
-    pub(crate) async fn next_async(&self) -> Result<i64, Error> {
+    pub(crate) async fn next_async(self: &Arc<Self>) -> Result<i64, Error> {
         let mut call = AsyncCall { shared: self, ticket: None };
         future::poll_fn(|context| call.poll(context.waker())).await
     }
@@ -90,7 +105,7 @@ impl Shared {
     }
 
     /// Returns the result of a call, or nothing if it must wait. A call gets its ticket when it first waits.
-    fn take(&self, state: &mut State, ticket: Option<Ticket>) -> Option<Result<i64, Error>> {
+    fn take(self: &Arc<Self>, state: &mut State, ticket: Option<Ticket>) -> Option<Result<i64, Error>> {
         if let Some(id) = ticket.and_then(|ticket| state.served.remove(&ticket)) {
             return Some(Ok(id));
         }
@@ -99,8 +114,11 @@ impl Shared {
         }
         let id = state.stock.take();
         if state.order.is_none() && state.stock.is_low() && state.recent_refusal().is_none() {
-            (state.order, state.refusal) = (Some(state.stock.order()), None);
-            self.changed.notify_all();
+            let count = state.stock.order();
+            if let Err(error) = self.spawn("stint-ids", move |shared| shared.fill(count)) {
+                return Some(id.ok_or(error));
+            }
+            (state.order, state.refusal) = (Some(count), None);
         }
         if let Some(id) = id {
             return Some(Ok(id));
@@ -135,13 +153,14 @@ impl Shared {
 
 /// For the threads.
 impl Shared {
-    /// Waits until IDs are ordered, and returns how many. Returns nothing if the client is closed.
-    pub(crate) fn wait_for_order(&self) -> Option<u64> {
-        let mut state = self.lock();
-        while state.order.is_none() && !state.is_closed {
-            state = self.wait(state, None);
-        }
-        state.order.filter(|_| !state.is_closed)
+    fn spawn(self: &Arc<Self>, name: &str, work: impl FnOnce(&Self) + Send + 'static) -> Result<(), Error> {
+        let shared = Arc::clone(self);
+        let started = thread::Builder::new().name(name.to_owned()).spawn(move || work(&shared));
+        started.map(drop).map_err(|error| Error::Setup(format!("a thread can't be started: {error}")))
+    }
+
+    fn fill(&self, count: u64) {
+        self.refill.lock().unwrap_or_else(PoisonError::into_inner).fill(self, count);
     }
 
     /// Waits until this time, if there is one. Returns nothing if the client is closed.
@@ -181,26 +200,26 @@ impl Shared {
         self.wake_all(state);
     }
 
-    /// Runs until the client is closed. Async calls need this, because the standard library has no timer for them, and
+    /// Runs while async calls wait. They need this, because the standard library has no timer for them, and
     /// the other thread may hang in a request for longer than their patience.
-    pub(crate) fn wake_calls_at_their_deadlines(&self) {
+    fn wake_calls_at_their_deadlines(&self) {
         let mut state = self.lock();
-        while !state.is_closed {
-            let deadline = state.waiting.first_key_value().map(|((deadline, _), _)| *deadline);
-            if deadline.is_none_or(|deadline| Instant::now() < deadline) {
-                state = self.wait(state, deadline);
+        while let Some((&(deadline, _), _)) = state.waiting.first_key_value() {
+            if Instant::now() < deadline {
+                state = self.wait(state, Some(deadline));
             } else if let Some((_, waker)) = state.waiting.pop_first() {
                 drop(state);
                 waker.wake();
                 state = self.lock();
             }
         }
+        state.has_timer = false;
     }
 }
 
 /// A call of `next_async`. If it is cancelled, it leaves the list of waiting calls.
 struct AsyncCall<'a> {
-    shared: &'a Shared,
+    shared: &'a Arc<Shared>,
     ticket: Option<Ticket>,
 }
 
@@ -210,6 +229,10 @@ impl AsyncCall<'_> {
         let mut state = shared.lock();
         if let Some(result) = shared.take(&mut state, self.ticket) {
             return Poll::Ready(result);
+        }
+        if !state.has_timer {
+            shared.spawn("stint-ids-timer", Shared::wake_calls_at_their_deadlines)?;
+            state.has_timer = true;
         }
         let ticket = *self.ticket.get_or_insert_with(|| shared.enter(&mut state));
         let replaced = state.waiting.insert(ticket, waker.clone());

@@ -4,6 +4,7 @@ use std::net::TcpListener;
 use std::pin::pin;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::task::{Context, Poll, Wake, Waker};
+use std::thread;
 
 use super::*;
 

@@ -20,10 +20,10 @@ pub(super) use v1::NamespaceSpecV1;
 
 /// The version of log entries. Raise it when you add a command or field, and when you change a constant that affects
 /// the result of `apply`. Replicas with different versions must never apply the same entry differently.
-pub const ENTRY_VERSION: u8 = 9;
+pub const ENTRY_VERSION: u8 = 10;
 
 /// The version of the command format between nodes. Raise it when you add a command or field.
-const COMMAND_VERSION: u8 = 8;
+const COMMAND_VERSION: u8 = 9;
 
 /// A process that holds ranges, identified by a random 128-bit number.
 ///
@@ -260,6 +260,14 @@ pub enum Command {
         /// Whether its creator knows that it has issued no IDs, so that it needs no pause.
         never_existed: bool,
     },
+    /// [`Command::Take`] for a compact namespace, which refuses that older command. So an older node, which would let
+    /// clients reserve IDs, gets none.
+    TakeCompact {
+        /// The namespace.
+        namespace: NamespaceName,
+        /// The number of counters, at least 1.
+        count: u64,
+    },
 }
 
 /// Which part of the log is lost.
@@ -300,25 +308,28 @@ impl Command {
     /// encoded in that version, so that old and new members can work together during an upgrade.
     const fn versions_behind(&self) -> u8 {
         match self {
-            Self::Create { .. } => 0,
+            Self::TakeCompact { .. }
+            | Self::Create { creation: Creation::CompactCounter { .. } | Creation::CompactPattern { .. }, .. }
+            | Self::Import(ImportStep { part: Part::WithCompact(_), .. }) => 0,
+            Self::Create { .. } => 1,
             Self::CreateShapedNamespace { .. }
             | Self::GrantScrambled { .. }
             | Self::TakeScrambled { .. }
             | Self::TakeInPeriod { .. }
             | Self::Pattern { .. }
             | Self::BeginNamespace { .. }
-            | Self::Import(ImportStep { part: Part::More(_), .. }) => 1,
+            | Self::Import(ImportStep { part: Part::More(_), .. }) => 2,
             Self::Recover(_)
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::RaiseLimit { .. }
             | Self::ResetTime
-            | Self::Import(_) => 2,
-            Self::Pool { .. } | Self::MoveEpoch { .. } => 3,
-            Self::Restore | Self::Repair => 4,
-            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 5,
-            Self::SkipAhead { .. } => 6,
-            _ => 7,
+            | Self::Import(_) => 3,
+            Self::Pool { .. } | Self::MoveEpoch { .. } => 4,
+            Self::Restore | Self::Repair => 5,
+            Self::CreateOrderedNamespace { .. } | Self::Take { .. } => 6,
+            Self::SkipAhead { .. } => 7,
+            _ => 8,
         }
     }
 

@@ -36,6 +36,10 @@ pub(super) enum More {
     Shaped { namespace: ExportedNamespace, shape: Shape, key: Option<ScrambleKey>, needs_floor: bool },
     /// A pattern, whose template has the prefix as its name. Patterns come after all namespaces.
     Pattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
+    /// A compact namespace.
+    Compact { namespace: ExportedNamespace },
+    /// A pattern of compact namespaces.
+    CompactPattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
 }
 
 /// Binary formats don't name their fields. There, a last field that is left out shows as an error before its list
@@ -111,24 +115,34 @@ pub(super) enum Part {
     Pool(ExportedPool),
     End,
     More(Vec<More>),
+    /// Like [`Part::More`], but it needs a newer version of log entries.
+    WithCompact(Vec<More>),
 }
 
 impl Part {
+    fn of(more: &[More]) -> Self {
+        if more.iter().any(More::is_compact) { Self::WithCompact(more.to_vec()) } else { Self::More(more.to_vec()) }
+    }
+
     /// The namespaces in this part.
     pub(super) fn namespaces(&self) -> Vec<&ExportedNamespace> {
         match self {
             Self::Namespaces(namespaces) => namespaces.iter().collect(),
-            Self::More(more) => more.iter().filter_map(More::namespace).collect(),
+            Self::More(more) | Self::WithCompact(more) => more.iter().filter_map(More::namespace).collect(),
             Self::Begin(_) | Self::Pool(_) | Self::End => Vec::new(),
         }
     }
 }
 
 impl More {
+    const fn is_compact(&self) -> bool {
+        matches!(self, Self::Compact { .. } | Self::CompactPattern { .. })
+    }
+
     const fn namespace(&self) -> Option<&ExportedNamespace> {
         match self {
-            Self::Shaped { namespace, .. } => Some(namespace),
-            Self::Pattern { .. } => None,
+            Self::Shaped { namespace, .. } | Self::Compact { namespace } => Some(namespace),
+            Self::Pattern { .. } | Self::CompactPattern { .. } => None,
         }
     }
 }
@@ -139,11 +153,16 @@ impl Export {
         self.group.time_ms
     }
 
+    /// Whether it has a compact namespace or pattern, which older versions can't read.
+    pub fn has_compact(&self) -> bool {
+        self.more.iter().any(More::is_compact)
+    }
+
     /// The commands that import it, in order. After an interruption, send all of them again.
     pub fn import_commands(&self) -> Vec<Command> {
         let mut parts = vec![Part::Begin(self.group.clone())];
         parts.extend(self.namespaces.chunks(NAMESPACES_PER_COMMAND).map(|some| Part::Namespaces(some.to_vec())));
-        parts.extend(self.more.chunks(MORE_PER_COMMAND).map(|some| Part::More(some.to_vec())));
+        parts.extend(self.more.chunks(MORE_PER_COMMAND).map(Part::of));
         parts.extend(self.pools.iter().cloned().map(Part::Pool));
         parts.push(Part::End);
         parts.into_iter().map(|part| Command::Import(ImportStep { time_ms: self.time_ms(), part })).collect()

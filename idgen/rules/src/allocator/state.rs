@@ -8,6 +8,7 @@
 //! other code here handles retries and statistics. The module `workers` has a similar invariant for worker leases.
 
 mod activity;
+mod compact;
 mod creations;
 mod grants;
 mod holders;
@@ -32,9 +33,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Command, GrantId, NamespaceName, NamespaceSpec, NamespaceTotals, Reply, Stamped};
+use compact::Compact;
 use holders::Holders;
 use members::Members;
-use namespaces::Namespace;
+use namespaces::{Namespace, Order};
 use patterns::Pattern;
 use pools::Pools;
 use records::Records;
@@ -97,12 +99,15 @@ pub struct State {
     /// Snapshots have this next, if anything in it was set.
     #[serde(skip)]
     recovery: Recovery,
-    /// The namespaces whose IDs aren't plain counters. Snapshots end with them and the patterns, if there are any.
+    /// The namespaces whose IDs aren't plain counters. Snapshots have them and the patterns next, if there are any.
     #[serde(skip)]
     shaped: BTreeMap<NamespaceName, Shaped>,
     /// By prefix.
     #[serde(skip)]
     patterns: BTreeMap<NamespaceName, Pattern>,
+    /// Snapshots end with this, if a namespace or a pattern is compact.
+    #[serde(skip)]
+    compact: Compact,
 }
 
 /// The current state of a namespace.
@@ -128,11 +133,10 @@ impl State {
         self.clock_ms = last_ms.max(entry.at_ms);
         self.forget();
         let outcome = match &entry.command {
-            Command::CreateNamespace { name, spec } => self.create_namespace(name, *spec, false, None),
-            Command::CreateOrderedNamespace { name, spec } => self.create_namespace(name, *spec, true, None),
-            Command::Take { namespace, count } => {
-                self.check_plain(namespace).and_then(|()| self.take_exactly(namespace, *count))
-            }
+            Command::CreateNamespace { name, spec } => self.create_namespace(name, *spec, Order::Blocks, None),
+            Command::CreateOrderedNamespace { name, spec } => self.create_namespace(name, *spec, Order::Ordered, None),
+            Command::Take { namespace, count } => self.take_plain(namespace, *count, false),
+            Command::TakeCompact { namespace, count } => self.take_plain(namespace, *count, true),
             Command::Grant { namespace, want, holder, label, request } => {
                 self.check_plain(namespace).and_then(|()| self.grant((namespace, *want), *holder, label, *request))
             }

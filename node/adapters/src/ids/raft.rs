@@ -261,6 +261,14 @@ impl NamespaceSource for RaftIds {
         Ok(self.pool(namespace).await?.shape.clone())
     }
 
+    async fn is_reservable(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
+        Ok(self.pool(namespace).await?.is_reservable)
+    }
+
+    fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64> {
+        self.others.read().get(namespace)?.stride_if_ordered()
+    }
+
     fn label(&self, namespace: &NamespaceName) -> NamespaceName {
         self.others.read().get(namespace).map_or(namespace, |pool| &pool.label).clone()
     }

@@ -229,6 +229,7 @@ impl From<NamespaceError> for Problem {
                 "name",
                 format!("`{name}` is reserved for Stint and can't be created or changed; use another name"),
             ),
+            NamespaceError::HighestIds { field, reason } => Self::field(ProblemKind::InvalidField, field, reason),
             NamespaceError::Setting(error) => Self::field(ProblemKind::InvalidField, error.field(), error.to_string()),
             NamespaceError::Foreign(error) => error.into(),
             NamespaceError::Source(error) => error.into(),

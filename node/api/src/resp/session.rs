@@ -1,9 +1,11 @@
 //! Carries out the commands of one connection.
 
+use std::collections::VecDeque;
 use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::rate::Client;
@@ -16,6 +18,7 @@ use stint_service::limits::RateLimits;
 use super::answer::Answer;
 use super::command::{Command, Form, Increment, OnKeys, is};
 use super::keys::namespace_of;
+use super::pipeline::{Drawn, draw_ahead};
 use super::request::Request;
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
 use crate::problem::{Failures, Problem, ProblemKind};
@@ -44,6 +47,15 @@ pub struct Commands {
 
 const INCREMENTS: Work<'_> = Work { purpose: Purpose::Ids, method: "INCR", name: "on the Redis port" };
 
+/// Where an increment gets its IDs.
+enum Source<'a> {
+    Transaction(&'a mut Draws),
+    /// An earlier command of the pipeline has drawn them.
+    Drawn(Drawn),
+    /// It draws them itself. These bytes have arrived behind it.
+    Pipeline(&'a [u8]),
+}
+
 /// The state of one connection.
 pub(super) struct Session<'a> {
     commands: &'a Commands,
@@ -56,7 +68,9 @@ pub(super) struct Session<'a> {
     rounds: bool,
     transaction: Option<Transaction<'a>>,
     execution: Option<Execution<'a>>,
-    /// The memory of the last increment's namespace, for that of the next.
+    /// The IDs that were drawn ahead: an item for each of the next commands.
+    drawn: VecDeque<Option<Drawn>>,
+    /// Reused for the namespace of each increment, to save an allocation.
     name_buffer: String,
 }
 
@@ -71,6 +85,7 @@ impl<'a> Session<'a> {
             rounds: false,
             transaction: None,
             execution: None,
+            drawn: VecDeque::new(),
             name_buffer: String::new(),
         }
     }
@@ -95,13 +110,14 @@ impl<'a> Session<'a> {
     }
 
     /// Carries out a command or queues it, and adds its answer to `output`.
-    pub(super) async fn answer(&mut self, request: &Request<'_>, output: &mut Vec<u8>) {
+    pub(super) async fn answer(&mut self, request: &Request<'_>, following: &[u8], output: &mut Vec<u8>) {
+        let source = self.drawn.pop_front().flatten().map_or(Source::Pipeline(following), Source::Drawn);
         let [name, arguments @ ..] = &request.words[..] else { return };
         let refusal = match (Command::read(name, arguments), &mut self.transaction) {
             (Err(refusal), _) => refusal,
             (Ok(command @ (Command::Multi | Command::Exec | Command::Discard | Command::Quit)), _)
             | (Ok(command), None) => {
-                let answer = self.run(command, None).await;
+                let answer = self.run(command, source).await;
                 return self.write(answer, output);
             }
             // All commands of a transaction have the same API key, and one version of the protocol.
@@ -126,7 +142,7 @@ impl<'a> Session<'a> {
         let Some((request, draws)) = execution.advance() else { return };
         if let [name, arguments @ ..] = &request.words[..] {
             let answer = match Command::read(name, arguments) {
-                Ok(command) => self.run(command, Some(draws)).await,
+                Ok(command) => self.run(command, Source::Transaction(draws)).await,
                 Err(refusal) => Ok(refusal),
             };
             self.write(answer, output);
@@ -156,10 +172,9 @@ impl<'a> Session<'a> {
         answer.write(self.protocol, output);
     }
 
-    /// `draws` are those of the transaction to which the command belongs.
-    async fn run(&mut self, command: Command<'_>, draws: Option<&mut Draws>) -> Result<Answer, Problem> {
+    async fn run(&mut self, command: Command<'_>, source: Source<'_>) -> Result<Answer, Problem> {
         Ok(match command {
-            Command::OnKeys(command) => self.run_on_keys(command, draws).await?,
+            Command::OnKeys(command) => self.run_on_keys(command, source).await?,
             Command::Answered(answer) => answer,
             Command::Auth(key) => self.sign_in(key).await?,
             Command::Hello([]) => Answer::Hello,
@@ -194,7 +209,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    async fn run_on_keys(&mut self, command: OnKeys<'_>, draws: Option<&mut Draws>) -> Result<Answer, Problem> {
+    async fn run_on_keys(&mut self, command: OnKeys<'_>, source: Source<'_>) -> Result<Answer, Problem> {
         let Some(key) = self.key else { return Ok(not_signed_in()) };
         // The key is checked each time, because connections last longer than keys do.
         let Some(sender) = self.commands.callers.identify(key).await? else {
@@ -202,7 +217,7 @@ impl<'a> Session<'a> {
             return Ok(Answer::error("NOAUTH", "the API key was revoked"));
         };
         match command {
-            OnKeys::Increment(increment) => self.increment(&sender, increment, draws).await,
+            OnKeys::Increment(increment) => self.increment(&sender, increment, source).await,
             OnKeys::Exists(keys) => {
                 let mut found = 0;
                 for key in keys {
@@ -222,21 +237,45 @@ impl<'a> Session<'a> {
         &mut self,
         sender: &Identity,
         Increment { key, count, form }: Increment<'_>,
-        draws: Option<&mut Draws>,
+        source: Source<'_>,
     ) -> Result<Answer, Problem> {
         if form == Form::NumberIfExists && !self.exists(sender, key).await? {
             return Ok(Answer::Null);
         }
         let namespace = namespace_of(key, mem::take(&mut self.name_buffer))?;
-        let last = match draws {
-            Some(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await?,
-            None => self.commands.ids.increment(sender, &namespace, count).await?,
+        let last = match source {
+            Source::Transaction(draws) => draws.take(&self.commands.ids, sender, &namespace, count).await?,
+            Source::Drawn(drawn) => drawn.map_err(|problem| *problem)?,
+            Source::Pipeline(following) => {
+                match (count == 1).then(|| self.commands.ids.next_from_memory(sender, &namespace)).flatten() {
+                    Some(id) => id,
+                    None => Box::pin(self.draw(sender, &namespace, count, following)).await?,
+                }
+            }
         };
         self.name_buffer = namespace.into();
         self.commands.failures.tracker.succeeded(INCREMENTS);
         // A string is what these libraries return anyway if they were told not to round.
         let as_text = form == Form::Text || (self.rounds && last > MAX_UNROUNDED);
         Ok(if as_text { Answer::Bytes(last.to_string().into_bytes()) } else { Answer::Number(last) })
+    }
+
+    /// Draws IDs that may need waiting, and returns the last one.
+    async fn draw(
+        &mut self,
+        sender: &Identity,
+        namespace: &NamespaceName,
+        count: u64,
+        following: &[u8],
+    ) -> Result<u64, Problem> {
+        let ids = &self.commands.ids;
+        if self.drawn.is_empty() && !following.is_empty() && ids.stride_if_ordered(namespace).is_some() {
+            self.drawn = draw_ahead(ids, sender, (namespace.clone(), count), following).await;
+            if let Some(drawn) = self.drawn.pop_front().flatten() {
+                return drawn.map_err(|problem| *problem);
+            }
+        }
+        Ok(ids.increment(sender, namespace, count).await?)
     }
 
     /// Fails for a namespace that `sender` may not use, whether it exists or not.

@@ -4,8 +4,9 @@
 //! may rely on this, and use the numbers in between. So these increments share one draw of consecutive IDs.
 
 use std::collections::HashMap;
-use std::iter;
+use std::{iter, mem};
 
+use futures_util::future::join_all;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::identity::Identity;
 use stint_service::issue_ids::{IssueError, IssueIds, MAX_COUNT_IN_RANGES};
@@ -14,6 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::answer::Answer;
 use super::command::{Command, OnKeys};
 use super::keys::namespace_of;
+use super::pipeline::NAMESPACES_AT_ONCE;
 use super::request::{Request, parse};
 use crate::problem::{Problem, ProblemKind};
 
@@ -54,7 +56,10 @@ pub(super) struct Execution<'a> {
 }
 
 /// The IDs of a transaction, by namespace.
-pub(super) struct Draws(HashMap<NamespaceName, Draw>);
+pub(super) struct Draws {
+    by_namespace: HashMap<NamespaceName, Draw>,
+    has_begun: bool,
+}
 
 enum Draw {
     /// The sum of the increments, before the first of them has run.
@@ -136,7 +141,7 @@ impl Draws {
                 *sum += increment.count;
             }
         }
-        Self(draws)
+        Self { by_namespace: draws, has_begun: false }
     }
 
     /// Gives one of the transaction's increments its `count` IDs, and returns the last one.
@@ -147,19 +152,17 @@ impl Draws {
         namespace: &NamespaceName,
         count: u64,
     ) -> Result<u64, Problem> {
-        let mut separate = Draw::Separate;
-        let draw = self.0.get_mut(namespace).unwrap_or(&mut separate);
-        if let Draw::Wanted(sum) = *draw {
-            *draw = match ids.increment(sender, namespace, sum).await {
-                Ok(last) => Draw::Drawn(last - (sum - 1)),
-                Err(IssueError::NotConsecutive(_)) => Draw::Separate,
-                Err(IssueError::BadCount { .. }) => {
-                    let reason = format!("a transaction can take at most {MAX_COUNT_IN_RANGES} IDs of a namespace");
-                    Draw::Failed(Box::new(Problem::new(ProblemKind::InvalidField, reason)))
-                }
-                Err(error) => Draw::Failed(Box::new(error.into())),
-            };
+        if !mem::replace(&mut self.has_begun, true) {
+            // Ordered namespaces draw at the same time, so that they share a commit.
+            let mut ordered: Vec<_> =
+                self.by_namespace.iter_mut().filter(|(name, _)| ids.stride_if_ordered(name).is_some()).collect();
+            for some in ordered.chunks_mut(NAMESPACES_AT_ONCE) {
+                join_all(some.iter_mut().map(|(name, draw)| draw.fill(ids, sender, name))).await;
+            }
         }
+        let mut separate = Draw::Separate;
+        let draw = self.by_namespace.get_mut(namespace).unwrap_or(&mut separate);
+        draw.fill(ids, sender, namespace).await;
         match draw {
             Draw::Drawn(next) => {
                 *next += count;
@@ -168,5 +171,21 @@ impl Draws {
             Draw::Failed(problem) => Err(Problem::clone(problem)),
             Draw::Wanted(_) | Draw::Separate => Ok(ids.increment(sender, namespace, count).await?),
         }
+    }
+}
+
+impl Draw {
+    /// Draws the IDs, if they are still wanted.
+    async fn fill(&mut self, ids: &IssueIds, sender: &Identity, namespace: &NamespaceName) {
+        let Self::Wanted(sum) = *self else { return };
+        *self = match ids.increment(sender, namespace, sum).await {
+            Ok(last) => Self::Drawn(last - (sum - 1)),
+            Err(IssueError::NotConsecutive(_)) => Self::Separate,
+            Err(IssueError::BadCount { .. }) => {
+                let reason = format!("a transaction can take at most {MAX_COUNT_IN_RANGES} IDs of a namespace");
+                Self::Failed(Box::new(Problem::new(ProblemKind::InvalidField, reason)))
+            }
+            Err(error) => Self::Failed(Box::new(error.into())),
+        };
     }
 }

@@ -92,6 +92,7 @@ pub struct CreateNamespaceArgs {
 
 /// The settings that a namespace and a pattern have in common.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub struct SettingsArgs {
     /// The first ID, before the offset is added [default: 1]
     #[arg(long, value_name = "ID")]
@@ -120,6 +121,9 @@ pub struct SettingsArgs {
     /// Let IDs rise in the order of the requests, on all nodes; each request then waits for the allocators
     #[arg(long)]
     pub ordered: bool,
+    /// For numbers that people read: ordered, and no jump at a restart; a restore pauses the namespace instead
+    #[arg(long)]
+    pub compact: bool,
     /// It issued no IDs before a restore, so it needn't begin paused; not for scripts that run again after one
     #[arg(long)]
     pub never_existed: bool,

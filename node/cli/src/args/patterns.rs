@@ -1,5 +1,7 @@
 //! Arguments of `stint patterns …`.
 
+use std::path::PathBuf;
+
 use clap::{ArgGroup, Args, Subcommand};
 use stint_idgen::allocator::NamespaceName;
 
@@ -8,12 +10,14 @@ use super::ids::SettingsArgs;
 
 const CREATE_EXAMPLES: &str = "\
 Each name that matches becomes a namespace with these settings at its first use. A pattern can't be deleted. Example:
-  stint patterns create 'tickets.*' --ordered --max-namespaces 5000";
+  stint patterns create 'tickets.*' --compact --max-namespaces 5000";
 
 const SET_EXAMPLES: &str = "\
 Examples:
   stint patterns set 'tickets.*' --max-namespaces 0         no further namespaces
-  stint patterns set 'tickets.*' --resume --floor 250001    end the pause after a restore";
+  stint patterns set 'tickets.*' --resume --floor 250001    end the pause after a restore
+  psql -c 'SELECT tenant, max(id) FROM tickets GROUP BY tenant' > highest.txt
+  stint patterns set 'tickets.*' --resume --highest-ids highest.txt --complete";
 
 /// `stint patterns …`
 #[derive(Debug, Subcommand)]
@@ -59,6 +63,7 @@ pub struct CreatePatternArgs {
 /// `stint patterns set`
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").args(["max_namespaces", "floor", "resume"]).required(true).multiple(true)))]
+#[command(group(ArgGroup::new("floors").args(["floor", "highest_ids"]).multiple(true)))]
 pub struct SetPatternArgs {
     /// The pattern, such as `tickets.*`
     #[arg(value_parser = parse_pattern)]
@@ -69,9 +74,15 @@ pub struct SetPatternArgs {
     /// The first ID of its new namespaces; it never goes down again
     #[arg(long, value_name = "ID")]
     pub floor: Option<u64>,
-    /// End the pause of the pattern and its namespaces after a restore; name a floor above the IDs of all of them
-    #[arg(long, requires = "floor")]
+    /// End the pause of the pattern and its namespaces after a restore, with --highest-ids or a floor above all IDs
+    #[arg(long, requires = "floors")]
     pub resume: bool,
+    /// A file with a tenant and its highest ID on each line, from psql or a CSV export; each resumes above its own
+    #[arg(long, value_name = "FILE", requires = "resume")]
+    pub highest_ids: Option<PathBuf>,
+    /// The file has every tenant that got IDs, so the others begin at the start; otherwise they need --floor
+    #[arg(long, requires = "highest_ids", conflicts_with = "floor")]
+    pub complete: bool,
     /// The server, and the form of the output.
     #[command(flatten)]
     pub output: PatternOutputArgs,

@@ -150,10 +150,11 @@ impl IdLines {
 }
 
 /// Whether this is the line below the heading, or the count of rows at the end.
-fn is_frame_of_psql(line: &str) -> bool {
+pub(super) fn is_frame_of_psql(line: &str) -> bool {
     let count =
         line.strip_prefix('(').and_then(|rest| rest.strip_suffix(" rows)").or_else(|| rest.strip_suffix(" row)")));
-    line.bytes().all(|byte| byte == b'-') || count.is_some_and(|count| count.parse::<u64>().is_ok())
+    line.bytes().all(|byte| matches!(byte, b'-' | b'+' | b' '))
+        || count.is_some_and(|count| count.parse::<u64>().is_ok())
 }
 
 #[cfg(test)]

@@ -13,7 +13,10 @@ use crate::args::{CreateNamespaceArgs, NamespaceArgs, NamespacesCommand, SetName
 
 const PATH: &str = "/api/v1/namespaces";
 /// The fields of requests that have a flag of the same name.
-const FLAGS: [&str; 16] = [
+const FLAGS: [&str; 19] = [
+    "compact",
+    "complete",
+    "highest_ids",
     "start",
     "stride",
     "remainder",
@@ -32,8 +35,8 @@ const FLAGS: [&str; 16] = [
     "max_namespaces",
 ];
 /// The fields that `show` prints last, so that the first lines are the same in every release.
-const LATER_FIELDS: [&str; 8] =
-    ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern"];
+const LATER_FIELDS: [&str; 9] =
+    ["remainder", "max_block", "paused", "kind", "digits", "period", "time_zone", "pattern", "compact"];
 /// The fields that say nothing about a periodic namespace.
 const NOT_FOR_PERIODIC: [&str; 6] = ["start", "max", "max_block", "stride", "offset", "remainder"];
 
@@ -98,8 +101,19 @@ async fn create(args: &CreateNamespaceArgs, client: &ApiClient, console: &mut Co
 
 /// Adds the settings that were given to a request.
 pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Value {
-    let &SettingsArgs { start, stride, remainder, offset, quota, max, max_block, int53, ordered, never_existed } =
-        settings;
+    let &SettingsArgs {
+        start,
+        stride,
+        remainder,
+        offset,
+        quota,
+        max,
+        max_block,
+        int53,
+        ordered,
+        compact,
+        never_existed,
+    } = settings;
     for (name, number) in [
         ("start", start),
         ("stride", stride),
@@ -113,6 +127,7 @@ pub(super) fn with_settings(mut request: Value, settings: &SettingsArgs) -> Valu
     }
     request["int53"] = int53.then_some(true).into();
     request["ordered"] = ordered.then_some(true).into();
+    request["compact"] = compact.then_some(true).into();
     request["never_existed"] = never_existed.then_some(true).into();
     without_nulls(request)
 }
@@ -193,6 +208,7 @@ pub(super) fn text(namespace: &Record, name: &str) -> String {
     match namespace.get("limit").and_then(Value::as_u64) {
         _ if !applies(namespace, name) => "-".to_owned(),
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
+        _ if name == "compact" && namespace.get(name).is_none() => "-".to_owned(),
         // Older servers have only this kind.
         _ if name == "kind" && namespace.get(name).is_none() => "counter".to_owned(),
         _ => namespace.text(name),

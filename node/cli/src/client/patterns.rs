@@ -1,16 +1,21 @@
 //! `stint patterns`: creates, lists and changes patterns of namespaces.
 
+mod highest_ids;
+
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::http::{BRIEF, Call};
+use super::http::{ApiClient, BRIEF, Call};
 use super::namespaces::{text, with_settings, without_nulls};
 use super::record::Record;
 use super::table::{Align, Table};
 use super::{Connection, Console, floors};
-use crate::args::PatternsCommand;
+use crate::args::{PatternsCommand, SetPatternArgs};
 
 const PATH: &str = "/api/v1/patterns";
+
+/// The most namespaces that one request can resume.
+const PER_REQUEST: usize = 100;
 
 #[derive(Debug, Deserialize)]
 struct Patterns {
@@ -29,24 +34,37 @@ pub(super) async fn run(
             vec![client.json(&Call::repeatable_post(PATH, &with_settings(own, &args.settings))).await?]
         }
         PatternsCommand::List(_) => client.json::<Patterns>(&Call::get(PATH)).await?.patterns,
-        PatternsCommand::Set(args) => {
-            if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
-                let all = client.json::<Patterns>(&Call::get(PATH)).await?.patterns;
-                if let Some(pattern) = all.iter().find(|pattern| text(pattern, "pattern") == args.pattern) {
-                    floors::confirm(pattern, floor, None, console)?;
-                }
-            }
-            let request = without_nulls(json!({
-                "max_namespaces": args.max_namespaces, "floor": args.floor, "resume": args.resume.then_some(true),
-            }));
-            vec![client.json(&Call::patch(format!("{PATH}/{}", args.pattern), &request)).await?]
-        }
+        PatternsCommand::Set(args) => vec![set(args, &client, console).await?],
     };
     for pattern in patterns.iter().filter(|pattern| pattern.get("paused") == Some(&Value::Bool(true))) {
         let pattern = text(pattern, "pattern");
         console.note(format_args!("`{pattern}` is paused: see \"Resume a pattern\" in docs/running/backup.md"));
     }
     if command.output().json { console.print_lines(&patterns) } else { console.print_lines(table(&patterns).lines()) }
+}
+
+async fn set(args: &SetPatternArgs, client: &ApiClient, console: &mut Console<'_>) -> anyhow::Result<Record> {
+    if let Some(floor) = args.floor.filter(|_| console.can_ask()) {
+        let all = client.json::<Patterns>(&Call::get(PATH)).await?.patterns;
+        if let Some(pattern) = all.iter().find(|pattern| text(pattern, "pattern") == args.pattern) {
+            floors::confirm(pattern, floor, None, console)?;
+        }
+    }
+    let change = |mut request: Value| {
+        request["max_namespaces"] = args.max_namespaces.into();
+        Call::patch(format!("{PATH}/{}", args.pattern), &without_nulls(request))
+    };
+    if let Some(file) = &args.highest_ids {
+        let highest: Vec<_> = highest_ids::read(file, args.pattern.trim_end_matches('*')).await?.into_iter().collect();
+        for some in highest.chunks(PER_REQUEST) {
+            let some: Value = some.iter().cloned().collect();
+            client.json::<Record>(&change(json!({ "resume": true, "highest_ids": some }))).await?;
+        }
+        console.note(format_args!("namespaces that continue above their own highest ID: {}", highest.len()));
+    }
+    let resumes_others = args.resume && (args.complete || args.floor.is_some());
+    let (resume, complete) = (resumes_others.then_some(true), args.complete.then_some(true));
+    Ok(client.json(&change(json!({ "floor": args.floor, "resume": resume, "complete": complete }))).await?)
 }
 
 fn table(patterns: &[Record]) -> Table {
@@ -62,8 +80,11 @@ fn table(patterns: &[Record]) -> Table {
         "QUOTA",
         "FLOOR",
         "PAUSED",
+        "COMPACT",
     ];
-    let align = |name: &str| if matches!(name, "PATTERN" | "ORDERED" | "PAUSED") { Align::Left } else { Align::Right };
+    let align = |name: &str| {
+        if matches!(name, "PATTERN" | "ORDERED" | "PAUSED" | "COMPACT") { Align::Left } else { Align::Right }
+    };
     let mut table = Table::new(columns.map(|name| (name, align(name))));
     for pattern in patterns {
         table.row(&columns.map(|name| text(pattern, &name.to_lowercase())));

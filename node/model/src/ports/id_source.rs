@@ -123,6 +123,12 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// The shape of a namespace whose IDs are about to be issued. `None` if they are plain counters.
     async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError>;
 
+    /// Whether clients may reserve IDs of a namespace. Periodic and compact namespaces don't allow that.
+    async fn is_reservable(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
+
+    /// The stride of a namespace, if this node has used it and knows that it is ordered.
+    fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64>;
+
     /// The name in metrics of a namespace that has issued IDs: its own, or the prefix of its pattern.
     fn label(&self, namespace: &NamespaceName) -> NamespaceName;
 

@@ -33,6 +33,8 @@ pub(super) struct NewNamespace {
     pub(super) int53: Option<String>,
     /// Whether IDs must rise in the order of the requests.
     pub(super) ordered: Option<String>,
+    /// Whether IDs must also never be skipped.
+    pub(super) compact: Option<String>,
     /// Whether it needs no pause after a restore.
     pub(super) never_existed: Option<String>,
     pub(super) digits: String,
@@ -84,6 +86,7 @@ impl NewNamespace {
             quota: whole_number("quota", &self.quota)?,
             int53: self.int53.is_some(),
             ordered: self.ordered.is_some(),
+            compact: self.compact.is_some(),
             never_existed: self.never_existed.is_some(),
             ..NamespaceSettings::default()
         })

@@ -63,6 +63,7 @@ impl NamespaceSettings {
             ("int53", self.int53),
         ];
         refuse(&of_counters, DIGITS_DECIDE)?;
+        refuse(&[("compact", self.compact)], "it needs the `kind` `counter`")?;
         if self.kind == Kind::Scrambled {
             refuse(&[("ordered", self.ordered)], "scrambled IDs have no order")?;
             return Ok(Some(Shape::Scrambled { digits: self.digits_in(scramble::DIGITS)? }));

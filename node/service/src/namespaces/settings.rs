@@ -15,6 +15,7 @@ pub const INT53_LIMIT: u64 = 1 << 53;
 
 /// The settings that a request can contain.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub struct NamespaceSettings {
     /// What the IDs look like.
     pub kind: Kind,
@@ -42,6 +43,8 @@ pub struct NamespaceSettings {
     pub max: Option<u64>,
     /// Whether IDs rise in the order of the requests.
     pub ordered: bool,
+    /// Whether the namespace is ordered and never skips IDs.
+    pub compact: bool,
     /// Whether the creator knows that it issued no IDs before a restore, so that it needs no pause.
     pub never_existed: bool,
 }

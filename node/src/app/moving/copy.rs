@@ -14,9 +14,10 @@ use sha2::{Digest as _, Sha256};
 use stint_allocator::group::{Group, GroupOptions, OpenError};
 use stint_allocator::log_store::StoreError;
 use stint_idgen::CodeKey;
-use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, PatternStatus, Stamped, State};
+use stint_idgen::allocator::{Command, NamespaceName, NamespaceSpec, Stamped, State};
 use stint_model::ports::coordination::{Allocator as _, NamespaceReport};
 use stint_model::ports::link_store::LaneMark;
+use stint_service::patterns::PatternReport;
 use tempfile::TempDir;
 
 use super::Move;
@@ -33,7 +34,7 @@ pub(super) struct WorkingCopy {
     pub(super) links: LaneMark,
     /// With the keys of scrambled ones.
     pub(super) namespaces: Vec<NamespaceReport>,
-    pub(super) patterns: Vec<PatternStatus>,
+    pub(super) patterns: Vec<PatternReport>,
     pub(super) pools: Pools,
     /// How many IDs a new namespace would skip, because the directory was restored at some time.
     pub(super) skipped: u64,
@@ -64,7 +65,10 @@ impl WorkingCopy {
                 .namespaces()
                 .filter_map(|namespace| NamespaceReport::of(&state, namespace.name))
                 .collect(),
-            patterns: state.patterns().collect(),
+            patterns: state
+                .patterns()
+                .map(|status| PatternReport { compact: state.compact_patterns().contains(&status.prefix), status })
+                .collect(),
             pools: Pools::of(&state),
             skipped: skipped_by_new_namespace(state, &job.random()),
         })

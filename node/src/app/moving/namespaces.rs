@@ -36,11 +36,15 @@ pub(super) async fn check_unused(allocators: &dyn Allocator, knows_database: boo
     Ok(())
 }
 
-/// Refuses allocators that are too old for patterns, and for periodic and scrambled namespaces.
-pub(super) async fn check_version(allocators: &dyn Allocator) -> anyhow::Result<()> {
-    const UPGRADE: &str = "the directory has patterns, or periodic or scrambled namespaces: upgrade all allocators";
-    // This changes nothing, because no pattern covers `links`.
-    match allocators.submit(Command::BeginNamespace { name: NamespaceName::links() }).await.context(UPGRADE)? {
+/// Refuses allocators that are too old for patterns, and for periodic, scrambled and compact namespaces.
+pub(super) async fn check_version(allocators: &dyn Allocator, has_compact: bool) -> anyhow::Result<()> {
+    const UPGRADE: &str =
+        "the directory has patterns, or periodic, scrambled or compact namespaces: upgrade all allocators";
+    // Neither command changes anything, because `links` isn't compact and has no pattern.
+    let name = NamespaceName::links();
+    let probe =
+        if has_compact { Command::TakeCompact { namespace: name, count: 1 } } else { Command::BeginNamespace { name } };
+    match allocators.submit(probe).await.context(UPGRADE)? {
         Reply::Refused(refusal @ Refusal::MemberIsOlder(_)) => Err(refusal).context(UPGRADE),
         _ => Ok(()),
     }
@@ -101,7 +105,11 @@ fn creation(source: &NamespaceReport) -> Creation {
     }
     // Nodes create `links` at each start, with these settings. They get none of its keys while the database is closed.
     let spec = if name.is_links() { links_spec() } else { NamespaceSpec { quota: Some(0), ..namespace.spec } };
-    Creation::Counter { name, spec, ordered: namespace.ordered }
+    if source.compact {
+        Creation::CompactCounter { name, spec }
+    } else {
+        Creation::Counter { name, spec, ordered: namespace.ordered }
+    }
 }
 
 /// A namespace that exists already keeps its key. With another one, new counters would lead to IDs that were issued.
@@ -144,7 +152,7 @@ async fn raise_floors(
 /// weren't counted.
 ///
 /// The only way to count IDs is to take as many, which leaves a gap. If that would cost the namespace IDs that it could
-/// still issue, or take long, or if it is paused or periodic, its quota is lowered instead.
+/// still issue, or take long, or if it is paused, compact or periodic, its quota is lowered instead.
 async fn open(
     source: &NamespaceReport,
     target: &NamespaceStatus,
@@ -156,7 +164,7 @@ async fn open(
     let left = spec.counter_limit().saturating_sub(target.floor);
     let has_room = uncounted <= left / 1_024 || spec.quota.is_some_and(|quota| quota.max(uncounted) <= left);
     let is_periodic = source.shape.as_ref().and_then(Shape::periodic).is_some();
-    if has_room && !source.paused && !is_periodic && (1..=MOST_COUNTED).contains(&uncounted) {
+    if has_room && !source.paused && !source.compact && !is_periodic && (1..=MOST_COUNTED).contains(&uncounted) {
         submit(allocators, update(None)).await?;
         while uncounted > 0 {
             let (namespace, count) = (name.clone(), uncounted.min(MAX_IDS_AT_ONCE));

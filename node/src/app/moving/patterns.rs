@@ -6,19 +6,24 @@
 use anyhow::{bail, ensure};
 use stint_idgen::allocator::{Command, Creation, PatternAction, PatternStatus, Reply};
 use stint_model::ports::coordination::Allocator;
+use stint_service::patterns::PatternReport;
 
 use super::submit;
 
 /// Moves the patterns and checks the result. Returns what the operator should know.
 pub(super) async fn transfer(
-    source: &[PatternStatus],
+    source: &[PatternReport],
     allocators: &dyn Allocator,
     as_new: bool,
 ) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
-    for pattern in source {
+    for PatternReport { status: pattern, compact } in source {
         let PatternStatus { ref prefix, spec, ordered, floor, paused, max_namespaces, .. } = *pattern;
-        let creation = Creation::Pattern { prefix: prefix.clone(), spec, ordered, max_namespaces: 0 };
+        let creation = if *compact {
+            Creation::CompactPattern { prefix: prefix.clone(), spec, max_namespaces: 0 }
+        } else {
+            Creation::Pattern { prefix: prefix.clone(), spec, ordered, max_namespaces: 0 }
+        };
         submit(allocators, creation.request(as_new)).await?;
         act(allocators, pattern, PatternAction::RaiseFloor(floor)).await?;
         if paused {

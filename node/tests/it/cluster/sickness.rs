@@ -94,6 +94,25 @@ async fn a_stall_of_all_disks_is_reported_and_ends_no_member() {
 }
 
 #[tokio::test]
+async fn a_slow_commit_of_a_compact_namespace_is_not_sent_again() {
+    // With one member, no failover can leave a further gap.
+    let mut cluster = Cluster::of(1);
+    let dir = cluster.dir.path().join("faults-1");
+    fs::create_dir(&dir).unwrap();
+    cluster.start_with(1, &faults::environment(&dir).await).await;
+    cluster.wait_for_leader().await;
+    let node = cluster.serve(1, &[]).await;
+    let (client, one) = (node.client(), json!({ "namespace": "orders" }));
+    client.post("/api/v1/namespaces", &json!({ "name": "orders", "compact": true })).await;
+    assert_eq!(draw(&client, 1).await, [1]);
+    set_fault(&cluster, &[1], DISK_HANGS, true);
+    assert_eq!(client.post("/api/v1/ids", &one).await.status, 503);
+    set_fault(&cluster, &[1], DISK_HANGS, false);
+    eventually("an ID", || async { client.post("/api/v1/ids", &one).await.status == 200 }).await;
+    assert!(draw(&client, 1).await[0] <= 4, "only the ID of the failed request may be lost");
+}
+
+#[tokio::test]
 async fn distant_members_keep_their_leader_once_the_round_trip_is_set() {
     let mut cluster = Cluster::of(3);
     cluster.environment.push(("STINT_CLUSTER__ROUND_TRIP".to_owned(), "300ms".to_owned()));

@@ -284,6 +284,11 @@ def issue_ids(api: Api, issued: dict[str, list[int]]) -> None:
         api.ok("POST /api/v1/namespaces", {"name": "pins", "max": 999_999})
     if api.has("/api/v1/patterns"):
         issue_other_kinds(api, issued)
+    if api.knows("CreatePatternRequest", receipts := {"pattern": "receipts.*", "compact": True}):
+        api.ok("POST /api/v1/patterns", receipts)
+        # A repair pauses a compact namespace.
+        api.ok("PATCH /api/v1/patterns/receipts.*", {"resume": True, "highest_ids": {"receipts.a": 7}})
+        api.ok("POST /api/v1/ids", {"namespace": "receipts.a", "count": 3})
     if api.has("/api/v1/workers"):
         lease = api.ok("POST /api/v1/workers", {})["lease"]
         api.ok(f"PATCH /api/v1/workers/{lease}", {"duration_s": 900})

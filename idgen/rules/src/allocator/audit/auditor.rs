@@ -65,7 +65,13 @@ impl Auditor {
                 Command::CreateNamespace { name, .. }
                 | Command::CreateOrderedNamespace { name, .. }
                 | Command::CreateShapedNamespace { name, .. }
-                | Command::Create { creation: Creation::Counter { name, .. } | Creation::Shaped { name, .. }, .. }
+                | Command::Create {
+                    creation:
+                        Creation::Counter { name, .. }
+                        | Creation::CompactCounter { name, .. }
+                        | Creation::Shaped { name, .. },
+                    ..
+                }
                 | Command::BeginNamespace { name },
                 &Reply::Namespace { spec, created: true },
             ) => {
@@ -112,6 +118,7 @@ impl Auditor {
             // With a record for each, these would soon displace all other records.
             (
                 Command::Take { namespace, count }
+                | Command::TakeCompact { namespace, count }
                 | Command::TakeScrambled { namespace, count, .. }
                 | Command::TakeInPeriod { namespace, count, .. },
                 &Reply::Taken(range),

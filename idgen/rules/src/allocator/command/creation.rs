@@ -1,4 +1,4 @@
-//! What [`Command::Create`] creates. Each kind also has an older command, which ignores some losses.
+//! What [`Command::Create`] creates. Most kinds also have an older command, which ignores some losses.
 
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,22 @@ pub enum Creation {
         /// It begins no namespace once it has this many.
         max_namespaces: u32,
     },
+    /// An ordered namespace that never skips IDs. A restore pauses it instead.
+    CompactCounter {
+        /// Its name.
+        name: NamespaceName,
+        /// Its settings.
+        spec: NamespaceSpec,
+    },
+    /// A pattern whose namespaces are compact.
+    CompactPattern {
+        /// The pattern without its `*`.
+        prefix: NamespaceName,
+        /// The settings of each namespace that it begins.
+        spec: NamespaceSpec,
+        /// It begins no namespace once it has this many.
+        max_namespaces: u32,
+    },
 }
 
 impl Creation {
@@ -52,9 +68,12 @@ impl Creation {
 }
 
 impl From<Creation> for Command {
-    /// The older command.
+    /// The oldest command that can create this.
     fn from(creation: Creation) -> Self {
         match creation {
+            Creation::CompactCounter { .. } | Creation::CompactPattern { .. } => {
+                Self::Create { creation, never_existed: false }
+            }
             Creation::Counter { name, spec, ordered: false } => Self::CreateNamespace { name, spec },
             Creation::Counter { name, spec, ordered: true } => Self::CreateOrderedNamespace { name, spec },
             Creation::Shaped { name, shape, key, quota, max_block } => {

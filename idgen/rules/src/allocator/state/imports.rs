@@ -41,6 +41,7 @@ impl State {
             let exported = namespace.exported(name, self.is_ordered(name), self.is_paused(name));
             let namespace = ExportedNamespace { created_with: self.first_spec(name, namespace), ..exported };
             match self.shaped.get(name).cloned() {
+                None if self.is_compact(name) => more.push(More::Compact { namespace }),
                 None => namespaces.push(namespace),
                 Some(Shaped { shape, key, lost_before_ms }) => {
                     let needs_floor = namespace.paused && lost_before_ms.is_none();
@@ -48,11 +49,15 @@ impl State {
                 }
             }
         }
-        more.extend(self.patterns.iter().map(|(prefix, pattern)| More::Pattern {
-            template: pattern.template.exported(prefix, pattern.ordered, pattern.paused),
-            max_namespaces: pattern.max_namespaces,
-            first_max: pattern.first_max,
-        }));
+        for (prefix, pattern) in &self.patterns {
+            let Pattern { ordered, paused, max_namespaces, first_max, .. } = *pattern;
+            let template = pattern.template.exported(prefix, ordered, paused);
+            more.push(if self.compact.patterns.contains(prefix) {
+                More::CompactPattern { template, max_namespaces, first_max }
+            } else {
+                More::Pattern { template, max_namespaces, first_max }
+            });
+        }
         Ok(Export { group, namespaces, pools: self.export_pools(time_ms), more })
     }
 
@@ -70,7 +75,7 @@ impl State {
             (Some(import), _) if import.time_ms != step.time_ms => return Err(Refusal::GroupIsUsed),
             (Some(Import { is_finished: true, .. }), _) | (Some(_), Part::Begin(_)) => {}
             (Some(import), Part::Namespaces(some)) => self.import_namespaces(some, Gap::of_age(import.age_ms))?,
-            (Some(import), Part::More(some)) => {
+            (Some(import), Part::More(some) | Part::WithCompact(some)) => {
                 some.iter().try_for_each(|more| self.import_more(more, Gap::of_age(import.age_ms)))?;
             }
             (Some(_), Part::Pool(pool)) => self.import_pool(pool)?,
@@ -132,7 +137,21 @@ impl State {
     fn import_more(&mut self, more: &More, gap: Gap) -> Result<(), Refusal> {
         match more {
             More::Shaped { namespace, .. } if self.shaped.contains_key(&namespace.name) => {}
-            More::Pattern { template, .. } if self.patterns.contains_key(&template.name) => {}
+            More::Pattern { template, .. } | More::CompactPattern { template, .. }
+                if self.patterns.contains_key(&template.name) => {}
+            More::Compact { namespace } if self.is_compact(&namespace.name) => {}
+            More::Compact { namespace } if self.namespaces.contains_key(&namespace.name) => {
+                return Err(Refusal::BadExport);
+            }
+            More::Compact { namespace } => {
+                self.import_namespaces(&[ExportedNamespace { ordered: true, paused: true, ..namespace.clone() }], gap)?;
+                self.compact.namespaces.insert(namespace.name.clone());
+            }
+            &More::CompactPattern { ref template, max_namespaces, first_max } => {
+                let paused = ExportedNamespace { ordered: true, paused: true, ..template.clone() };
+                self.import_more(&More::Pattern { template: paused, max_namespaces, first_max }, gap)?;
+                self.compact.patterns.insert(template.name.clone());
+            }
             More::Shaped { namespace, shape, key, needs_floor } => {
                 let is_periodic = shape.periodic().is_some();
                 let lost_before_ms = (is_periodic && !needs_floor).then_some(self.clock_ms);

@@ -24,17 +24,33 @@ pub(super) struct Settings {
     max_block: u64,
 }
 
+/// How nodes get the counters of a namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    Blocks,
+    Ordered,
+    /// Ordered, and without skips.
+    Compact,
+}
+
+impl Order {
+    pub(super) const fn of(ordered: bool) -> Self {
+        if ordered { Self::Ordered } else { Self::Blocks }
+    }
+}
+
 impl State {
     pub(super) fn create_namespace(
         &mut self,
         name: &NamespaceName,
         spec: NamespaceSpec,
-        ordered: bool,
+        order: Order,
         shape: Option<&Shape>,
     ) -> Result<Reply, Refusal> {
+        let (ordered, compact) = (order != Order::Blocks, order == Order::Compact);
         self.check_no_import()?;
         if let Some(namespace) = self.namespaces.get(name) {
-            if shape != self.shape(name) {
+            if shape != self.shape(name) || compact != self.is_compact(name) {
                 return Err(Refusal::OtherShape(name.clone()));
             }
             if ordered != self.is_ordered(name) {
@@ -57,14 +73,14 @@ impl State {
         self.check_room(name)?;
         let mut namespace = Namespace::new(spec);
         // The database knows which link keys were issued, and nodes refuse a `links` that has skipped without it.
-        if !name.is_links() && shape.and_then(Shape::periodic).is_none() {
+        if !name.is_links() && !compact && shape.and_then(Shape::periodic).is_none() {
             namespace.catch_up(self.restores);
         }
-        Ok(self.add_namespace(name, namespace, ordered))
+        Ok(self.add_namespace(name, namespace, order))
     }
 
     /// Adds a namespace that doesn't exist yet. It inherits the floor and the pause of its pattern.
-    pub(super) fn add_namespace(&mut self, name: &NamespaceName, mut namespace: Namespace, ordered: bool) -> Reply {
+    pub(super) fn add_namespace(&mut self, name: &NamespaceName, mut namespace: Namespace, order: Order) -> Reply {
         let prefix = self.covering(name).map(|(prefix, _)| prefix.clone());
         if let Some(pattern) = prefix.and_then(|prefix| self.patterns.get_mut(&prefix)) {
             pattern.namespaces += 1;
@@ -74,7 +90,8 @@ impl State {
         }
         let spec = namespace.spec;
         self.namespaces.insert(name.clone(), namespace);
-        self.ordered.extend(ordered.then(|| name.clone()));
+        self.ordered.extend((order != Order::Blocks).then(|| name.clone()));
+        self.compact.namespaces.extend((order == Order::Compact).then(|| name.clone()));
         Reply::Namespace { spec, created: true }
     }
 

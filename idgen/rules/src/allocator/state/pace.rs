@@ -103,7 +103,9 @@ fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceN
             let ids = left(namespace).min(*want);
             Some((namespace, ids))
         }
-        Command::Take { namespace, count } | Command::TakeScrambled { namespace, count, .. }
+        Command::Take { namespace, count }
+        | Command::TakeCompact { namespace, count }
+        | Command::TakeScrambled { namespace, count, .. }
             if !namespace.is_links() && *count <= left(namespace) =>
         {
             Some((namespace, *count))

@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::namespaces::Namespace;
+use super::namespaces::{Namespace, Order};
 use super::skips::Gap;
 use super::{MAX_NAMESPACES, State};
 use crate::allocator::{NamespaceName, NamespaceSpec, NamespaceTotals, PatternAction, Refusal, Reply};
@@ -159,28 +159,48 @@ impl State {
         }
         let (prefix, pattern) = self.covering(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         pattern.status(prefix).check_may_begin(name)?;
-        let (namespace, ordered) = (pattern.template.clone(), pattern.ordered);
-        Ok(self.add_namespace(name, namespace, ordered))
+        let (namespace, order) = (pattern.template.clone(), self.order_of(prefix, pattern));
+        Ok(self.add_namespace(name, namespace, order))
+    }
+
+    fn order_of(&self, prefix: &NamespaceName, pattern: &Pattern) -> Order {
+        if self.compact.patterns.contains(prefix) { Order::Compact } else { Order::of(pattern.ordered) }
+    }
+
+    pub(super) fn create_pattern(
+        &mut self,
+        prefix: &NamespaceName,
+        spec: NamespaceSpec,
+        order: Order,
+        max_namespaces: u32,
+    ) -> Result<Reply, Refusal> {
+        self.check_no_import()?;
+        if let Some(known) = self.patterns.get(prefix) {
+            let has_max = [known.max_namespaces, known.first_max].contains(&max_namespaces);
+            if !has_max || (known.template.spec, self.order_of(prefix, known)) != (spec, order) {
+                return Err(Refusal::PatternDiffers(prefix.clone()));
+            }
+            return Ok(Reply::Pattern { status: known.status(prefix), created: false });
+        }
+        let mut template = Namespace::new(spec);
+        if order != Order::Compact {
+            template.catch_up(self.restores);
+        }
+        let (ordered, first_max) = (order != Order::Blocks, max_namespaces);
+        let pattern = Pattern { template, ordered, paused: false, namespaces: 0, max_namespaces, first_max };
+        let pattern = self.admit_pattern(prefix, pattern)?;
+        let status = pattern.status(prefix);
+        self.patterns.insert(prefix.clone(), pattern);
+        self.compact.patterns.extend((order == Order::Compact).then(|| prefix.clone()));
+        Ok(Reply::Pattern { status, created: true })
     }
 
     pub(super) fn apply_to_pattern(&mut self, prefix: &NamespaceName, action: PatternAction) -> Result<Reply, Refusal> {
         self.check_no_import()?;
         let known = self.patterns.get(prefix).cloned();
-        let created = known.is_none();
         let pattern = match (action, known) {
-            (PatternAction::Create { spec, ordered, max_namespaces }, None) => {
-                let mut template = Namespace::new(spec);
-                template.catch_up(self.restores);
-                let first_max = max_namespaces;
-                self.admit_pattern(
-                    prefix,
-                    Pattern { template, ordered, paused: false, namespaces: 0, max_namespaces, first_max },
-                )?
-            }
-            (PatternAction::Create { spec, ordered, max_namespaces }, Some(known)) => {
-                let has_max = [known.max_namespaces, known.first_max].contains(&max_namespaces);
-                let is_same = has_max && (known.template.spec, known.ordered) == (spec, ordered);
-                is_same.then_some(known).ok_or_else(|| Refusal::PatternDiffers(prefix.clone()))?
+            (PatternAction::Create { spec, ordered, max_namespaces }, _) => {
+                return self.create_pattern(prefix, spec, Order::of(ordered), max_namespaces);
             }
             (_, None) => return Err(Refusal::UnknownPattern(prefix.clone())),
             (PatternAction::SetMaxNamespaces(max_namespaces), Some(known)) => {
@@ -193,7 +213,7 @@ impl State {
             }
             (PatternAction::Resume(floor), Some(known)) => self.resume_pattern(prefix, known, floor)?,
         };
-        let reply = Reply::Pattern { status: pattern.status(prefix), created };
+        let reply = Reply::Pattern { status: pattern.status(prefix), created: false };
         self.patterns.insert(prefix.clone(), pattern);
         Ok(reply)
     }

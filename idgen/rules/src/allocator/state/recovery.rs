@@ -46,6 +46,7 @@ impl State {
     /// A version of log entries that all members can read, because the state shows that the log had such an entry.
     pub fn used_entry_version(&self) -> u8 {
         match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
+            _ if !self.compact.is_empty() => 10,
             _ if self.has_shapes_or_patterns() => 8,
             (false, _) => 7,
             (true, false) => 6,
@@ -85,6 +86,7 @@ impl State {
         self.restores.add(self.clock_ms, of_age.ids, repaired.ids);
         let gap = Gap { ids: of_age.ids + repaired.ids, links: of_age.links + repaired.links };
         self.pause_periodic(!matches!(loss, Loss::Unknown | Loss::Rollback { since_ms: 0 }));
+        self.pause_compact();
         for (prefix, pattern) in &mut self.patterns {
             pattern.skip_gap(prefix, gap);
         }

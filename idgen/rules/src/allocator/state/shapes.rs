@@ -8,7 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::State;
-use super::namespaces::Namespace;
+use super::namespaces::{Namespace, Order};
 use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{NamespaceName, NamespaceSpec, Period, Periodic, Refusal, Reply, Shape};
 use crate::scramble::ScrambleKey;
@@ -66,7 +66,7 @@ impl State {
         if is_same { Ok(()) } else { Err(self.lacks_shape(name)) }
     }
 
-    fn lacks_shape(&self, name: &NamespaceName) -> Refusal {
+    pub(super) fn lacks_shape(&self, name: &NamespaceName) -> Refusal {
         let refusal = if self.namespaces.contains_key(name) { Refusal::OtherShape } else { Refusal::UnknownNamespace };
         refusal(name.clone())
     }
@@ -80,7 +80,8 @@ impl State {
     ) -> Result<Reply, Refusal> {
         let mut shaped = Shaped { shape: shape.clone(), key, lost_before_ms: None };
         let spec = shape.spec(quota, max_block).filter(|spec| shaped.fits(*spec) && !name.is_links());
-        let reply = self.create_namespace(name, spec.ok_or(Refusal::BadShape)?, shaped.is_periodic(), Some(shape))?;
+        let reply =
+            self.create_namespace(name, spec.ok_or(Refusal::BadShape)?, Order::of(shaped.is_periodic()), Some(shape))?;
         if !matches!(reply, Reply::Namespace { created: true, .. }) {
             return Ok(reply);
         }

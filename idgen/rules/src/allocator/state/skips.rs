@@ -94,8 +94,9 @@ impl State {
         let links = NamespaceName::links();
         // An operator will name the floor of these. Other paused namespaces still skip, as stored commands made them.
         let is_new_kind = |name: &&NamespaceName| self.shaped.contains_key(*name) || self.covering(name).is_some();
-        let waiting: BTreeSet<_> = self.paused().iter().filter(is_new_kind).cloned().collect();
-        for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !waiting.contains(*name)) {
+        let unskipped: BTreeSet<_> =
+            self.paused().iter().filter(is_new_kind).chain(&self.compact.namespaces).cloned().collect();
+        for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !unskipped.contains(*name)) {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
             // A skip would take a large part of a period, or lead into a later one.
             if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
@@ -104,6 +105,7 @@ impl State {
         }
         if restored {
             self.pause_periodic(false);
+            self.pause_compact();
             for (prefix, pattern) in &mut self.patterns {
                 pattern.skip_gap(prefix, Gap::of_age(since_ms));
             }
@@ -126,7 +128,9 @@ impl State {
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
         self.restores.add(self.clock_ms, 0, ids);
         for (name, namespace) in &mut self.namespaces {
-            if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
+            if !self.compact.namespaces.contains(name)
+                && self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic())
+            {
                 namespace.skip_if_there_is_room(if name.is_links() { repaired_links(self.clock_ms) } else { ids });
             }
         }

@@ -12,7 +12,10 @@ use crate::allocator::wire::{self, DecodeError};
 use v1::StateV1;
 
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
-const STATE_VERSION: u8 = 7;
+const STATE_VERSION: u8 = 8;
+
+/// The version without compact namespaces. It is written until there is one, so that older members can read it.
+const UNCOMPACT_VERSION: u8 = 7;
 /// The version without shapes and patterns. It is written until there is one, so that older members can read it.
 const UNSHAPED_VERSION: u8 = 6;
 /// The version without [`Recovery`]. It is written while that is empty, so that older members can read it.
@@ -27,9 +30,11 @@ const UNORDERED_VERSION: u8 = 2;
 impl State {
     /// Encodes the state as a snapshot. Equal states have equal snapshots.
     pub fn encode(&self) -> Vec<u8> {
-        if self.has_shapes_or_patterns() {
-            let Self { ordered, restores, pools, recovery, shaped, patterns, .. } = self;
-            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns))
+        let Self { ordered, restores, pools, recovery, shaped, patterns, compact, .. } = self;
+        if !compact.is_empty() {
+            wire::encode(STATE_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns, compact))
+        } else if self.has_shapes_or_patterns() {
+            wire::encode(UNCOMPACT_VERSION, &(self, ordered, restores, pools, recovery, shaped, patterns))
         } else if self.recovery != Recovery::default() {
             wire::encode(UNSHAPED_VERSION, &(self, &self.ordered, self.restores, &self.pools, &self.recovery))
         } else if self.pools != Pools::default() {
@@ -68,9 +73,14 @@ impl State {
                     let (state, ordered, restores, pools, recovery) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, recovery, ..state }
                 }
-                _ => {
+                UNCOMPACT_VERSION => {
                     let (state, ordered, restores, pools, recovery, shaped, patterns) = wire::decode_body(body)?;
                     Self { ordered, restores, pools, recovery, shaped, patterns, ..state }
+                }
+                _ => {
+                    let (state, ordered, restores, pools, recovery, shaped, patterns, compact) =
+                        wire::decode_body(body)?;
+                    Self { ordered, restores, pools, recovery, shaped, patterns, compact, ..state }
                 }
             };
             let again = state.encode();
@@ -104,6 +114,7 @@ impl State {
         self.check_recovery()?;
         self.check_shapes()?;
         self.check_patterns()?;
+        self.check_compact()?;
         let latest_ms = self.clock_ms.max(self.recovery.leased_at_ms);
         self.workers.check(latest_ms, MAX_WORKER_HOLDERS)?;
         self.pools.check(latest_ms)?;

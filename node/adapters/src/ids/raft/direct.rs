@@ -32,6 +32,7 @@ const PERIOD_GRACE_MS: u64 = 60_000;
 #[derive(Debug)]
 pub(super) enum Counters {
     Plain,
+    Compact,
     /// With the fingerprint of the key.
     Scrambled(u64),
     /// With the period that the allocators were last in. Their clock decides.
@@ -46,6 +47,7 @@ impl Counters {
     fn command(&self, namespace: NamespaceName, count: u64, clock: &dyn Clock) -> Command {
         match self {
             Self::Plain => Command::Take { namespace, count },
+            Self::Compact => Command::TakeCompact { namespace, count },
             &Self::Scrambled(fingerprint) => Command::TakeScrambled { namespace, count, fingerprint },
             Self::Periodic(_, known) => {
                 // Without a period, the allocators only answer with their time.

@@ -30,6 +30,8 @@ pub(super) struct NamespacePool {
     /// Converts them instead, in a scrambled namespace.
     scrambler: Option<Scrambler>,
     pub(super) shape: Option<Shape>,
+    /// Whether clients may reserve its IDs.
+    pub(super) is_reservable: bool,
     /// The namespace's name in metrics: its own, or the prefix of its pattern.
     pub(super) label: NamespaceName,
     source: Source,
@@ -49,12 +51,12 @@ enum Source {
 impl NamespacePool {
     /// Starts the task that gets the namespace's counters.
     pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
-        let NamespaceReport { status, shape, key, pattern, .. } = report;
+        let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
         let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
         let unusable = || IdError::Refused(Refusal::BadShape);
         let fingerprint = key.map(|key| key.fingerprint());
         let (counters, scrambler) = match &shape {
-            None => (Counters::Plain, None),
+            None => (if compact { Counters::Compact } else { Counters::Plain }, None),
             Some(Shape::Periodic(periodic)) => {
                 (Counters::in_periods(Periods::of(periodic).ok_or_else(unusable)?), None)
             }
@@ -63,6 +65,7 @@ impl NamespacePool {
                 (Counters::Scrambled(fingerprint), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
             }
         };
+        let is_reservable = matches!(counters, Counters::Plain | Counters::Scrambled(_));
         let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
         let source = if status.ordered {
             Source::Ordered(OrderedIds::start(&direct))
@@ -77,7 +80,16 @@ impl NamespacePool {
             );
             Source::Blocks(start_supply(name.clone(), holder, context), stock)
         };
-        Ok(Self { spec, scrambler, shape, label: pattern.unwrap_or(name), source, direct, issued: OnceLock::new() })
+        Ok(Self {
+            spec,
+            scrambler,
+            shape,
+            is_reservable,
+            label: pattern.unwrap_or(name),
+            source,
+            direct,
+            issued: OnceLock::new(),
+        })
     }
 
     /// The reserved IDs. An ordered namespace has none.
@@ -86,6 +98,10 @@ impl NamespacePool {
             Source::Blocks(supply, _) => Some(supply),
             Source::Ordered(_) => None,
         }
+    }
+
+    pub(super) fn stride_if_ordered(&self) -> Option<u64> {
+        self.supply().is_none().then_some(self.spec.stride)
     }
 
     pub(super) fn count_issued(&self, count: u64) {

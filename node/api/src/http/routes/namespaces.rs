@@ -25,6 +25,7 @@ use crate::http::state::IdApi;
 /// A request for a namespace.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub(crate) struct CreateNamespaceRequest {
     /// Its name: 1 to 64 of `a-z0-9._-`, beginning with a letter.
     #[schema(pattern = "^[a-z][a-z0-9._-]{0,63}$", example = "orders")]
@@ -72,6 +73,10 @@ pub(crate) struct CreateNamespaceRequest {
     /// fails while they are down.
     #[serde(default)]
     ordered: bool,
+    /// For numbers that people read: IDs are ordered, and only a lost answer or a failover leaves a gap. A restore pauses
+    /// the namespace, and a rollback of the allocators' disks that nobody reports repeats IDs.
+    #[serde(default)]
+    compact: bool,
     /// After a restore, a new namespace without room to skip IDs begins paused, because it may have issued some before.
     /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
     #[serde(default)]
@@ -133,6 +138,9 @@ pub(crate) struct CounterBody {
     int53: bool,
     /// Whether IDs rise in the order of the requests.
     ordered: bool,
+    /// Present and true if only a lost answer or a failover leaves a gap.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compact: Option<bool>,
 }
 
 /// A namespace and the use of its IDs: `granted = live + used + returned + lost`.
@@ -184,15 +192,26 @@ pub(crate) struct ListNamespacesParams {
 }
 
 impl CounterBody {
-    pub(super) fn new(spec: &NamespaceSpec, ordered: bool) -> Self {
+    pub(super) fn new(spec: &NamespaceSpec, ordered: bool, compact: bool) -> Self {
         let &NamespaceSpec { start, limit, stride, offset, quota, max_block } = spec;
         let (remainder, int53) = (spec.remainder(), limit <= INT53_LIMIT);
-        Self { start, limit, stride, offset, remainder, max_block, quota, int53, ordered }
+        Self {
+            start,
+            limit,
+            stride,
+            offset,
+            remainder,
+            max_block,
+            quota,
+            int53,
+            ordered,
+            compact: compact.then_some(true),
+        }
     }
 }
 
 impl NamespaceSettingsBody {
-    fn new(name: NamespaceName, mut spec: NamespaceSpec, ordered: bool, shape: Option<Shape>) -> Self {
+    fn new(name: NamespaceName, mut spec: NamespaceSpec, ordered: bool, compact: bool, shape: Option<Shape>) -> Self {
         // The allocators' settings describe the counters.
         if let Some(Shape::Scrambled { digits }) = shape
             && let Some(ids) = scramble::ids(digits)
@@ -200,7 +219,7 @@ impl NamespaceSettingsBody {
             (spec.start, spec.limit) = (ids.start, ids.end);
         }
         let kind = shape.map(KindBody::from).unwrap_or_default();
-        Self { name: name.into(), counter: CounterBody::new(&spec, ordered), kind }
+        Self { name: name.into(), counter: CounterBody::new(&spec, ordered, compact), kind }
     }
 }
 
@@ -209,10 +228,15 @@ impl NamespaceResponse {
     pub(super) fn new(report: NamespaceReport, now_ms: u64) -> Self {
         let Rest { floor, left, .. } = Rest::of(&report, now_ms);
         let NamespaceReport {
-            status: NamespaceStatus { name, spec, totals, ordered, .. }, paused, shape, pattern, ..
+            status: NamespaceStatus { name, spec, totals, ordered, .. },
+            paused,
+            shape,
+            pattern,
+            compact,
+            ..
         } = report;
         Self {
-            settings: NamespaceSettingsBody::new(name, spec, ordered, shape),
+            settings: NamespaceSettingsBody::new(name, spec, ordered, compact, shape),
             pattern: pattern.map(|prefix| format!("{prefix}*")),
             paused,
             floor,
@@ -267,11 +291,12 @@ pub(crate) async fn create_namespace(
         int53: request.int53,
         max: request.max,
         ordered: request.ordered,
+        compact: request.compact,
         never_existed: request.never_existed,
     };
     let Created { spec, shape, ordered, is_new } = api.create_namespace(&admin, &name, settings).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, Json(NamespaceSettingsBody::new(name, spec, ordered, shape))))
+    Ok((status, Json(NamespaceSettingsBody::new(name, spec, ordered, request.compact, shape))))
 }
 
 impl IdApi {
@@ -285,6 +310,7 @@ impl IdApi {
         name: &NamespaceName,
         settings: NamespaceSettings,
     ) -> Result<Created, Problem> {
+        let wants_compact = settings.compact;
         let problem = match self.namespaces.create(admin, name.clone(), settings).await {
             Ok(created) => return Ok(created),
             Err(error) => Problem::from(error),
@@ -292,6 +318,12 @@ impl IdApi {
         if problem.kind() == ProblemKind::NamespaceDiffers
             && let Ok(existing) = self.namespaces.get(admin, name).await
         {
+            if existing.compact != wants_compact {
+                let is = if existing.compact { "is" } else { "isn't" };
+                let detail =
+                    format!("`{name}` already exists and {is} compact, which can't be changed; use another name");
+                return Err(Problem::field(ProblemKind::NamespaceDiffers, "compact", detail));
+            }
             return Err(problem.showing_shape_of(&existing));
         }
         Err(problem)

@@ -1,5 +1,6 @@
 //! `/api/v1/patterns`: creates, lists and changes patterns, whose namespaces begin at their first use.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
@@ -10,18 +11,19 @@ use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::PatternStatus;
 use stint_model::domain::permit::Administer;
 use stint_service::namespaces::NamespaceSettings;
-use stint_service::patterns::{PatternChange, prefix_of};
+use stint_service::patterns::{PatternChange, PatternReport, prefix_of};
 use utoipa::ToSchema;
 
 use super::namespaces::CounterBody;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
-use crate::http::extract::{Authenticated, JsonBody};
+use crate::http::extract::{Authenticated, JsonBody, namespace_name};
 use crate::http::state::IdApi;
 
 /// A request for a pattern. The other fields are the settings of each of its namespaces.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub(crate) struct CreatePatternRequest {
     /// The beginning of the namespaces' names, up to a `.`, `-` or `_`, followed by `*`.
     #[schema(pattern = r"^[a-z][a-z0-9._-]{0,62}[._-]\*$", example = "tickets.*")]
@@ -56,6 +58,10 @@ pub(crate) struct CreatePatternRequest {
     /// Whether the IDs of each namespace rise in the order of the requests.
     #[serde(default)]
     ordered: bool,
+    /// For numbers that people read: IDs are ordered, and only a lost answer or a failover leaves a gap. A restore pauses
+    /// the namespace, and a rollback of the allocators' disks that nobody reports repeats IDs.
+    #[serde(default)]
+    compact: bool,
     /// After a restore, a new pattern without room to skip IDs begins paused, because it may have issued some before.
     /// Set this if you know that it never existed. Don't set it in a script that runs again after a restore.
     #[serde(default)]
@@ -72,9 +78,17 @@ pub(crate) struct UpdatePatternRequest {
     /// The lowest ID at which new namespaces begin. It can only be raised: a lower number changes nothing.
     floor: Option<u64>,
     /// Ends the pause after a restore, for the pattern and its paused namespaces. Send it with a `floor` above all IDs
-    /// that any of them has issued.
+    /// that any of them has issued, or with `highest_ids`.
     #[serde(default)]
     resume: bool,
+    /// The highest ID in use of up to 100 namespaces, by name. Each resumes above its own. The others stay paused until
+    /// a request has `floor` or `complete`.
+    #[serde(default)]
+    highest_ids: BTreeMap<String, u64>,
+    /// Declares that this request and earlier ones have named all namespaces that issued IDs. The others then begin at
+    /// the pattern's floor, which doesn't rise.
+    #[serde(default)]
+    complete: bool,
 }
 
 /// A pattern, and the settings of the namespaces that it begins.
@@ -101,10 +115,10 @@ pub(crate) struct ListPatternsResponse {
     patterns: Vec<PatternResponse>,
 }
 
-impl From<PatternStatus> for PatternResponse {
-    fn from(status: PatternStatus) -> Self {
+impl From<PatternReport> for PatternResponse {
+    fn from(PatternReport { status, compact }: PatternReport) -> Self {
         let PatternStatus { prefix, spec, ordered, floor, paused, namespaces, max_namespaces, .. } = status;
-        let (settings, floor) = (CounterBody::new(&spec, ordered), spec.id(floor).unwrap_or(spec.limit));
+        let (settings, floor) = (CounterBody::new(&spec, ordered, compact), spec.id(floor).unwrap_or(spec.limit));
         Self { pattern: format!("{prefix}*"), max_namespaces, namespaces, settings, paused, floor }
     }
 }
@@ -137,10 +151,15 @@ pub(crate) async fn create_pattern(
 ) -> Result<(StatusCode, Json<PatternResponse>), Problem> {
     let admin = authenticated.permit::<Administer>()?;
     let CreatePatternRequest { start, stride, remainder, offset, quota, int53, max, max_block, ordered, .. } = request;
-    let counter = NamespaceSettings { never_existed: request.never_existed, ..NamespaceSettings::default() };
+    let counter = NamespaceSettings {
+        compact: request.compact,
+        never_existed: request.never_existed,
+        ..NamespaceSettings::default()
+    };
     let settings =
         NamespaceSettings { start, stride, offset, remainder, max_block, quota, int53, max, ordered, ..counter };
-    let (pattern, created) = api.patterns.create(&admin, &request.pattern, &settings, request.max_namespaces).await?;
+    let (status, created) = api.patterns.create(&admin, &request.pattern, &settings, request.max_namespaces).await?;
+    let pattern = PatternReport { status, compact: request.compact };
     Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(pattern.into())))
 }
 
@@ -186,11 +205,16 @@ pub(crate) async fn update_pattern(
     State(api): State<Arc<IdApi>>,
     authenticated: Authenticated,
     pattern: Result<Path<String>, PathRejection>,
-    JsonBody(UpdatePatternRequest { max_namespaces, floor, resume }): JsonBody<UpdatePatternRequest>,
+    JsonBody(request): JsonBody<UpdatePatternRequest>,
 ) -> Result<Json<PatternResponse>, Problem> {
     let admin = authenticated.permit::<Administer>()?;
     let prefix = pattern.ok().and_then(|Path(pattern)| prefix_of(&pattern)).ok_or_else(|| {
         Problem::field(ProblemKind::PatternNotFound, "pattern", "there is no such pattern; they look like `tickets.*`")
     })?;
-    Ok(Json(api.patterns.change(&admin, &prefix, PatternChange { max_namespaces, floor, resume }).await?.into()))
+    let UpdatePatternRequest { max_namespaces, floor, resume, complete, .. } = request;
+    let mut change = PatternChange { max_namespaces, floor, resume, complete, ..PatternChange::default() };
+    for (name, highest) in request.highest_ids {
+        change.highest_ids.insert(namespace_name("highest_ids", name)?, highest);
+    }
+    Ok(Json(api.patterns.change(&admin, &prefix, change).await?.into()))
 }

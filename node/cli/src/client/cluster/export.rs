@@ -20,7 +20,9 @@ use crate::client::table::printable;
 use crate::client::{Console, GroupAccess};
 
 /// The version of the file.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
+/// The version without compact namespaces. It is written while there are none, so that older programs can read it.
+const UNCOMPACT_FORMAT: u32 = 2;
 /// The version without the list `more`. It is written while that is empty, so that older programs can read the file.
 const PLAIN_FORMAT: u32 = 1;
 /// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
@@ -35,7 +37,13 @@ struct ExportFile<G> {
 
 pub(super) async fn export(path: &Path, access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<()> {
     let export = allocators(access)?.export().await?;
-    let format = if serde_json::to_value(&export.state)?.get("more").is_some() { FORMAT } else { PLAIN_FORMAT };
+    let format = if export.state.has_compact() {
+        FORMAT
+    } else if serde_json::to_value(&export.state)?.get("more").is_some() {
+        UNCOMPACT_FORMAT
+    } else {
+        PLAIN_FORMAT
+    };
     let file = ExportFile { format, sha256: checksum(&export)?, allocators: &export };
     let text = serde_json::to_string_pretty(&file)?;
     if path == "-" {

@@ -1,0 +1,61 @@
+//! Compact namespaces: ordered namespaces for numbers that people read, such as those of tickets.
+//!
+//! **Invariant: only taken IDs and an operator raise the floor of a compact namespace.** A start skips nothing, and a
+//! known loss of log entries pauses the namespace. So after a rollback that nobody notices, its IDs repeat.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use crate::allocator::{NamespaceName, Refusal, Reply};
+
+/// The names of the compact namespaces, and the prefixes of the compact patterns.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Compact {
+    pub(super) namespaces: BTreeSet<NamespaceName>,
+    pub(super) patterns: BTreeSet<NamespaceName>,
+}
+
+impl Compact {
+    pub(super) fn is_empty(&self) -> bool {
+        self.namespaces.is_empty() && self.patterns.is_empty()
+    }
+}
+
+impl State {
+    /// Whether the namespace is compact: it is ordered, and never skips IDs.
+    pub fn is_compact(&self, name: &NamespaceName) -> bool {
+        self.compact.namespaces.contains(name)
+    }
+
+    /// The prefixes of the patterns that begin compact namespaces.
+    pub const fn compact_patterns(&self) -> &BTreeSet<NamespaceName> {
+        &self.compact.patterns
+    }
+
+    /// Takes counters of a namespace without a shape, if the sender is right about whether it is `compact`.
+    pub(super) fn take_plain(&mut self, name: &NamespaceName, count: u64, compact: bool) -> Result<Reply, Refusal> {
+        self.check_plain(name)?;
+        if compact == self.is_compact(name) { self.take_exactly(name, count) } else { Err(self.lacks_shape(name)) }
+    }
+
+    /// Pauses all compact namespaces and patterns after a loss.
+    pub(super) fn pause_compact(&mut self) {
+        self.recovery.paused.extend(self.compact.namespaces.iter().cloned());
+        for (prefix, pattern) in &mut self.patterns {
+            pattern.paused |= self.compact.patterns.contains(prefix);
+        }
+    }
+
+    /// Checks the rules that the commands keep. The error names the broken rule.
+    pub(super) fn check_compact(&self) -> Result<(), &'static str> {
+        let Compact { namespaces, patterns } = &self.compact;
+        let is_valid = namespaces.iter().all(|name| self.is_ordered(name) && self.shape(name).is_none())
+            && patterns.iter().all(|prefix| self.patterns.get(prefix).is_some_and(|pattern| pattern.ordered));
+        if is_valid { Ok(()) } else { Err("a compact namespace or pattern is missing, or is no ordered counter") }
+    }
+}
+
+#[cfg(test)]
+mod tests;

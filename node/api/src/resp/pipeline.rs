@@ -1,0 +1,109 @@
+//! Lets the increments of a pipeline share a commit.
+//!
+//! An increment of an ordered namespace also draws the IDs for the increments that have arrived behind it. The client
+//! has sent all of them by then, so their IDs are above all that were issued before, as the namespace promises.
+
+use std::collections::{HashMap, VecDeque};
+
+use futures_util::future::join_all;
+use stint_idgen::allocator::NamespaceName;
+use stint_model::domain::identity::Identity;
+use stint_service::issue_ids::IssueIds;
+
+use super::command::{Command, Form, OnKeys};
+use super::keys::namespace_of;
+use super::request::parse;
+use crate::problem::Problem;
+
+/// The most ordered namespaces for which a connection waits at once.
+pub(super) const NAMESPACES_AT_ONCE: usize = 64;
+
+/// The last ID of an increment, or why it has none.
+pub(super) type Drawn = Result<u64, Box<Problem>>;
+
+/// The increments of one namespace.
+struct Increments {
+    /// `None` if the namespace isn't known to be ordered.
+    stride: Option<u64>,
+    /// The place of each increment among the commands, and its number of IDs.
+    counts: Vec<(usize, u64)>,
+}
+
+/// Draws IDs for the `first` increment and the commands that are `following` it. Returns an item for each command up to
+/// the first that may change the connection, such as `AUTH`. A command with `None` must run by itself.
+pub(super) async fn draw_ahead(
+    ids: &IssueIds,
+    sender: &Identity,
+    first: (NamespaceName, u64),
+    mut following: &[u8],
+) -> VecDeque<Option<Drawn>> {
+    let mut by_namespace = HashMap::<NamespaceName, Increments>::new();
+    let (mut results, mut next) = (VecDeque::new(), Next::Increment(first.0, first.1));
+    while !matches!(next, Next::End) && by_namespace.len() < NAMESPACES_AT_ONCE {
+        if let Next::Increment(namespace, count) = next {
+            let new =
+                |namespace: &NamespaceName| Increments { stride: ids.stride_if_ordered(namespace), counts: Vec::new() };
+            let increments = by_namespace.entry(namespace).or_insert_with_key(new);
+            // With a stride, `INCRBY` is an error.
+            if increments.stride.is_some_and(|stride| count == 1 || stride == 1 && count > 0) {
+                increments.counts.push((results.len(), count));
+            }
+        }
+        results.push_back(None);
+        next = Next::read(&mut following);
+    }
+    by_namespace.retain(|_, increments| !increments.counts.is_empty());
+    let draws = join_all(by_namespace.iter().map(|(namespace, it)| draw(ids, sender, namespace, &it.counts)));
+    for (place, drawn) in draws.await.into_iter().flatten() {
+        results[place] = Some(drawn);
+    }
+    results
+}
+
+/// Returns nothing if the sum is refused, because the rest of a quota may be enough for the first increments.
+async fn draw(
+    ids: &IssueIds,
+    sender: &Identity,
+    namespace: &NamespaceName,
+    counts: &[(usize, u64)],
+) -> Vec<(usize, Drawn)> {
+    let sum = counts.iter().map(|(_, count)| *count).fold(0, u64::saturating_add);
+    match ids.issue(sender, namespace, sum, false).await.map_err(Problem::from).as_deref() {
+        Ok([run]) => {
+            let mut taken = 0;
+            let last_id = |&(place, count): &(usize, u64)| {
+                taken += count;
+                (place, Ok(run.first() + (taken - 1) * run.step()))
+            };
+            counts.iter().map(last_id).collect()
+        }
+        Err(problem) if problem.kind().status() == 503 => {
+            counts.iter().map(|(place, _)| (*place, Err(Box::new(problem.clone())))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The next command of a pipeline.
+enum Next {
+    Increment(NamespaceName, u64),
+    /// A command such as `PING`, which changes nothing.
+    Harmless,
+    End,
+}
+
+impl Next {
+    fn read(input: &mut &[u8]) -> Self {
+        let Ok(Some(request)) = parse(input) else { return Self::End };
+        *input = &input[request.bytes.len()..];
+        let [name, arguments @ ..] = &request.words[..] else { return Self::End };
+        match Command::read(name, arguments) {
+            Ok(Command::OnKeys(OnKeys::Increment(increment))) if increment.form != Form::NumberIfExists => {
+                namespace_of(increment.key, String::new())
+                    .map_or(Self::Harmless, |name| Self::Increment(name, increment.count))
+            }
+            Ok(Command::Answered(_) | Command::OnKeys(OnKeys::Exists(_) | OnKeys::SetIfAbsent(..))) => Self::Harmless,
+            _ => Self::End,
+        }
+    }
+}

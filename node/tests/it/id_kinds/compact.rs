@@ -1,0 +1,60 @@
+//! Compact namespaces and patterns, and resuming each tenant above its own highest ID.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::{Dev, NAMESPACES, PATTERNS, ask, assert_invalid, bookings, create, draw, next, printed, stint, with};
+use crate::support::{commands, last_line};
+
+#[tokio::test]
+async fn a_start_on_the_next_day_leaves_no_gap_and_nothing_can_be_reserved() {
+    let dev = Dev::start_at("2027-01-05 12:00:00").await;
+    printed(&dev.program, "namespaces create tickets --compact").await;
+    printed(&dev.program, "namespaces create events --ordered").await;
+    for name in ["tickets", "events"] {
+        assert_eq!(draw(&dev.program.client(), name, 3).await, [1, 2, 3]);
+    }
+    let dev = dev.restart_at("2027-01-06 12:00:00").await;
+    let client = dev.program.client();
+    let ranges = json!({ "namespace": "tickets", "count": 100, "as": "ranges" });
+    client.post("/api/v1/ids", &ranges).await.problem(409, "ids-not-reservable");
+    assert_eq!(next(&client, "tickets").await, 4);
+    assert!(next(&client, "events").await > 86_000_000);
+
+    let shown = client.get("/api/v1/namespaces/tickets").await.json();
+    assert_eq!([&shown["compact"], &shown["ordered"]], [true, true]);
+    for other in [json!({ "name": "tickets", "ordered": true }), json!({ "name": "events", "compact": true })] {
+        assert!(client.post(NAMESPACES, &other).await.problem(409, "namespace-differs").contains("compact"));
+    }
+    assert_invalid(&client.post(NAMESPACES, &with(bookings(8), "compact", json!(true))).await, "compact");
+}
+
+#[tokio::test]
+async fn after_a_restore_each_tenant_resumes_above_its_own_id_and_others_only_if_the_file_is_complete() {
+    let dev = Dev::start_at("2027-01-05 12:00:00").await;
+    let client = dev.program.client();
+    create(&client, PATTERNS, &json!({ "pattern": "tickets.*", "compact": true })).await;
+    for name in ["tickets.large", "tickets.small"] {
+        draw(&client, name, 5).await;
+    }
+    let dev = dev.restart("cp -a data backup && rm -r data && mv backup data", &[]).await;
+    let (client, file) = (dev.program.client(), dev.home.path().join("highest.txt"));
+    let resume = format!("patterns set tickets.* --resume --highest-ids {}", file.display());
+
+    fs::write(&file, " tenant | max\n---+---\n large | 9000\n young | 70\n(2 rows)\n").unwrap();
+    printed(&dev.program, &resume).await;
+    assert_eq!([next(&client, "tickets.large").await, next(&client, "tickets.young").await], [9_001, 71]);
+    assert!(last_line(&stint(&dev.program, &format!("{resume} --complete")).await, 1).contains("`tickets.small`"));
+    for name in ["tickets.small", "tickets.new"] {
+        ask(&client, name, 1).await.problem(409, "namespace-paused");
+    }
+
+    let many: Vec<_> = (0..150).map(|number| format!("{number},{number}")).collect();
+    fs::write(&file, format!("large,9000\nsmall,2\n{}", many.join("\n"))).unwrap();
+    dev.shell(&commands("running/backup.md", "resume a pattern")).await;
+    for (tenant, id) in [("large", 9_002), ("small", 6), ("99", 100), ("new", 1), ("newer", 1)] {
+        assert_eq!(next(&client, &format!("tickets.{tenant}")).await, id, "{tenant}");
+    }
+    assert_eq!(client.get(PATTERNS).await.json()["patterns"][0]["compact"], true);
+}
