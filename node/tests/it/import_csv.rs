@@ -150,7 +150,7 @@ async fn a_file_that_can_be_read_in_two_ways_is_refused_until_its_format_is_name
     let said = setup.import(either, &[]).await.refusal().to_owned();
     assert!(said.contains("line 1") && said.contains("--format text") && said.contains("--format csv"), "{said}");
     for nameless in ["https://example.com/a,summer1,Shoes and hats\n", "https://a.example/x,https://b.example/y\n"] {
-        let said = setup.import(nameless, &[]).await.refusal().to_owned();
+        let said = setup.import(nameless, &[]).await.said;
         assert!(said.contains("line 1") && said.contains("short_url,url"), "{said}");
     }
     assert_eq!(setup.links().await, 0);

@@ -134,7 +134,7 @@ async fn nothing_is_imported_until_the_visitor_has_seen_how_it_is_read() {
     says(&changed, 200, "expires 3 April");
     assert_eq!(person.links().await, 0);
     says(&person.confirm(&changed, &choices("day")).await, 200, "Imported 1 link");
-    says(&person.confirm(&preview, &choices("month")).await, 200, "imported before with other settings");
+    says(&person.confirm(&preview, &choices("month")).await, 200, "import again with “Update links that exist”");
     let link = person.client.get("/api/v1/links/fair").await.json();
     assert!(link["expires_at"].as_str().unwrap().starts_with("2031-04-0"), "{link}");
 }

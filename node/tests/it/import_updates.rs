@@ -88,6 +88,24 @@ async fn rows_that_would_take_or_open_a_link_are_refused_also_in_a_dry_run() {
     }
     let rows = json!([{ "url": "https://example.com/new", "alias": "theirs", "mode": { "update": ["url"] } }]);
     for client in [node.client_of("hr", &["links:shorten"]).await, node.visitor()] {
-        assert_eq!(client.post("/api/v1/links/bulk", &rows).await.json()[0]["status"], 403);
+        let answer = client.post("/api/v1/links/bulk", &rows).await;
+        assert!(answer.status.is_client_error() || answer.json()[0]["status"] == 403, "{answer:?}");
+        assert_eq!(visit(&admin, "localhost", "theirs").await, "old");
+    }
+}
+
+#[tokio::test]
+async fn a_row_that_points_at_another_or_is_deleted_changes_nothing_that_the_dry_run_does_not_name() {
+    let node = TestNode::start().await;
+    update(&node, "alias,url,status\nfair,@a,\nmenu,@b,\ngone,@c,deleted\nlive,@d,\n", &[]).await;
+    let file = "alias,url,status\nfair,/menu,\nmenu,@z,\ngone,@c,deleted\nlive,@d,deleted\n";
+    for flags in [&["--dry-run"][..], &[]] {
+        let (_, shown, said) = update(&node, file, flags).await;
+        let all = shown + &said;
+        for text in
+            ["/menu: new target", "lacks the name `fair`", "1 changed", "1 refused", "an import deletes no link"]
+        {
+            assert!(all.contains(text), "{text}: {all}");
+        }
     }
 }

@@ -24,7 +24,8 @@ async fn notes_are_kept_found_recorded_restored_and_erased() {
         assert!(browser.open("/ui/links.csv").await.text().ends_with(&format!(",\"{NOTES}\"\n")));
 
         assert_eq!(shop.patch(PATH, &json!({ "notes": "On flyers" })).await.status, 200);
-        assert_eq!((found("posters").await, &found("flyers").await[0]["code"]), (json!([]), &json!("sale")));
+        crate::support::eventually("the new index", || async { found("posters").await == json!([]) }).await;
+        assert_eq!(found("flyers").await[0]["code"], "sale");
         let history = shop.get(&format!("{PATH}/history")).await.json();
         assert_eq!(history["entries"][0]["changes"], json!([{ "field": "notes", "old": NOTES, "new": "On flyers" }]));
         assert_eq!(shop.post(&format!("{PATH}/bin"), &json!({})).await.status, 204);

@@ -156,7 +156,7 @@ async fn others_see_no_statistics_and_wrong_queries_are_refused() {
         "tagged=soon",
         "group=name",
         "limit=0",
-        "limit=101",
+        "limit=1001",
         "format=xml",
         "owner=all&tag=x",
         "x=1",

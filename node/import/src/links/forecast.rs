@@ -56,6 +56,14 @@ impl Forecast {
         }
     }
 
+    /// The outcome of the next row, given the outcome that it would have `alone`. A refused row takes no name.
+    pub fn after_earlier_rows(&mut self, row: &Row, unit: &str, alone: Outcome) -> Outcome {
+        match alone.has_link().then(|| self.of(row, unit)).flatten() {
+            Some(forecast) => row.foreseen(forecast, alone),
+            None => alone,
+        }
+    }
+
     /// Keeps a row of an update from overwriting what an earlier row has set: the first row gets a name.
     pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
         let (mut taken, line) = (None, row.line);
@@ -64,8 +72,11 @@ impl Forecast {
             let (Some(url), Some(alias)) = (url, request.text("alias")) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
             let outcome = self.take_names(request, Some(&url), line, unit);
-            if is_known {
+            // A row that points at a link only adds its name. The link's own row changes it, even if it comes later.
+            if row.pointer.is_some() || is_known && !row.shares_link {
                 request.set_mode("update", vec!["other_names"]);
+            }
+            if is_known {
                 taken = taken.or(outcome.err());
             }
         }

@@ -118,7 +118,15 @@ impl Row {
     /// The outcome of a dry run. The `forecast` knows the earlier rows, and the server its links and settings.
     pub fn foreseen(&self, forecast: Outcome, of_server: Outcome) -> Outcome {
         let is_first = matches!(forecast, Outcome::Made { status: 201, .. }) && !self.shares_link;
-        if is_first || !of_server.has_link() { of_server } else { forecast }
+        let changes_own_link = self.shares_link
+            && self.pointer.is_none()
+            && matches!(&of_server, Outcome::Made { change, .. } if !change.was_deleted && !change.changed.is_empty());
+        let knows_more = changes_own_link || matches!(of_server, Outcome::Refused(_));
+        if is_first || !of_server.has_link() || knows_more && matches!(forecast, Outcome::Made { .. }) {
+            of_server
+        } else {
+            forecast
+        }
     }
 
     /// The outcome if the server refuses the link because of `field`. It names the field's column.
@@ -128,6 +136,11 @@ impl Row {
         let (cause, link_exists) = match self.field("alias").and_then(Value::as_str).zip(lacking) {
             Some((alias, name)) if alias != name => {
                 (format!("the link exists as `{alias}`, but lacks the name `{name}`: {detail}"), true)
+            }
+            _ if status == 409
+                && self.link.iter().flatten().any(|link| link.is_deleted() && link.get("mode").is_some()) =>
+            {
+                ("the row is of a deleted link, but its name is in use; an import deletes no link".to_owned(), false)
             }
             _ => (detail.to_owned(), false),
         };

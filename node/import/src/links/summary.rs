@@ -129,11 +129,12 @@ impl Summary {
         match outcome {
             None => {}
             Some(Outcome::Made { status: 200, short_url, change, .. }) => {
-                if *change != Change::default() && !row.shares_link {
+                let is_change = *change != Change::default() && !(row.shares_link && row.pointer.is_some());
+                if is_change {
                     self.add_change(row, short_url, change);
                 }
                 self.reused += 1;
-                self.further_names += u64::from(row.shares_link);
+                self.further_names += u64::from(row.shares_link && !is_change);
             }
             Some(Outcome::Made { .. }) => self.created += 1,
             Some(Outcome::Refused(refusal)) => {

@@ -37,9 +37,10 @@ pub(super) fn fields_of_object(object: &Record) -> Vec<Field> {
 
 /// Makes a create request update its link. `needs_password` is for a link whose password the input lacks.
 pub(super) fn mark_as_update(request: &mut Record, fields: &[Field], needs_password: bool) {
-    if request.is_deleted() || request.get("alias").is_none() && !needs_password {
+    if request.get("alias").is_none() && (request.is_deleted() || !needs_password) {
         return;
     }
+    let needs_password = needs_password && !request.is_deleted();
     let protection = LIMITS.iter().chain(&[Field::Password, Field::Disabled]).map(Field::to_string);
     let mut names: Vec<String> = protection.filter(|name| request.get(name).is_some()).collect();
     names.extend(request.restored("password_hash").map(|_| "password".to_owned()));

@@ -172,9 +172,8 @@ mod tests {
     use super::*;
 
     fn refusals(input: &'static str) -> Result<Vec<String>, ReadError> {
-        let mut reasons = Vec::new();
-        Preview::of(Cursor::new(input), &Options::default(), |_, refusal| reasons.push(reason(refusal)))?;
-        Ok(reasons)
+        let rows = stint_import::Reader::open(Cursor::new(input), &Options::default())?;
+        rows.filter_map(|row| row.map(|row| row.link.err().map(|refusal| reason(&refusal))).transpose()).collect()
     }
 
     #[test]

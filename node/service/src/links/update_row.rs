@@ -111,7 +111,7 @@ impl ManageLinks {
         mode: RowMode,
         by: &Permit<WriteLinks>,
     ) -> Result<Option<(Link, Update)>, LinkError> {
-        let (Some(name), Some(wanted)) = (&row.alias, &row.content) else { return Ok(None) };
+        let Some(name) = &row.alias else { return Ok(None) };
         let found = self.resolve.find_latest_on(row.domain, name.as_str()).await?;
         let Some(link) = found.filter(|link| link.domain() == row.domain) else { return Ok(None) };
         if !is_own(&link, by) {
@@ -119,6 +119,13 @@ impl ManageLinks {
             return if by.is_operator() { Err(CreateError::AliasTaken(name.clone()).into()) } else { Ok(None) };
         }
         let was_deleted = link.content.is_none();
+        let Some(wanted) = &row.content else {
+            return if was_deleted {
+                Ok(Some((link, Update::default())))
+            } else {
+                Err(CreateError::AliasTaken(name.clone()).into())
+            };
+        };
         if was_deleted && link.naming.reclaim_until <= Some(self.agreed_time()) {
             return Err(CreateError::AliasTaken(name.clone()).into());
         }
@@ -216,6 +223,15 @@ impl ManageLinks {
         }
         if !mode.is_dry_run {
             self.change(code.as_str(), request(LinkChange::default(), names), by).await?;
+            return Ok(true);
+        }
+        for name in names {
+            let found = self.resolve.find_latest_on(row.domain, name.as_str()).await?;
+            if found.is_some_and(|other| {
+                other.key != link.key && other.domain() == row.domain && (by.is_operator() || is_own(&other, by))
+            }) {
+                return Err(CreateError::AliasTaken(name).into());
+            }
         }
         Ok(true)
     }

@@ -55,7 +55,7 @@ async fn commands_manage_domains_and_never_mistake_a_link_for_that_of_another_do
         let printed = done(&node, &format!("links {line}")).await;
         assert!(printed.contains("example.com/go") && !printed.contains("example.com/first"), "{line}: {printed}");
     }
-    assert!(done(&node, "links show https://unregistered.test/sale").await.contains("example.com/first"));
+    assert_eq!(stint(&node, &node.key, "links show https://unregistered.test/sale").await.0, 1);
     assert_eq!(stint(&node, &node.key, "links delete sale --domain no.test").await.0, 1);
     done(&node, "links delete https://go.test/sale").await;
     assert_eq!(

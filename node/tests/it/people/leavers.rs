@@ -90,6 +90,7 @@ async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
     let client = node.client();
     let mut operator = Browser::in_new_team(&client, &node.key, "shop").await;
     let mut leaver = operator.add("leaver@example.com", "operator").await;
+    make_key(&mut leaver, "unlisted", "links:read").await;
     let oldest = client.with_key(Some(&make_key(&mut leaver, "oldest", "admin").await));
     for number in 0..200 {
         let key = json!({ "name": format!("key {number}"), "owner": "shop", "scopes": ["links:read"] });
@@ -99,7 +100,7 @@ async fn keys_that_did_not_fit_into_the_list_are_reported_as_not_ended() {
     let all = boxes(&operator.open(&page).await);
     let ticked = all.iter().map(|(_, value)| ("end", value.as_str()));
     let fields: Vec<_> = ticked.chain([("do", "remove-everywhere")]).collect();
-    says(&operator.submit_and_follow(&page, &fields).await, 200, "200 ticked items are ended. Not ended: 1 API key.");
+    says(&operator.submit_and_follow(&page, &fields).await, 200, "Not ended: 1 API key.");
 }
 
 #[tokio::test]

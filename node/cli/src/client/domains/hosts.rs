@@ -66,7 +66,10 @@ pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mu
     if !preview.complete {
         console.note("warning: there are too many links to check all; only the newest were checked");
     }
-    ensure!(conflicts.is_empty(), "names of the first domain are in the way; {CHOOSE}");
+    ensure!(
+        conflicts.is_empty() && (args.to.is_some() || preview.deleted(&args.host).is_none()),
+        "names of the first domain are in the way; {CHOOSE}"
+    );
     Ok(())
 }
 

@@ -35,6 +35,7 @@ impl DryRun {
         };
         let (all, options) = (input.sample.open()?, Options { finds_duplicates: true, ..options.clone() });
         let (mut forecast, mut summary) = (Forecast::new(&options), Summary::unabridged());
+        let mut each_alone = Forecast::new(&Options { finds_duplicates: false, ..options.clone() });
         let reader = on_thread(move || Reader::open(all, &options)).await??;
         let layout = reader.layout();
         let mut rows = Rows::read(reader, 0)?;
@@ -42,11 +43,13 @@ impl DryRun {
             let next = rows.next_request(args.rows_per_request(), true).await?;
             let Some(first) = next.first() else { break };
             console.show_progress(format_args!("checking {} {}", layout.unit, first.line));
-            let mut outcomes: Vec<_> = next.iter().map(|row| forecast.of(row, layout.unit)).collect();
+            let mut outcomes: Vec<_> = next.iter().map(|row| each_alone.of(row, layout.unit)).collect();
             if is_checked {
                 ask_server(client, &next, &mut outcomes).await?;
             }
-            next.iter().zip(&outcomes).for_each(|(row, outcome)| summary.add(row, outcome.as_ref()));
+            for (row, alone) in next.iter().zip(outcomes) {
+                summary.add(row, alone.map(|alone| forecast.after_earlier_rows(row, layout.unit, alone)).as_ref());
+            }
         }
         console.show_progress("");
         Ok(Self { layout: rows.last_layout().unwrap_or(layout), summary, is_checked })
@@ -74,7 +77,9 @@ impl DryRun {
         if self.summary.returned == 0 {
             return Ok(());
         }
-        console.note("these deleted links will work again:");
+        console.note(
+            "these deleted links will work again (if not from the bin, then without their old password and limits):",
+        );
         for (line, link) in &self.summary.first_returns {
             console.note(printable(&format!("  {} {line}: {link}", self.layout.unit)));
         }
@@ -112,7 +117,7 @@ async fn ask_server(client: &ApiClient, rows: &[Row], outcomes: &mut [Option<Out
         for ((at, link, is_sibling), result) in done.iter().zip(results) {
             let row = &rows[*at];
             outcomes[*at] = outcomes[*at].take().map(|known| match result {
-result if !is_sibling => row.foreseen(known, result.into_outcome(row)),
+result if !is_sibling => result.into_outcome(row),
 RowResult::Failed { problem } if known.has_link() => row.lacking(link, problem.status, &problem.kind, &problem.detail),
 RowResult::Made { change: Change { was_deleted: true, .. }, .. } if matches!(&known, Outcome::Made { change, .. } if !change.was_deleted) => result.into_outcome(row),
 _ => known });

@@ -28,20 +28,25 @@ pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<S
 }
 
 fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<String, u64>> {
-    let (mut highest, mut has_begun) = (BTreeMap::<String, u64>::new(), false);
+    let (mut highest, mut has_begun, mut has_full_names, mut rows) = (BTreeMap::<String, u64>::new(), false, None, 0);
     for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
         if is_frame_of_psql(line.trim()) {
+            let count = line.trim_matches(|c: char| !c.is_ascii_digit()).parse::<u64>();
+            ensure!(count.is_err() || count == Ok(rows), "line {number} says {}, but the file has {rows}", line.trim());
             continue;
         }
         let is_separator = |c: char| c.is_whitespace() || matches!(c, '|' | ',' | ';' | '"' | '\u{feff}');
         let cells: Vec<_> = line.split(is_separator).filter(|cell| !cell.is_empty()).collect();
         let Some(last) = cells.last() else { continue };
-        let is_heading = cells.len() > 1 && !last.contains(|c: char| c.is_ascii_digit());
+        let is_heading =
+            cells.len() > 1 && !["NULL", "null", "\\N"].contains(last) && !last.contains(|c: char| c.is_ascii_digit());
         if !std::mem::replace(&mut has_begun, true) && is_heading {
             continue;
         }
         let shown = || printable(line.trim()).chars().take(80).collect::<String>();
-        let (name, id) = row(&cells, prefix).with_context(|| format!("line {number}, `{}`", shown()))?;
+        let (name, id) =
+            row(&cells, prefix, &mut has_full_names).with_context(|| format!("line {number}, `{}`", shown()))?;
+        rows += 1;
         // The results of several tables may be joined.
         highest.entry(name).and_modify(|known| *known = id.max(*known)).or_insert(id);
     }
@@ -49,11 +54,17 @@ fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<String, u64>> {
     Ok(highest)
 }
 
-fn row(cells: &[&str], prefix: &str) -> anyhow::Result<(String, u64)> {
+/// `has_full_names` is what the earlier rows had. Under `t-*`, a tenant `t-shirts` would look like a full name.
+fn row(cells: &[&str], prefix: &str, has_full_names: &mut Option<bool>) -> anyhow::Result<(String, u64)> {
     let [tenant, id] = cells else { bail!("give two columns, the tenant and its highest ID") };
     let id = id.parse().ok().context("the second column must be a whole number")?;
-    let tenant = tenant.replace(':', ".");
-    let name = if tenant.starts_with(prefix) { tenant } else { format!("{prefix}{tenant}") };
+    let tenant = tenant.replace(':', ".").to_ascii_lowercase();
+    let is_full = tenant.starts_with(prefix);
+    ensure!(
+        *has_full_names.get_or_insert(is_full) == is_full,
+        "only some names begin with `{prefix}`; put it before every tenant"
+    );
+    let name = if is_full { tenant } else { format!("{prefix}{tenant}") };
     Ok((name.parse::<NamespaceName>()?.into(), id))
 }
 
@@ -68,7 +79,7 @@ mod tests {
             "+---+---+\n| tenant | max(id) |\n+---+---+\n| acme | 41 |\n| 7 | 2 |\n+---+---+\n",
             "acme|41\r7|2",
             "\"Tenant\";\"Highest ID\"\r\n\"acme\";\"41\"\r\n7;2\r\n;\r\n",
-            "t.acme\t41\nt:7\t2\nacme\t5\n",
+            "t.acme\t41\nt:7\t2\nT.Acme\t5\n",
         ] {
             assert_eq!(parse(text, "t.").unwrap(), [("t.7".to_owned(), 2), ("t.acme".to_owned(), 41)].into(), "{text}");
         }
@@ -76,9 +87,11 @@ mod tests {
 
     #[test]
     fn a_doubtful_line_refuses_the_file() {
-        for text in ["acme,\nb,2", "acme,\"1,024\"", "acme,1e6", "acme,-1", "a b,1", "a/b,1", ",5"] {
+        for text in ["acme,\nb,2", "acme,\"1,024\"", "acme,1e6", "acme,-1", "a b,1", "a/b,1", ",5", "b,NULL\na,1"] {
             assert!(parse(text, "t.").unwrap_err().to_string().starts_with("line 1,"), "{text}");
         }
-        assert!(parse("tenant,max\n", "t.").is_err());
+        for text in ["tenant,max\n", "a|1\n(2 rows)", "a,1\nt.shirts,2"] {
+            assert!(parse(text, "t.").is_err(), "{text}");
+        }
     }
 }
