@@ -336,12 +336,12 @@ fn log_entries_are_pinned() {
         (Command::Pause { namespace: name("a") }, b"\x07\x00\x12\x01a"),
         (Command::Resume { namespace: name("a"), floor: 9 }, b"\x07\x00\x13\x01a\x09"),
         (Command::RaiseLimit { namespace: name("a"), limit: 9 }, b"\x07\x00\x14\x01a\x09"),
-        (Command::ResetTime, b"\x07\x00\x15"),
+        (Command::TakeCompact { namespace: name("a"), count: 9 }, b"\x0a\x00\x1e\x01a\x09"), (Command::ResetTime, b"\x07\x00\x15"),
         (State::default().export(0).unwrap().import_commands().pop().unwrap(), b"\x07\x00\x16\x00\x03"),
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);
     }
-    assert_eq!(Stamped::decode(b"\x0a\xac"), Err(DecodeError::Newer { found: 10, supported: 9 }));
+    assert_eq!(Stamped::decode(b"\x0b\xac"), Err(DecodeError::Newer { found: 11, supported: 10 }));
     for reply in [Reply::Floor(7), Reply::MemberAdmitted, Reply::Skipped] {
         assert_eq!(Reply::decode(&reply.encode()), Ok(reply));
     }
@@ -355,13 +355,13 @@ fn commands_between_nodes_are_pinned() {
     {
         assert_eq!((command.encode().as_slice(), Command::decode(bytes)), (bytes, Ok(command)));
     }
-    assert_eq!(Command::decode(b"\x09\x09"), Err(DecodeError::Newer { found: 9, supported: 8 }));
+    assert_eq!(Command::decode(b"\x0a\x09"), Err(DecodeError::Newer { found: 10, supported: 9 }));
     assert!(matches!(Command::decode(b"\x01\x09\x07\xac\x02\x00"), Err(DecodeError::Corrupt { .. })));
 }
 
 #[test]
 fn a_damaged_snapshot_never_becomes_a_state_that_breaks_a_rule() {
-    assert_eq!(State::decode(b"\x08"), Err(DecodeError::Newer { found: 8, supported: 7 }));
+    assert_eq!(State::decode(b"\x09"), Err(DecodeError::Newer { found: 9, supported: 8 }));
     for (sample, end) in [SAMPLE, SAMPLE_V1].iter().flat_map(|sample| (0..sample.len()).map(move |end| (sample, end))) {
         assert!(matches!(State::decode(&sample[..end]), Err(DecodeError::Corrupt { .. })), "cut at {end}");
     }

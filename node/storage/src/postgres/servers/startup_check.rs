@@ -11,6 +11,7 @@ use super::pooler;
 use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
+use crate::postgres::connection::is_pooler_error;
 use crate::postgres::schema::{exposure, lacking, narrow_encoding};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
@@ -84,18 +85,18 @@ async fn check_tables(
 /// the first connection to the second, which keeps it in a transaction. The first connection then gets a session
 /// without the statement.
 async fn keeps_statements(mut one: PgConnection, mut two: PgConnection) -> sqlx::Result<bool> {
-    async fn prepared(connection: &mut PgConnection) -> sqlx::Result<i32> {
-        sqlx::query_scalar("SELECT pg_backend_pid()").fetch_one(connection).await
-    }
-    prepared(&mut one).await?;
-    two.execute(sqlx::raw_sql("BEGIN; SELECT 1")).await?;
-    let kept = match prepared(&mut one).await {
-        Ok(_) => Ok(true),
-        // "prepared statement does not exist", or the name belongs to another client's statement.
-        Err(sqlx::Error::Database(error)) if matches!(error.code().as_deref(), Some("26000" | "42P05")) => Ok(false),
-        Err(error) => Err(error),
-    };
-    two.execute(sqlx::raw_sql("ROLLBACK")).await?;
-    let _ = tokio::join!(one.close(), two.close());
-    kept
+let mut is_kept = runs_prepared(&mut one).await?;
+// A pooler with several idle sessions can assign the same one again by chance.
+for step in ["BEGIN; SELECT 1", "ROLLBACK"].repeat(2) {
+two.execute(sqlx::raw_sql(step)).await?;
+is_kept = is_kept && runs_prepared(&mut one).await?;
 }
+let _ = tokio::join!(one.close(), two.close()); Ok(is_kept) }
+
+async fn runs_prepared(connection: &mut PgConnection) -> sqlx::Result<bool> {
+match sqlx::query_scalar::<_, i32>("SELECT 7").fetch_one(connection).await {
+// The name may belong to another client's statement.
+Ok(answer) => Ok(answer == 7),
+Err(error) if is_pooler_error(&error) => Ok(false),
+Err(error) => Err(error),
+} }
