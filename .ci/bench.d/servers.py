@@ -51,7 +51,7 @@ class Server:
 
     stop_signal = signal.SIGTERM
 
-    def __init__(self, work, name, command, **environment):
+    def __init__(self, work: Path, name: str, command: list[object], **environment: str) -> None:
         self.name = name
         self.log = work / f"{name}.log"
         # Stint refuses unknown variables that begin with `STINT_`, so nothing else is inherited.

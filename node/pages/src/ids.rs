@@ -186,7 +186,9 @@ impl Visit {
         match problem.kind() {
             kind if kind.status().is_server_error() => Err(problem),
             ProblemKind::QuotaReached => Ok("Its limit is reached. An admin can raise it.".to_owned()),
-            ProblemKind::IdsNotReservable => Ok("Numbers with a date, and compact ones, can’t be drawn as “From–to”.".to_owned()),
+            ProblemKind::IdsNotReservable => {
+                Ok("Numbers with a date, and compact ones, can’t be drawn as “From–to”.".to_owned())
+            }
             ProblemKind::NamespaceNotFound => Ok("There is no such namespace.".to_owned()),
             _ => Ok(sentence(problem.detail())),
         }

@@ -173,10 +173,15 @@ mod tests {
 
     fn refusals(input: &'static str) -> Result<Vec<String>, ReadError> {
         let (mut forecast, mut reasons) = (Forecast::new(&Options::default()), Vec::new());
-for row in Reader::open(Cursor::new(input), &Options::default())? { if let Some(Outcome::Refused(refusal)) = forecast.of(&row?, "line") { reasons.push(reason(&refusal)); } }
-Ok(reasons) }
+        for row in Reader::open(Cursor::new(input), &Options::default())? {
+            if let Some(Outcome::Refused(refusal)) = forecast.of(&row?, "line") {
+                reasons.push(reason(&refusal));
+            }
+        }
+        Ok(reasons)
+    }
 
-#[test]
+    #[test]
     fn a_cell_that_looks_like_a_flag_is_quoted_as_it_is() {
         let reasons = refusals("url,max_visits\nhttps://a.example/,--format").unwrap();
         assert!(reasons[0].contains("“--format”"), "{reasons:?}");

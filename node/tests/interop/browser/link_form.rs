@@ -71,7 +71,7 @@ async fn the_teams_colour_is_the_one_in_the_field_even_if_it_was_not_drawn() {
     browser.sees("Draw it").await;
     browser.run("document.getElementById('color').value = '#aa0000'", &[]).await;
     browser.press("Make this the team’s colour").await;
-    browser.sees("Saved").await;
+    browser.sees("This is now the team’s colour").await;
     browser.find("//img[contains(@src, 'qr?color=aa0000')]").await;
     assert_eq!(browser.end(&[]).await, [""; 0]);
 }

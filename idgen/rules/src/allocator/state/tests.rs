@@ -336,7 +336,8 @@ fn log_entries_are_pinned() {
         (Command::Pause { namespace: name("a") }, b"\x07\x00\x12\x01a"),
         (Command::Resume { namespace: name("a"), floor: 9 }, b"\x07\x00\x13\x01a\x09"),
         (Command::RaiseLimit { namespace: name("a"), limit: 9 }, b"\x07\x00\x14\x01a\x09"),
-        (Command::TakeCompact { namespace: name("a"), count: 9 }, b"\x0a\x00\x1e\x01a\x09"), (Command::ResetTime, b"\x07\x00\x15"),
+        (Command::TakeCompact { namespace: name("a"), count: 9 }, b"\x0a\x00\x1e\x01a\x09"),
+        (Command::ResetTime, b"\x07\x00\x15"),
         (State::default().export(0).unwrap().import_commands().pop().unwrap(), b"\x07\x00\x16\x00\x03"),
     ] {
         assert_eq!(Stamped { at_ms: 0, command }.encode(), bytes);

@@ -19,18 +19,29 @@ pub(super) enum RowResult {
     /// The row has a link, which is new (201) or existed before (200).
     Made {
         status: u16,
-        code: String, short_url: String, #[serde(flatten)] change: Change, }, WouldBeMade(DryRunResult), }
+        code: String,
+        short_url: String,
+        #[serde(flatten)]
+        change: Change,
+    },
+    WouldBeMade(DryRunResult),
+}
 
 /// The result of a new link in a dry run, which has no code yet.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct DryRunResult { #[serde(rename = "index")] _index: u64, status: u16 }
+pub(super) struct DryRunResult {
+    #[serde(rename = "index")]
+    _index: u64,
+    status: u16,
+}
 
 impl RowResult {
     pub(super) fn into_outcome(self, row: &Row) -> Outcome {
         match self {
             Self::Made { status, code, short_url, change } => row.made(status, code, short_url, change),
-            Self::WouldBeMade(result) => row.made(result.status, String::new(), String::new(), Change::default()), Self::Failed { problem: ApiProblem { status, kind, field, detail, .. } } => {
+            Self::WouldBeMade(result) => row.made(result.status, String::new(), String::new(), Change::default()),
+            Self::Failed { problem: ApiProblem { status, kind, field, detail, .. } } => {
                 row.refused(status, &kind, field.as_deref(), &detail)
             }
         }

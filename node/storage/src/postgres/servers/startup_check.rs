@@ -85,18 +85,21 @@ async fn check_tables(
 /// the first connection to the second, which keeps it in a transaction. The first connection then gets a session
 /// without the statement.
 async fn keeps_statements(mut one: PgConnection, mut two: PgConnection) -> sqlx::Result<bool> {
-let mut is_kept = runs_prepared(&mut one).await?;
-// A pooler with several idle sessions can assign the same one again by chance.
-for step in ["BEGIN; SELECT 1", "ROLLBACK"].repeat(2) {
-two.execute(sqlx::raw_sql(step)).await?;
-is_kept = is_kept && runs_prepared(&mut one).await?;
+    let mut is_kept = runs_prepared(&mut one).await?;
+    // A pooler with several idle sessions can assign the same one again by chance.
+    for step in ["BEGIN; SELECT 1", "ROLLBACK"].repeat(2) {
+        two.execute(sqlx::raw_sql(step)).await?;
+        is_kept = is_kept && runs_prepared(&mut one).await?;
+    }
+    let _ = tokio::join!(one.close(), two.close());
+    Ok(is_kept)
 }
-let _ = tokio::join!(one.close(), two.close()); Ok(is_kept) }
 
 async fn runs_prepared(connection: &mut PgConnection) -> sqlx::Result<bool> {
-match sqlx::query_scalar::<_, i32>("SELECT 7").fetch_one(connection).await {
-// The name may belong to another client's statement.
-Ok(answer) => Ok(answer == 7),
-Err(error) if is_pooler_error(&error) => Ok(false),
-Err(error) => Err(error),
-} }
+    match sqlx::query_scalar::<_, i32>("SELECT 7").fetch_one(connection).await {
+        // The name may belong to another client's statement.
+        Ok(answer) => Ok(answer == 7),
+        Err(error) if is_pooler_error(&error) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
