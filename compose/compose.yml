@@ -227,6 +227,7 @@ services:
       STINT_CACHE__L1_TTL:
       STINT_CLICKS__QUEUE_SIZE:
       STINT_CLICKS__KEEP_DAYS:
+      STINT_CLICKS__KEEP_QUARTER_HOUR_DAYS:
       STINT_CLICKS__COUNTRY_DATABASE:
       STINT_CLICKS__COUNTRY_HEADER:
       STINT_TRACE__ENDPOINT:
@@ -240,6 +241,8 @@ services:
       OTEL_RESOURCE_ATTRIBUTES:
       OTEL_SDK_DISABLED:
       OTEL_SERVICE_NAME:
+      OTEL_TRACES_SAMPLER:
+      OTEL_TRACES_SAMPLER_ARG:
     healthcheck: *healthcheck
 
   # Migrates the schema, then exits. This is safe to repeat, also while shorteners are running.

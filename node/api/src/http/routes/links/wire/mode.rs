@@ -13,7 +13,6 @@ pub(crate) struct ModeRequest {
     /// If your team's link has the row's `alias`, it gets these fields from the row, even if it was deleted within 30
     /// days. A listed field that the row lacks is removed, except `password`, `disabled` and `other_names`. This needs
     /// the scope `links:write`.
-    #[schema(example = json!(["url", "title"]))]
     update: Option<Vec<String>>,
     /// Refuses the row unless it updates a link that has a password.
     needs_password: Option<bool>,
