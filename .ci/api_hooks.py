@@ -11,7 +11,7 @@ RULES = [
     # URLs, hosts, aliases and hashes have a syntax that only a parser can check.
     r"^(invalid-url|invalid-alias|alias-reserved) ",
     r" (rules\[\d+\]\.url|address|pattern|restore\.(drawn_code|former_codes|password_hash)):",
-    r"at least one visible character",
+    r"at least one visible character| password: leave out control characters",
     r" (host|other|logo|home_url|unknown_url|expired_url): (?!invalid)",
     # The description lists or names the possible values.
     r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
