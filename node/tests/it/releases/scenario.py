@@ -343,7 +343,10 @@ class Interview:
             self.ask("GET /api/v1/pools", lambda body: {"pools": [pick(pool, *lasting) for pool in body["pools"]]})
             self.ask("GET /api/v1/ids/1020616769536020487?namespace=snowflake")
         if self.api.has("/api/v1/patterns"):
-            self.ask("GET /api/v1/patterns", lambda body: {"patterns": [without(x, "floor") for x in body["patterns"]]})
+            # Unpacked data is a copy, in which a pattern skips ahead or is paused.
+            self.ask(
+                "GET /api/v1/patterns", lambda it: {"patterns": [without(x, "floor", "paused") for x in it["patterns"]]}
+            )
             self.ask("GET /api/v1/namespaces/parcels", lambda it: pick(it, "kind", "period", "digits", "time_zone"))
             # The counters stay the same only if the key does.
             self.ask("POST /api/v1/namespaces/bookings/counters", body={"ids": [10**17, 10**18 - 1]})
