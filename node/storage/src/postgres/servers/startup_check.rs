@@ -11,7 +11,7 @@ use super::pooler;
 use super::probe::{self, Probe};
 use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
-use crate::postgres::connection::is_pooler_error;
+use crate::postgres::connection::{code, is_pooler_error};
 use crate::postgres::schema::{exposure, lacking, narrow_encoding};
 
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
@@ -89,7 +89,10 @@ async fn keeps_statements(mut one: PgConnection, mut two: PgConnection) -> sqlx:
     // A pooler with several idle sessions can assign the same one again by chance.
     for step in ["BEGIN; SELECT 1", "ROLLBACK"].repeat(2) {
         two.execute(sqlx::raw_sql(step)).await?;
+        // Outside a transaction, sqlx would hide the loss by preparing the statement again.
+        one.execute(sqlx::raw_sql("BEGIN")).await?;
         is_kept = is_kept && runs_prepared(&mut one).await?;
+        one.execute(sqlx::raw_sql("ROLLBACK")).await?;
     }
     let _ = tokio::join!(one.close(), two.close());
     Ok(is_kept)
@@ -99,7 +102,8 @@ async fn runs_prepared(connection: &mut PgConnection) -> sqlx::Result<bool> {
     match sqlx::query_scalar::<_, i32>("SELECT 7").fetch_one(connection).await {
         // The name may belong to another client's statement.
         Ok(answer) => Ok(answer == 7),
-        Err(error) if is_pooler_error(&error) => Ok(false),
+        // 25P02: the missing statement has aborted the transaction.
+        Err(error) if is_pooler_error(&error) || code(&error) == Some("25P02") => Ok(false),
         Err(error) => Err(error),
     }
 }
