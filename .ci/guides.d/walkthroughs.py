@@ -75,7 +75,7 @@ def fleet(network: Network) -> None:
         network["admin"].run(f'psql "$(cat /etc/stint/{url})&target_session_attrs=primary" -c "{statement}"')
     restore_directory(network["admin"], backup)
     # small_namespaces.rs and id_kinds/restores.rs in node/tests/it run these.
-    backup.expect_all_used("resume a namespace", "resume a scrambled namespace")
+    backup.expect_all_used("resume a namespace", "resume a pattern", "resume a scrambled namespace")
 
     stop_shorteners(network)
     check_nginx(visitor, network["lb-1"], apps)
