@@ -1,3 +1,5 @@
+//! Compact namespaces across starts, losses and imports.
+
 use super::*;
 use crate::allocator::{Command, Creation, Loss, NamespaceSpec, PatternAction, Stamped};
 
