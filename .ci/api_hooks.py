@@ -13,6 +13,7 @@ RULES = [
     r" (rules\[\d+\]\.url|address|pattern|restore\.(drawn_code|former_codes|password_hash)):",
     r"at least one visible character| password: leave out control characters",
     r" (host|other|logo|home_url|unknown_url|expired_url): (?!invalid)",
+    r" social\.image: use the image's| redirect_status: \d+ is not one of|`name` must be one of",
     # The description lists or names the possible values.
     r" (rules\[\d+\]\.devices|disabled\.status): use |`tz` must be|`group` has an unknown name",
     r" time_zone: use the IANA name| ids: item \d+ isn't a decimal number",

@@ -72,9 +72,9 @@ impl From<&Overview> for Diagnosis {
 impl From<(Use, Works)> for Usage {
     fn from((usage, works): (Use, Works)) -> Self {
         let title = match usage {
-            Use::Redirects => "Following links",
-            Use::NewLinks => "Making links",
-            Use::Ids => "Drawing IDs",
+            Use::Redirects => "Redirects",
+            Use::NewLinks => "New links",
+            Use::Ids => "IDs",
         };
         let (status, text) = match works {
             Works::Yes => (Verdict::Pass, "Works".to_owned()),
@@ -90,7 +90,7 @@ fn summary(status: Verdict, uses: &[(Use, Works)], worst: &Advice) -> String {
     let effect = match uses.iter().find(|(_, works)| *works == Works::No) {
         Some((Use::Redirects, _)) => "Links can’t be followed:",
         Some((Use::NewLinks, _)) => "Links can’t be made:",
-        Some((Use::Ids, _)) => "IDs can’t be drawn:",
+        Some((Use::Ids, _)) => "IDs can’t be issued:",
         None if status == Verdict::Fail => "Act now:",
         None if matches!(worst.kind, "task-fails" | "statistics-late") => "Requests work, but",
         None if worst.fact.contains("will fail") => "Act soon:",

@@ -9,6 +9,7 @@ mod dev;
 mod doctor;
 mod domains;
 mod ids;
+mod link_fields;
 mod links;
 mod moving;
 mod patterns;
@@ -31,8 +32,10 @@ pub use ids::{
     CountersArgs, CreateNamespaceArgs, IdsArgs, ListNamespacesArgs, NamespaceArgs, NamespacesCommand, SetNamespaceArgs,
     SettingsArgs,
 };
+pub use link_fields::LinkFields;
 pub use links::{
-    CreateLinkArgs, DeleteLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, ShowLinkArgs, StdioPath,
+    CreateLinkArgs, ExportArgs, ImportArgs, LinksCommand, ListLinksArgs, OneLinkArgs, ShowLinkArgs, StdioPath,
+    UpdateLinkArgs,
 };
 pub use moving::MoveArgs;
 pub use patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPatternArgs};

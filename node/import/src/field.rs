@@ -54,6 +54,16 @@ pub enum Field {
     ForwardPath,
     /// Its rules, as JSON.
     Rules,
+    /// The length of a random name, for a row without a name.
+    AliasLength,
+    /// 301, 302, 307 or 308.
+    RedirectStatus,
+    /// The headline of the preview in chats.
+    SocialTitle,
+    /// The text of the preview in chats.
+    SocialDescription,
+    /// The address of the image in the preview.
+    SocialImage,
     /// The target for iPhones and iPads.
     IosUrl,
     /// The target for Android.
@@ -71,7 +81,7 @@ pub enum Field {
 #[error("use one of {}", Field::all().map(|field| field.to_string()).collect::<Vec<_>>().join(", "))]
 pub struct UnknownField;
 
-const FIELDS: [(Field, &str); 29] = [
+const FIELDS: [(Field, &str); 34] = [
     (Field::Url, "url"),
     (Field::Alias, "alias"),
     (Field::ShortUrl, "short_url"),
@@ -96,6 +106,11 @@ const FIELDS: [(Field, &str); 29] = [
     (Field::ForwardQuery, "forward_query"),
     (Field::ForwardPath, "forward_path"),
     (Field::Rules, "rules"),
+    (Field::AliasLength, "alias_length"),
+    (Field::RedirectStatus, "redirect_status"),
+    (Field::SocialTitle, "social_title"),
+    (Field::SocialDescription, "social_description"),
+    (Field::SocialImage, "social_image"),
     (Field::IosUrl, "ios_url"),
     (Field::AndroidUrl, "android_url"),
     (Field::Utm, "utm"),
@@ -105,7 +120,7 @@ const FIELDS: [(Field, &str); 29] = [
 
 /// The [`plain`] names of columns. Every column with one of the first names gets the field. Otherwise only one does:
 /// that with the earliest of the second names. So `url` is the target, unless there is also a `long_url`.
-pub(crate) const NAMES: [(Field, &str, &str); 28] = [
+pub(crate) const NAMES: [(Field, &str, &str); 33] = [
     (
         Field::Url,
         "",
@@ -154,6 +169,11 @@ pub(crate) const NAMES: [(Field, &str, &str); 28] = [
     (Field::ForwardQuery, "", "forwardquery redirectwithquery"),
     (Field::ForwardPath, "", "forwardpath"),
     (Field::Rules, "", "rules"),
+    (Field::AliasLength, "", "aliaslength"),
+    (Field::RedirectStatus, "", "redirectstatus"),
+    (Field::SocialTitle, "", "socialtitle"),
+    (Field::SocialDescription, "", "socialdescription"),
+    (Field::SocialImage, "", "socialimage"),
     (Field::IosUrl, "", "iosurl"),
     (Field::AndroidUrl, "", "androidurl"),
     (
@@ -176,6 +196,11 @@ impl Field {
         let name = plain(name);
         let has = |names: &str| names.split_ascii_whitespace().any(|known| known == name);
         NAMES.into_iter().find(|(_, all, one)| has(all) || has(one)).map(|(field, ..)| field)
+    }
+
+    /// The name in the API, such as `social.title` for the column `social_title`.
+    pub(crate) fn api_name(self) -> String {
+        self.to_string().replace("social_", "social.")
     }
 
     pub(crate) const fn is_name(self) -> bool {

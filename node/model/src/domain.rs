@@ -4,6 +4,7 @@
 pub mod access;
 pub mod admission;
 pub mod alias;
+pub mod alias_length;
 pub mod bin;
 pub mod claims;
 pub mod color;
@@ -23,6 +24,7 @@ pub mod rate;
 pub mod redirect;
 pub mod search_text;
 pub mod short_domain;
+pub mod social;
 pub mod sparse;
 pub mod statistics;
 pub mod target_url;

@@ -53,6 +53,10 @@ pub(super) fn label(field: &str) -> &str {
         "forward_query" => "Pass on the query",
         "forward_path" => "Pass on a longer path",
         "rules" => "Other targets",
+        "redirect_status" => "Redirect type",
+        "social.title" => "Preview title",
+        "social.description" => "Preview description",
+        "social.image" => "Preview image",
         "owner" => "Team",
         other => other,
     }
@@ -89,6 +93,7 @@ fn words(field: &str, value: &Value) -> String {
             let reason = value["reason"].as_str().map_or_else(String::new, |reason| format!(": {reason}"));
             format!("yes{legal}{reason}")
         }
+        ("redirect_status", Value::Null) => "default".to_owned(),
         (_, Value::Null) => "none".to_owned(),
         ("expires_at" | "valid_from" | "from" | "until", Value::String(text)) => {
             text.parse::<UnixMs>().map_or_else(|_| text.clone(), time)

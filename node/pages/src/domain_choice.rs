@@ -1,7 +1,9 @@
 //! The short domains among which a form lets people choose.
 
+use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::state::Api;
 use stint_model::domain::access::{Caller, Scope};
+use stint_model::domain::permit::{ManageTeam, Permit};
 
 /// The further hosts on which the caller can create links. An operator can use those of all teams.
 pub(super) fn open_hosts(api: &Api, caller: Caller) -> Vec<String> {
@@ -20,6 +22,25 @@ pub(super) fn for_filter(api: &Api, caller: Caller, chosen: &str) -> Vec<Choice>
     let mut domains = api.short_domains.all();
     domains.retain(|domain| caller.scopes.allow(Scope::Admin) || domain.is_for(caller.owner) || domain.host == chosen);
     with_first(api, domains.iter().map(|domain| domain.host.clone()).collect())
+}
+
+/// The host that the caller's team has made its default. Empty for the first domain, or if the host is no longer open.
+pub(super) async fn default_host(api: &Api, caller: Caller) -> Result<String, Problem> {
+    let open = open_hosts(api, caller);
+    if open.is_empty() {
+        return Ok(String::new());
+    }
+    let domain = api.people.default_domain_of(caller.owner).await?.and_then(|id| api.short_domains.by_id(id));
+    Ok(domain.map(|domain| domain.host.clone()).filter(|host| open.contains(host)).unwrap_or_default())
+}
+
+/// Makes the host the team's default. An empty host stands for the first domain.
+pub(super) async fn choose_default(api: &Api, by: &Permit<ManageTeam>, host: &str) -> Result<(), Problem> {
+    if !host.is_empty() && !open_hosts(api, by.caller).iter().any(|open| open == host) {
+        return Err(Problem::field(ProblemKind::InvalidField, "domain", "your team can't make links on this domain"));
+    }
+    let domain = api.short_domains.all().into_iter().find(|domain| domain.host == host);
+    Ok(api.people.choose_default_domain(by, domain.as_deref()).await?)
 }
 
 /// A domain in a form.

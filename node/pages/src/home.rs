@@ -13,7 +13,7 @@ use axum::routing::get;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::Problem;
-use stint_api::http::extract::SingleLinkCreator;
+use stint_api::http::extract::{Query, SingleLinkCreator};
 use stint_api::http::html::held_form::hold;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::message::send_to;
@@ -22,7 +22,7 @@ use stint_api::http::html::session::{
     signed_out,
 };
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::create;
+use stint_api::http::routes::links::{create, find};
 use stint_api::http::state::Api;
 use stint_model::domain::access::Scope;
 use stint_model::domain::permit::ReadLinks;
@@ -49,6 +49,8 @@ struct Home {
     made: Option<ShortLink>,
     /// The links that the visitor has pasted, if there seem to be several.
     several: Vec<String>,
+    /// See [`Submission::separate`].
+    is_separate: bool,
 }
 
 /// What the form has besides the link.
@@ -68,12 +70,28 @@ async fn show(State(api): State<Arc<Api>>, session: Option<Session>, zone: Zone)
     Ok(match (&api.settings.home_url, session) {
         (Some(url), None) => send_to(url),
         (_, Some(session)) if session.permit::<ReadLinks>().is_ok() => links::first_page(&api, &session, &zone).await?,
-        (_, session) => page(StatusCode::OK, &Home::new(&api, session.as_ref(), LinkForm::default(), &zone)),
+        (_, session) => page(StatusCode::OK, &Home::empty(&api, session.as_ref(), &zone).await?),
     })
 }
 
-async fn show_form(State(api): State<Arc<Api>>, session: Session, zone: Zone) -> Response {
-    page(StatusCode::OK, &Home::new(&api, Some(&session), LinkForm::default(), &zone))
+#[derive(Deserialize)]
+struct FormQuery {
+    /// The name of the link whose values fill the form.
+    duplicate: Option<String>,
+}
+
+async fn show_form(
+    State(api): State<Arc<Api>>,
+    session: Session,
+    zone: Zone,
+    Query(query): Query<FormQuery>,
+) -> Result<Response, Problem> {
+    let Some(name) = query.duplicate else {
+        return Ok(page(StatusCode::OK, &Home::empty(&api, Some(&session), &zone).await?));
+    };
+    let link = find(&api, &name, &session.permit()?).await?;
+    let form = LinkForm::duplicate(&link, api.host_of(&link).unwrap_or_default(), &zone);
+    Ok(page(StatusCode::OK, &Home { is_separate: true, ..Home::new(&api, Some(&session), form, &zone) }))
 }
 
 /// Creates a link. Leads to the short link, or returns the form with what to change.
@@ -97,6 +115,10 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(refusal);
     }
     let mut home = Home::new(&api, session.as_ref(), parse_fields(&fields)?, &zone);
+    home.is_separate = !submission.separate.is_empty();
+    if let Some(session) = session.as_ref().filter(|_| home.editor.form.more == "default-domain") {
+        domain_choice::choose_default(&api, &session.permit()?, &home.editor.form.domain).await?;
+    }
     let (form, several) = (&home.editor.form, several::split(&home.editor.form.url));
     if !form.more.is_empty() {
         return Ok(page(StatusCode::OK, &home));
@@ -105,7 +127,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(page(StatusCode::UNPROCESSABLE_ENTITY, &Home { several, ..home }));
     }
     let creating = async {
-        let request = form.creation(&home.editor.zone)?.by_person(!submission.separate.is_empty());
+        let request = form.creation(&home.editor.zone)?.by_person(home.is_separate);
         create(&api, creator.author, &submission.headers(&fields), request).await
     };
     let outcome = match creating.await {
@@ -129,7 +151,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
         return Ok(Redirect::to(&list).into_response());
     }
     let made = Some(ShortLink::new(&api, &outcome.link).await?);
-    Ok(page(StatusCode::OK, &Home { made, ..Home::new(&api, session.as_ref(), LinkForm::default(), &zone) }))
+    Ok(page(StatusCode::OK, &Home { made, ..Home::empty(&api, session.as_ref(), &zone).await? }))
 }
 
 impl Submission {
@@ -145,6 +167,15 @@ impl Submission {
 }
 
 impl Home {
+    /// The page with an empty form, on the team's default domain.
+    async fn empty(api: &Api, session: Option<&Session>, zone: &Zone) -> Result<Self, Problem> {
+        let domain = match session {
+            Some(session) => domain_choice::default_host(api, session.identity.caller).await?,
+            None => String::new(),
+        };
+        Ok(Self::new(api, session, LinkForm { domain, ..LinkForm::default() }, zone))
+    }
+
     fn new(api: &Api, session: Option<&Session>, form: LinkForm, zone: &Zone) -> Self {
         let may_create = |session: &Session| session.identity.caller.scopes.allow(Scope::LinksWrite);
         let domains = session.map(|it| domain_choice::for_new_links(api, it.identity.caller)).unwrap_or_default();
@@ -155,6 +186,7 @@ impl Home {
             once: hex::encode(random_128(&*api.entropy)),
             made: None,
             several: Vec::new(),
+            is_separate: false,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod create;
 mod kinds;
+mod listing;
 mod origin;
 mod requests;
 
@@ -28,11 +29,10 @@ use stint_service::namespaces::Supply;
 
 use self::create::{CreateForm, NewNamespace};
 use self::kinds::PatternRow;
+use self::listing::Search;
 use self::origin::Origin;
 use self::requests::{Drawn, NewQuota, Wanted, find_origin};
 
-/// How many namespaces the table shows. Those that end first come first.
-const LISTED: usize = 100;
 /// A namespace that ends within this time is marked.
 const SOON: Duration = Duration::from_hours(7 * 24);
 const CENTURY: Duration = Duration::from_hours(100 * 365 * 24);
@@ -99,6 +99,7 @@ struct Choice {
 #[derive(Default)]
 struct Visit {
     status: StatusCode,
+    search: Search,
     /// The namespace that was chosen last.
     namespace: String,
     wanted: Wanted,
@@ -127,9 +128,10 @@ async fn show(
     State(api): State<Arc<Api>>,
     session: Session,
     Query(PageQuery { id, namespace, quota }): Query<PageQuery>,
+    Query(search): Query<Search>,
 ) -> Result<Response, Problem> {
     session.permit::<UseIds>()?;
-    let mut visit = Visit { namespace, id, ..Visit::default() };
+    let mut visit = Visit { search, namespace, id, ..Visit::default() };
     if !visit.id.is_empty() {
         match find_origin(&api, &session.identity, &visit.namespace, &visit.id).await {
             Ok(origin) => visit.origin = Some(origin),
@@ -187,7 +189,7 @@ impl Visit {
             kind if kind.status().is_server_error() => Err(problem),
             ProblemKind::QuotaReached => Ok("Its limit is reached. An admin can raise it.".to_owned()),
             ProblemKind::IdsNotReservable => {
-                Ok("Numbers with a date, and compact ones, can’t be drawn as “From–to”.".to_owned())
+                Ok("Numbers with a date, and compact ones, aren’t available as ranges.".to_owned())
             }
             ProblemKind::NamespaceNotFound => Ok("There is no such namespace.".to_owned()),
             _ => Ok(sentence(problem.detail())),
@@ -220,11 +222,12 @@ impl Visit {
                 .map(choice)
                 .collect()
         };
+        let (listed, more) = self.search.page(&supplies);
         let ids = IdsPage {
             drawable: choices(api.ids.has_snowflakes(), false, true),
             known: choices(true, layout.is_admin, layout.is_admin),
-            more: supplies.len() - shown.len().min(LISTED),
-            rows: shown.iter().copied().take(LISTED).map(Row::new).collect(),
+            more,
+            rows: listed.into_iter().map(Row::new).collect(),
             names_are_typed: !patterns.is_empty() || shown.iter().any(|it| it.pattern.is_some()),
             patterns: patterns.iter().map(PatternRow::new).collect(),
             create_forms: self.new_namespace.forms(self.create_refusal.as_deref()),

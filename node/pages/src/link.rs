@@ -19,6 +19,7 @@ use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::routes::links::{find, refused};
 use stint_api::http::state::Api;
+use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::Link;
 use stint_model::domain::redirect::Rule;
@@ -27,7 +28,7 @@ use stint_service::shared_stats::Shown;
 use stint_service::stats::Selection;
 
 use super::bin;
-use super::qr::{Look, ShortLink, obstacle};
+use super::qr::{Look, ShortLink, file_name, obstacle};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 
@@ -61,12 +62,19 @@ struct Head {
     /// The conditions and target of each rule.
     rules: Vec<(String, String)>,
     has_password: bool,
-    former_codes: String,
+    other_names: Vec<OtherName>,
     created: String,
     clicks: String,
     /// Why visitors can't follow the link, and what they read if it is disabled.
     obstacle: Option<&'static str>,
     disabled: Option<Disabled>,
+}
+
+/// A further name of the link, with what "Copy" and "QR code" need.
+struct OtherName {
+    name: String,
+    url: String,
+    file: String,
 }
 
 async fn show(
@@ -119,6 +127,11 @@ impl Head {
     async fn load(api: &Api, session: &Session, link: &Link, look: &Look) -> Result<Self, Problem> {
         let content = link.content_or_blank();
         let clicks = api.stats.totals(&session.permit()?, std::slice::from_ref(link)).await?;
+        let other_name = |name: &Alias| OtherName {
+            name: name.to_string(),
+            url: api.short_url(link.domain(), name.as_str()),
+            file: file_name(name.as_str()),
+        };
         Ok(Self {
             link: ShortLink::with(api, link, look).await?,
             is_for_settings: false,
@@ -127,7 +140,7 @@ impl Head {
             url: content.url.to_string(),
             rules: content.options.rules.iter().map(|rule| (conditions(rule), rule.url.to_string())).collect(),
             has_password: content.options.password_hash.is_some(),
-            former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+            other_names: link.naming.former_codes.iter().map(other_name).collect(),
             created: day(link.created_at),
             clicks: format::clicks(clicks.get(&link.key).copied().unwrap_or(0)),
             obstacle: obstacle(api, link, UnixMs::from_clock(api.clock.unix_ms())),

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
+use stint_api::http::routes::links::wire::{CreateLinkRequest, SocialBody, UpdateLinkRequest};
 use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;
@@ -33,6 +33,8 @@ pub(super) struct LinkForm {
     /// The host of a short domain. Empty for the first one.
     pub(super) domain: String,
     pub(super) alias: String,
+    /// The length of a random name, if `alias` is empty. Only for new links.
+    pub(super) alias_length: String,
     /// The names to add. Those that the link has aren't shown here, because they can't be removed.
     pub(super) other_names: String,
     pub(super) title: String,
@@ -55,6 +57,11 @@ pub(super) struct LinkForm {
     pub(super) remove_password: String,
     pub(super) forward_query: String,
     pub(super) forward_path: String,
+    /// Empty for the site's default. Pages of earlier releases send neither this nor the preview.
+    pub(super) redirect_status: Vec<String>,
+    pub(super) social_title: String,
+    pub(super) social_description: String,
+    pub(super) social_image: String,
     /// Each has one value for each row of rules. Rows without a target are left out when the form is saved.
     pub(super) rule_url: Vec<String>,
     pub(super) rule_devices: Vec<String>,
@@ -76,7 +83,17 @@ impl LinkForm {
     /// The form with the current values of a link that has this name.
     pub(super) fn of(alias: String, link: &Link, zone: &Zone) -> Self {
         let LinkContent { url, expires_at, limit, title, notes, tags, disabled: _, options } = link.content_or_blank();
-        let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
+        let RedirectOptions {
+            valid_from,
+            password_hash: _,
+            forward_query,
+            forward_path,
+            rules,
+            redirect_status,
+            social,
+        } = &**options;
+        let [social_title, social_description, social_image] =
+            social.texts().map(|text| text.unwrap_or_default().to_owned());
         let tick = |is_set: bool| if is_set { TICKED.to_owned() } else { String::new() };
         let target = url.as_str();
         let (url, [utm_campaign, utm_source, utm_medium, utm_term, utm_content]) = campaign::split(target);
@@ -101,6 +118,10 @@ impl LinkForm {
             max_visits: limit.map_or_else(String::new, |limit| limit.max.to_string()),
             forward_query: tick(*forward_query),
             forward_path: tick(*forward_path),
+            redirect_status: vec![redirect_status.map(|status| status.get().to_string()).unwrap_or_default()],
+            social_title,
+            social_description,
+            social_image,
             version: Some(link.version),
             ..Self::default()
         };
@@ -108,8 +129,21 @@ impl LinkForm {
         // Otherwise, a save would change targets that nobody has edited.
         form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
         let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
+        let others = others.into_iter().chain(form.response_values().map(|(_, value)| hash(value)));
         form.shown =
             form.values().into_iter().map(|(_, value)| hash(value)).chain(others).collect::<Vec<_>>().join(".");
+        form
+    }
+
+    /// The form for a new link that is like this one, except for its names.
+    pub(super) fn duplicate(link: &Link, domain: String, zone: &Zone) -> Self {
+        let mut form = Self { domain, ..Self::of(String::new(), link, zone) };
+        // Takes the campaign out of the rules' targets, so that they get the duplicate's campaign.
+        form.set_rows(form.rows_to_save(link.content_or_blank().url.as_str(), &form.url));
+        if link.options().password_hash.is_some() {
+            // This marker makes the page require a password, so that the duplicate isn't unprotected by accident.
+            form.password.push('*');
+        }
         form
     }
 
@@ -132,6 +166,11 @@ impl LinkForm {
             max_visits,
             forward_query,
             forward_path,
+            alias_length: _,
+            redirect_status: _,
+            social_title: _,
+            social_description: _,
+            social_image: _,
             other_names: _,
             notes: _,
             domain: _,
@@ -166,6 +205,26 @@ impl LinkForm {
         values
     }
 
+    /// Like [`Self::values`], for the status and the preview. Their hashes come last in `shown`, so that the hashes in a
+    /// page of an earlier release keep their positions.
+    fn response_values(&mut self) -> [(&'static str, &mut String); 4] {
+        self.redirect_status.resize(1, String::new());
+        [
+            ("redirect_status", &mut self.redirect_status[0]),
+            ("social.title", &mut self.social_title),
+            ("social.description", &mut self.social_description),
+            ("social.image", &mut self.social_image),
+        ]
+    }
+
+    pub(super) fn has_status(&self, status: &str) -> bool {
+        self.chosen_status() == status
+    }
+
+    fn chosen_status(&self) -> &str {
+        self.redirect_status.first().map_or("", String::as_str)
+    }
+
     /// The notes with the line breaks that a link has.
     pub(super) fn typed_notes(&self) -> String {
         Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
@@ -185,6 +244,11 @@ impl LinkForm {
         }
         if self.notes.is_empty() {
             self.notes.clone_from(&current.notes);
+        }
+        if self.redirect_status.is_empty() {
+            for ((_, own), (_, current)) in self.response_values().into_iter().zip(current.clone().response_values()) {
+                own.clone_from(current);
+            }
         }
         if self.rule_url.is_empty() {
             self.set_rows(current.rows());
@@ -212,10 +276,15 @@ impl LinkForm {
             newer.set_rows(self.rows());
         }
         if is_edited("notes", hash(&self.typed_notes()), hash(&newer.typed_notes())) {
-            newer.notes = self.notes;
+            newer.notes.clone_from(&self.notes);
         }
         if is_edited("rules", hash(&self.rules_as_typed), hash(&newer.rules_as_typed)) {
-            newer.rules_as_typed = self.rules_as_typed;
+            newer.rules_as_typed.clone_from(&self.rules_as_typed);
+        }
+        for ((field, typed), (_, current)) in self.response_values().into_iter().zip(newer.response_values()) {
+            if is_edited(field, hash(typed), hash(current)) {
+                std::mem::swap(typed, current);
+            }
         }
         let Self { other_names, password, remove_password, .. } = self;
         (Self { other_names, password, remove_password, ..newer }, contested)
@@ -229,6 +298,9 @@ impl LinkForm {
     pub(super) fn creation(&self, zone: &Zone) -> Result<CreateLinkRequest, Problem> {
         let mut request = CreateLinkRequest::from_change(self.change(&Self::default(), zone)?);
         request.domain = given(&self.domain);
+        if given(&self.alias).is_none() {
+            request.alias_length = number("alias_length", given(&self.alias_length))?;
+        }
         Ok(request)
     }
 
@@ -245,7 +317,11 @@ impl LinkForm {
             }
             Ok(read)
         };
-        let whole = |text: String| text.parse::<u64>().map_err(|_| wrong("max_visits", "use a whole number"));
+        let social = SocialBody {
+            title: changed(&self.social_title, &before.social_title),
+            description: changed(&self.social_description, &before.social_description),
+            image: changed(&self.social_image, &before.social_image),
+        };
         let has_other_target = self.url.trim() != before.url || self.campaign() != before.campaign();
         let target = campaign::target(unwrapped(&self.url), self.campaign(), &before.url, before.campaign());
         let rows = self.rows_to_save(&campaign::join(&before.url, before.campaign()), &target);
@@ -258,7 +334,7 @@ impl LinkForm {
             valid_from: moment(Moment::Start, start, [&before.valid_from, &before.valid_time])?,
             expires_at: moment(Moment::End, end, [&before.expires_at, &before.expires_time])?,
             max_visits: changed(&self.max_visits, &before.max_visits)
-                .map(|most| most.map(whole).transpose())
+                .map(|most| number("max_visits", most))
                 .transpose()?,
             alias: changed(&self.alias, &before.alias).flatten(),
             other_names: given(&self.other_names).map(|names| split_names(&names)),
@@ -266,6 +342,10 @@ impl LinkForm {
             forward_query: toggled(&self.forward_query, &before.forward_query),
             forward_path: toggled(&self.forward_path, &before.forward_path),
             disabled: None,
+            redirect_status: changed(self.chosen_status(), before.chosen_status())
+                .map(|status| number("redirect_status", status))
+                .transpose()?,
+            social: (social != SocialBody::default()).then_some(Some(social)),
             rules: (rows != before.filled_rows()).then(|| rules::of_rows(rows).map(Some)).transpose()?,
         })
     }
@@ -288,6 +368,10 @@ pub(super) fn unwrapped(text: &str) -> &str {
 /// The names in a text in which commas separate them.
 fn split_names(text: &str) -> Vec<String> {
     text.split(',').filter_map(given).collect()
+}
+
+fn number<T: std::str::FromStr>(field: &str, text: Option<String>) -> Result<Option<T>, Problem> {
+    text.map(|text| text.parse().map_err(|_| wrong(field, "use a whole number"))).transpose()
 }
 
 fn wrong(field: &str, advice: &str) -> Problem {

@@ -15,6 +15,8 @@ pub(super) struct ShortLink {
     pub(super) url: String,
     /// The URL as people write it.
     pub(super) short: String,
+    /// The name of a downloaded QR code, without the extension.
+    pub(super) file: String,
     pub(super) qr: QrCode,
     pub(super) existing: Option<Existing>,
 }
@@ -82,8 +84,19 @@ impl ShortLink {
             margin,
             error: chosen.and_then(Result::err).map(|error| sentence(&error.to_string())),
         };
-        Ok(Self { short: without_scheme(&url).to_owned(), code, url, qr, existing: None })
+        Ok(Self {
+            short: without_scheme(&url).to_owned(),
+            file: file_name(&api.code(link)),
+            code,
+            url,
+            qr,
+            existing: None,
+        })
     }
+}
+
+pub(super) fn file_name(link_name: &str) -> String {
+    link_name.replace('/', "-")
 }
 
 /// Why visitors can't follow a link now, in a word or two.

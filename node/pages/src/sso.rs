@@ -174,7 +174,7 @@ fn words_of_rules(why: NotAdmitted, provider: &str) -> (&'static str, String) {
             format!("You are in so many groups that {provider} doesn’t list them. {ASK} to change this."),
         ),
         NotAdmitted::NoAddress => {
-            ("Your account has no mail address", format!("Add one to your account with {provider}."))
+            ("Your account has no email address", format!("Add one to your account with {provider}."))
         }
         NotAdmitted::NoTeam => ("You aren’t in a team yet", format!("{ASK} to add you to a team’s group.")),
     }

@@ -38,7 +38,7 @@ pub use cluster::{ClusterConfig, HostPort, Peer, TlsConfig};
 pub use database::{DatabaseConfig, DatabaseUrl};
 pub use environment::{ClientEnvironment, client_environment, unicode_variables};
 pub use error::ConfigError;
-pub use http::{HttpConfig, LimitsConfig, RedirectStatus};
+pub use http::{HttpConfig, LimitsConfig};
 pub use ids::{IdSourceKind, IdsConfig};
 pub use links::LinksConfig;
 pub use load::{Inputs, Loaded, load};

@@ -5,6 +5,7 @@ mod admission;
 mod authors;
 mod names;
 mod pointers;
+mod random_alias;
 mod restoring;
 
 use std::collections::HashSet;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use stint_idgen::{Key, KeyCodec};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, is_reserved};
+use stint_model::domain::alias_length::AliasLength;
 use stint_model::domain::label::Title;
 use stint_model::domain::link::{Link, LinkContent, Naming};
 use stint_model::domain::redirect::Rule;
@@ -55,6 +57,8 @@ pub struct CreateRequest {
     pub content: Option<LinkContent>,
     /// The requested alias.
     pub alias: Option<Alias>,
+    /// Asks for a random alias of this length, instead of `alias`.
+    pub alias_length: Option<AliasLength>,
     /// The names that lead to the link besides. It gets all of them, or isn't created.
     pub other_names: Vec<Alias>,
     /// The password that visitors need.
@@ -102,6 +106,7 @@ impl CreateRequest {
             domain,
             content: None,
             alias,
+            alias_length: None,
             other_names: Vec::new(),
             password: None,
             restored,
@@ -130,6 +135,7 @@ impl CreateRequest {
             domain: _,
             content,
             alias,
+            alias_length,
             other_names,
             password,
             restored,
@@ -140,7 +146,7 @@ impl CreateRequest {
             is_bulk: _,
         } = self;
         let fits = if *any_title { LinkContent::is_plain } else { LinkContent::has_only_target_and_tags };
-        let has_name = alias.is_some() || !other_names.is_empty();
+        let has_name = alias.is_some() || alias_length.is_some() || !other_names.is_empty();
         let is_plain = content.as_ref().is_some_and(fits) && !has_name && password.is_none() && restored.is_none();
         match reuse {
             Some(true) if !is_plain && alias.is_none() => Err(CreateError::ReuseNotPlain),
@@ -164,6 +170,11 @@ pub enum CreateError {
     /// Another link has this alias.
     #[error("the alias `{0}` is taken")]
     AliasTaken(Alias),
+    #[error("nearly all names with {} characters are taken; choose a greater length", .0.get())]
+    AliasLengthUsedUp(AliasLength),
+    /// The request sets this field on an anonymous link.
+    #[error("an anonymous link can't have `{0}`; create a link with an API key")]
+    NeedsTeam(&'static str),
     /// The owner's link with this alias is in the bin.
     #[error("`{0}` is the name of a link in your team's bin")]
     InBin(Alias),
@@ -277,6 +288,9 @@ impl CreateLinks {
     /// Creates a link, or returns an existing one that can be used instead.
     async fn create_or_reuse(&self, request: CreateRequest) -> Result<CreatedLink, CreateError> {
         let reuse = request.allows_reuse()?;
+        if let Some(length) = request.alias_length {
+            return Box::pin(self.create_with_random_alias(length, request)).await;
+        }
         // Requests with an idempotency key always go to the store, which saves the key together with the result.
         if reuse
             && request.idempotency.is_none()
@@ -360,14 +374,20 @@ impl CreateLinks {
         UnixMs::from_clock(self.clock.unix_ms())
     }
 
-    /// Checks the request, and gives the link its key.
-    async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
-        self.check_request(request)?;
-        let (now, mut content) = (self.now(), request.content.clone());
+    async fn content_with_password(&self, request: &CreateRequest) -> Result<Option<LinkContent>, CreateError> {
+        let mut content = request.content.clone();
         if let (Some(content), Some(password)) = (&mut content, &request.password) {
             let hash = Box::pin(self.passwords.hash(request.owner.into(), password.clone())).await?;
             content.options.update(|options| options.password_hash = Some(hash));
         }
+        Ok(content)
+    }
+
+    /// Checks the request, and gives the link its key.
+    async fn complete(&self, request: &CreateRequest, reuse: bool) -> Result<NewLink, CreateError> {
+        self.check_request(request)?;
+        let now = self.now();
+        let content = self.content_with_password(request).await?;
         let key_of_alias = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
         // Each domain can have the same alias, but only one link can have the key.
         let named_key = key_of_alias.filter(|_| request.domain.is_none());

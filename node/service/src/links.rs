@@ -193,7 +193,8 @@ impl ManageLinks {
         if needs_admin && !change.by_admin {
             return Err(LinkError::Blocked);
         }
-        self.check_change(&change, content)?;
+        let changed = self.check_change(&change, content)?;
+        CreateError::check_social_preview(link.owner, &changed)?;
         let action = match change.disabled.as_ref().map(|new| new.as_ref().map(Disabled::is_legal)) {
             Some(Some(true)) => "link.block",
             Some(Some(false)) => "link.disable",

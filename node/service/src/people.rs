@@ -3,10 +3,10 @@
 //! **Invariant: nobody gains a right through another person.** A team admin changes only their own team, and never an
 //! operator. An invitation sets the password of somebody who exists only if its inviter governs all that they can do.
 
-mod colors;
 pub mod invitations;
 pub mod leavers;
 pub mod members;
+mod preferences;
 mod sign_in;
 mod single_sign_on;
 pub mod teams;
@@ -67,7 +67,7 @@ pub struct Vouched {
     pub issuer: String,
     /// Who they are there. It never changes, and nobody else gets it.
     pub subject: String,
-    /// Their mail address. It only names them.
+    /// Their email address. It only names them.
     pub address: String,
     /// Their name.
     pub name: Title,

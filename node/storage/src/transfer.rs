@@ -23,7 +23,7 @@ pub(crate) enum Rows {
 }
 
 /// The tables that are copied. Each comes after those that it refers to.
-pub(crate) const COPIED: [(&str, Rows); 30] = [
+pub(crate) const COPIED: [(&str, Rows); 31] = [
     ("owners", Rows::Data),
     ("people", Rows::Data),
     ("api_keys", Rows::Data),
@@ -49,6 +49,7 @@ pub(crate) const COPIED: [(&str, Rows); 30] = [
     ("visitor_salts", Rows::Leftovers),
     ("shared_statistics", Rows::Data),
     ("team_colors", Rows::Data),
+    ("default_domains", Rows::Data),
     ("domains", Rows::Data),
     ("short_domains", Rows::Data),
     ("reports", Rows::Data),

@@ -6,6 +6,7 @@ mod link_form;
 mod marketing;
 mod mistakes;
 mod people;
+mod quick_work;
 mod reports;
 mod selecting;
 mod short_domains;
@@ -89,7 +90,7 @@ async fn a_person_makes_finds_edits_and_follows_a_link_with_and_without_javascri
         browser.sign_in(&program.key).await;
         browser.sees("My links").await;
         browser.fill("Search", &format!("scripts={has_scripts}")).await;
-        browser.press("Show").await;
+        browser.press("Apply").await;
         browser.find("//tbody[count(tr)=1]").await;
         browser.press(short).await;
         browser.sees("No click was counted yet.").await;
@@ -179,7 +180,7 @@ async fn an_owner_deletes_a_link_for_good_and_creates_it_again_with_the_same_nam
     browser.fill("Your long link", "https://example.com/new").await;
     browser.press("More options").await;
     browser.fill("Name", "spring-sale").await;
-    browser.press("Make the link").await;
+    browser.press("Create link").await;
     browser.find("//p[@class='short'][contains(., '/spring-sale')]").await;
     assert_eq!(node.client().get("/api/v1/links/spring-sale").await.json()["url"], "https://example.com/new");
     assert_eq!(browser.end(&[]).await, [""; 0]);
@@ -305,7 +306,7 @@ async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     inspect("all teams").await;
     step(&[("Name", &format!("new-{long}"))], "Create team", "Nobody yet").await;
     browser.tick("Operator").await;
-    step(&[("Mail address", &format!("{long}@example.com"))], "Invite", "shown only once").await;
+    step(&[("Email address", &format!("{long}@example.com"))], "Invite", "shown only once").await;
     let link = browser.run("return document.querySelector('#secret').textContent", &[]).await;
     browser.open(link.as_str().and_then(|link| link.get(link.find("/ui/")?..)).unwrap()).await;
     inspect("an invitation").await;
@@ -405,6 +406,7 @@ async fn every_page_fits_on_small_and_large_screens_and_has_no_barriers() {
     browser.fill("Your long link", "https://example.com/a/long/address/with/many/words").await;
     browser.press("Shorten").await;
     browser.sees("Your short link is ready").await;
+    browser.tick("Filters").await;
     browser.press("All tags").await;
     inspect("the new link").await;
     inspect_pages(&browser, &long, &inspect).await;

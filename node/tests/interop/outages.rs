@@ -135,7 +135,7 @@ fn gist(diagnosis: &Value) -> Value {
 }
 
 fn uses_on(page: &str) -> Uses {
-    ["Following links", "Making links", "Drawing IDs"].map(|title| {
+    ["Redirects", "New links", "IDs"].map(|title| {
         let state = page.split(&format!("<dt>{title}</dt>")).nth(1).and_then(|rest| rest.split("</dd>").next());
         let words = [("Works", "pass"), ("Partly", "warn"), ("Doesn’t work", "fail")];
         words

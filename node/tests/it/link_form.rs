@@ -106,3 +106,24 @@ async fn a_url_in_brackets_is_one_link_and_pages_for_visitors_have_no_bar() {
         assert!(!page.text().split_once("<main").unwrap().1.contains("<svg"), "{page:?}");
     }
 }
+
+#[tokio::test]
+async fn forms_begin_with_the_teams_default_domain_which_only_its_admins_choose() {
+    crate::support::fleet::on_both_databases(async |admin| {
+        crate::support::short_domains::register(&admin, "go.example", &json!({})).await;
+        let new_key = json!({ "name": "boss", "owner": "shop", "scopes": ["admin"] });
+        let key = admin.post("/api/v1/keys", &new_key).await.json();
+        let mut manager = Browser::signed_in(&admin, key["key"].as_str().unwrap()).await;
+        let (mut member, _) = Browser::of_shop(&admin).await;
+        let choice = |host| [("more", "default-domain"), ("domain", host)];
+        assert_eq!(member.submit("/ui/new", &choice("go.example")).await.status, 403);
+        assert_eq!(manager.submit("/ui/new", &choice("unknown.example")).await.status, 422);
+        for host in ["go.example", ""] {
+            assert_eq!(manager.submit("/ui/new", &choice(host)).await.status, 200);
+            for page in ["/ui/new", "/ui/links"] {
+                assert_eq!(member.open(page).await.text().contains("\"go.example\" selected"), !host.is_empty());
+            }
+        }
+    })
+    .await;
+}

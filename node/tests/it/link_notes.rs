@@ -21,7 +21,7 @@ async fn notes_are_kept_found_recorded_restored_and_erased() {
         let found = async |words: &str| shop.get(&format!("/api/v1/links?q={words}")).await.json()["links"].clone();
         assert_eq!(found("ZO%C3%8B+posters").await, json!([link]));
         assert!(browser.open("/ui/links/sale").await.text().contains("posters&#60;/b&#62;.\n"));
-        assert!(browser.open("/ui/links.csv").await.text().ends_with(&format!(",\"{NOTES}\"\n")));
+        assert!(browser.open("/ui/links.csv").await.text().contains(&format!(",\"{NOTES}\",")));
 
         assert_eq!(shop.patch(PATH, &json!({ "notes": "On flyers" })).await.status, 200);
         crate::support::eventually("the new index", || async { found("posters").await == json!([]) }).await;

@@ -63,3 +63,15 @@ async fn unknown_links_have_no_qr_code_and_invalid_options_are_refused() {
     node.client().delete("/api/v1/links/wished").await;
     visitor.get("/api/v1/links/wished/qr").await.problem(410, "link-deleted");
 }
+
+#[tokio::test]
+async fn each_name_of_a_link_has_its_own_qr_code() {
+    let node = TestNode::start().await;
+    let client = node.client();
+    client.create(&json!({ "url": "https://example.com/", "alias": "jobs" })).await;
+    let printed = client.get("/api/v1/links/jobs/qr").await.body;
+    client.patch("/api/v1/links/jobs", &json!({ "alias": "careers" })).await;
+    assert_ne!(client.get("/api/v1/links/jobs/qr").await.body, printed);
+    assert_eq!(client.get("/api/v1/links/careers/qr?name=jobs").await.body, printed);
+    client.get("/api/v1/links/careers/qr?name=other").await.problem(400, "invalid-query");
+}

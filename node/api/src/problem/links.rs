@@ -16,9 +16,10 @@ impl From<LinkError> for Problem {
             LinkError::Missing => {
                 Self::new(ProblemKind::LinkNotFound, "no link has this code; codes are case-sensitive")
             }
-            LinkError::Deleted => {
-                Self::new(ProblemKind::LinkDeleted, "the link was deleted; no other link ever gets its code")
-            }
+            LinkError::Deleted => Self::new(
+                ProblemKind::LinkDeleted,
+                "the link was deleted; no other link ever gets its code. If it is in the bin, you can restore it",
+            ),
             LinkError::Foreign => Self::new(
                 ProblemKind::Forbidden,
                 "the link belongs to another owner; switch to that team, or use an API key of that owner, or one with \

@@ -268,6 +268,10 @@ impl From<CreateError> for Problem {
                 "`{alias}` belongs to another link, or belonged to a deleted one; choose another alias"
             )),
             CreateError::UnlistedNames { .. } => name_taken(format!("{error}; to agree, add that to the other names")),
+            CreateError::AliasLengthUsedUp(_) => {
+                Self::field(ProblemKind::AliasTaken, "alias_length", error.to_string())
+            }
+            CreateError::NeedsTeam(field) => Self::field(ProblemKind::Forbidden, field, error.to_string()),
             CreateError::InBin(_) => name_taken(format!("{error}; restore it, or delete it for good first")),
             CreateError::SimilarAlias(_) | CreateError::BelowOtherLink(_) => {
                 name_taken(format!("{error}; choose another alias"))

@@ -11,12 +11,18 @@ use stint_process::config::Secret;
 
 use super::client::ClientArgs;
 use super::domains::host;
+use super::link_fields::{CLEARABLE, LinkFields};
 use super::reading::ReadingArgs;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
   stint links create https://example.com/a/long/address
   stint links create https://example.com/sale --alias summer1 --tags shop,sale --expires-at 2040-08-31T22:00:00Z";
+
+const UPDATE_EXAMPLES: &str = "\
+Examples:
+  stint links update summer1 --url https://example.com/new-sale --social-title 'Summer sale'
+  stint links update summer1 --clear expires-at,max-visits";
 
 const IMPORT_EXAMPLES: &str = "\
 To continue an interrupted import, run the same command again. Examples:
@@ -42,8 +48,15 @@ pub enum LinksCommand {
     Show(ShowLinkArgs),
     /// List the links of the API key's owner, newest first
     List(ListLinksArgs),
-    /// Delete a link; its name never goes to another link
-    Delete(DeleteLinkArgs),
+    /// Change a link; what you leave out stays as it is
+    #[command(after_help = UPDATE_EXAMPLES)]
+    Update(UpdateLinkArgs),
+    /// Move a link to the bin, from which you can restore it for 30 days
+    Bin(OneLinkArgs),
+    /// Restore a link from the bin
+    Restore(OneLinkArgs),
+    /// Delete a link without using the bin; its name never goes to another link
+    Delete(OneLinkArgs),
     /// Create links from a file
     #[command(after_help = IMPORT_EXAMPLES)]
     Import(ImportArgs),
@@ -60,27 +73,14 @@ pub struct CreateLinkArgs {
     /// The last part of the short URL [default: a generated code]
     #[arg(long)]
     pub alias: Option<String>,
-    /// More names that lead to the link, separated by commas
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    pub other_names: Vec<String>,
+    /// Generate a name with 4 to 16 characters that is easy to read aloud; short names can be guessed
+    #[arg(long, value_name = "NUMBER", conflicts_with = "alias")]
+    pub alias_length: Option<u8>,
     /// The short domain [default: the first one]
     #[arg(long, value_name = "HOST", value_parser = host)]
     pub domain: Option<String>,
-    /// A title, which only you see
-    #[arg(long)]
-    pub title: Option<String>,
-    /// Notes for your team, which visitors never see
-    #[arg(long, value_name = "TEXT")]
-    pub notes: Option<String>,
-    /// Tags, separated by commas
-    #[arg(long, value_delimiter = ',')]
-    pub tags: Vec<String>,
-    /// When the link expires, with a time zone, such as 2040-08-31T22:00:00Z
-    #[arg(long, value_name = "TIME")]
-    pub expires_at: Option<String>,
-    /// How often the link can be followed
-    #[arg(long, value_name = "NUMBER")]
-    pub max_visits: Option<u64>,
+    #[command(flatten)]
+    pub fields: LinkFields,
     /// Print the whole link as JSON
     #[arg(long)]
     pub json: bool,
@@ -131,9 +131,36 @@ pub struct ListLinksArgs {
     pub client: ClientArgs,
 }
 
-/// `stint links delete`
+/// `stint links update`
 #[derive(Debug, Args)]
-pub struct DeleteLinkArgs {
+pub struct UpdateLinkArgs {
+    /// The new target
+    #[arg(long)]
+    pub url: Option<String>,
+    /// The new name; the old one keeps working
+    #[arg(long)]
+    pub alias: Option<String>,
+    #[command(flatten)]
+    pub fields: LinkFields,
+    /// Remove these values, separated by commas
+    #[arg(long, value_name = "FIELDS", value_delimiter = ',', value_parser = CLEARABLE)]
+    pub clear: Vec<String>,
+    /// Stop redirecting; visitors get status 410
+    #[arg(long, conflicts_with = "enable")]
+    pub disable: bool,
+    /// Let a disabled link redirect again
+    #[arg(long)]
+    pub enable: bool,
+    /// Print the whole link as JSON
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub which: OneLinkArgs,
+}
+
+/// `stint links bin`, `restore` and `delete`
+#[derive(Debug, Args)]
+pub struct OneLinkArgs {
     /// The link's code, alias or short URL
     pub link: String,
     /// The short domain of the link [default: that of the short URL, or the first one]
@@ -219,7 +246,10 @@ impl LinksCommand {
             Self::Create(CreateLinkArgs { client, .. })
             | Self::Show(ShowLinkArgs { client, .. })
             | Self::List(ListLinksArgs { client, .. })
-            | Self::Delete(DeleteLinkArgs { client, .. })
+            | Self::Update(UpdateLinkArgs { which: OneLinkArgs { client, .. }, .. })
+            | Self::Bin(OneLinkArgs { client, .. })
+            | Self::Restore(OneLinkArgs { client, .. })
+            | Self::Delete(OneLinkArgs { client, .. })
             | Self::Import(ImportArgs { client, .. })
             | Self::Export(ExportArgs { client, .. }) => client,
         }

@@ -1,6 +1,7 @@
-//! `stint links create`, `show`, `list` and `delete`, and the pages of a list of links.
+//! The commands of `stint links` other than `import` and `export`, and reading a list of links page by page.
 
 mod address;
+mod body;
 
 use serde::Deserialize;
 use serde_json::json;
@@ -14,7 +15,7 @@ use super::http::{Answer, ApiClient, BRIEF, Call};
 use super::record::{FieldText as _, Record};
 use super::table::{Align, Table, printable};
 use super::{Connection, Console};
-use crate::args::{CreateLinkArgs, DeleteLinkArgs, ListLinksArgs, ShowLinkArgs};
+use crate::args::{CreateLinkArgs, ListLinksArgs, OneLinkArgs, ShowLinkArgs, UpdateLinkArgs};
 
 /// Reads a list of links page by page.
 pub(super) struct Pages {
@@ -50,24 +51,11 @@ pub(super) async fn create(
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {
-    let CreateLinkArgs { url, alias, other_names, domain, title, notes, tags, expires_at, max_visits, json, .. } = args;
-    let mut request = json!({
-        "url": url, "alias": alias, "title": title, "tags": tags, "expires_at": expires_at, "max_visits": max_visits,
-    });
-    // Earlier releases refuse these fields even if they are null.
-    if let Some(host) = domain {
-        request["domain"] = json!(host);
-    }
-    if let Some(notes) = notes {
-        request["notes"] = json!(notes);
-    }
-    if !other_names.is_empty() {
-        request["other_names"] = json!(other_names);
-    }
+    let request = body::for_create(args);
     let idempotency_key = format!("{:032x}", u128::from_be_bytes(random_128(&OsEntropy)));
     let call = Call::post("/api/v1/links", &request, Some(idempotency_key));
     let link: Record = connection.client(BRIEF)?.json(&call).await?;
-    if *json { console.print(link) } else { console.print(link.text("short_url")) }
+    if args.json { console.print(link) } else { console.print(link.text("short_url")) }
 }
 
 pub(super) async fn show(
@@ -86,6 +74,7 @@ pub(super) async fn show(
         return console.print(link);
     }
     let days: Vec<Record> = link.take("days").map(serde_json::from_value).transpose()?.unwrap_or_default();
+
     let fields = link.names().map(|name| (name.to_owned(), link.text(name)));
     let days = days.iter().map(|day| (day.text("day"), day.text("clicks")));
     console.print_lines(fields.chain(days).map(|(name, text)| format!("{name:<10}  {text}")))
@@ -130,8 +119,44 @@ pub(super) async fn list(
     Ok(())
 }
 
+pub(super) async fn update(
+    args: &UpdateLinkArgs,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let request = body::for_update(args)?;
+    let client = connection.client(BRIEF)?;
+    let (path, query) = address_of(&client, &args.which.link, args.which.domain.as_deref(), connection).await?;
+    let link: Record = client.json(&Call::patch(format!("{path}{query}"), &request)).await?;
+    if args.json { console.print(link) } else { console.print(link.text("short_url")) }
+}
+
+pub(super) async fn move_to_bin(
+    args: &OneLinkArgs,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let client = connection.client(BRIEF)?;
+    let (path, query) = address_of(&client, &args.link, args.domain.as_deref(), connection).await?;
+    client.send(&Call::post(&format!("{path}/bin{query}"), &json!({}), None), Answer::success).await?;
+    console
+        .note(printable(&format!("moved {} to the bin; `stint links restore` brings it back for 30 days", args.link)));
+    Ok(())
+}
+
+pub(super) async fn restore(
+    args: &OneLinkArgs,
+    connection: &Connection,
+    console: &mut Console<'_>,
+) -> anyhow::Result<()> {
+    let client = connection.client(BRIEF)?;
+    let (path, query) = address_of(&client, &args.link, args.domain.as_deref(), connection).await?;
+    let link: Record = client.json(&Call::post(&format!("{path}/restore{query}"), &json!({}), None)).await?;
+    console.print(link.text("short_url"))
+}
+
 pub(super) async fn delete(
-    args: &DeleteLinkArgs,
+    args: &OneLinkArgs,
     connection: &Connection,
     console: &mut Console<'_>,
 ) -> anyhow::Result<()> {

@@ -156,8 +156,9 @@ impl Converter {
         if field == Field::Password && is_any(cell, &["none", "-", "--", "?", "TBD"]) {
             draft.notes.push(Note::NoPassword);
         }
-        let is_label =
-            matches!(field, Field::Title | Field::Tags) || field == Field::Notes && product == Some(Product::Stint);
+        let is_label = matches!(field, Field::Title | Field::Tags)
+            || matches!(field, Field::Notes | Field::SocialTitle | Field::SocialDescription)
+                && product == Some(Product::Stint);
         if cell.is_empty()
             || if is_label { cell == "\\N" && product != Some(Product::Stint) } else { is_placeholder(cell) }
         {
@@ -171,6 +172,15 @@ impl Converter {
             Field::Utm => draft.campaign.push((campaign::parameter(&column.name), cell.to_owned())),
             Field::Notes => draft.link_notes(text, product),
             Field::Title => draft.title(text, product),
+            Field::SocialTitle => draft.social("title", text, product),
+            Field::SocialDescription => draft.social("description", text, product),
+            Field::SocialImage => draft.social("image", text, product),
+            Field::RedirectStatus => draft.redirect_status(cell),
+            Field::AliasLength => {
+                let number =
+                    count(cell, self.options.decimal_mark).map_err(|_| unknown(cell, "a whole number", column))?;
+                draft.link.set("alias_length", number);
+            }
             Field::Tags => draft.tags(cell, product),
             Field::CreatedAt | Field::ValidFrom | Field::ExpiresAt => self.time(draft, field, cell)?,
             Field::Clicks | Field::Visits | Field::MaxVisits => self.number(draft, column, cell)?,
@@ -335,6 +345,7 @@ fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mappin
     let Group { domain, mut names } = group;
     if !names.is_empty() {
         link.set("alias", names.remove(0).1);
+        link.take("alias_length");
     }
     if !names.is_empty() {
         // A name like a generated code can be the link's own key, which saves the server a transaction. But all domains

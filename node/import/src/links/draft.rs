@@ -9,7 +9,7 @@ use super::labels::{fit_notes, fit_tags, fit_title, one_line};
 use super::notes::Note;
 use crate::field::Field;
 use crate::formula::unquote;
-use crate::plan::cells::{DELETED, STOPPED, WORKING, flag, is_any, list};
+use crate::plan::cells::{DELETED, STOPPED, WORKING, flag, is_any, list, redirect_status};
 use crate::plan::columns::Column;
 use crate::plan::products::Product;
 use crate::record::Record;
@@ -48,6 +48,21 @@ impl Draft {
         if !title.is_empty() {
             self.link.set("title", title);
         }
+    }
+
+    pub(super) fn redirect_status(&mut self, cell: &str) {
+        match redirect_status(cell) {
+            Some(status) => self.link.set("redirect_status", status),
+            None => self.notes.push(Note::BadRedirectStatus),
+        }
+    }
+
+    /// Sets one field of the social preview.
+    pub(super) fn social(&mut self, field: &str, text: &str, product: Option<Product>) {
+        let is_exported = product == Some(Product::Stint) && !text.contains(char::is_control);
+        let mut social = self.link.take("social").unwrap_or_default();
+        social[field] = if is_exported { unquote(text) } else { one_line(text) }.into();
+        self.link.set("social", social);
     }
 
     pub(super) fn link_notes(&mut self, text: &str, product: Option<Product>) {

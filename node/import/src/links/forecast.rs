@@ -2,8 +2,12 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
+use std::str::FromStr;
 
 use serde_json::Value;
+use stint_model::domain::alias_length::AliasLength;
+use stint_model::domain::redirect::RedirectStatus;
+use stint_model::domain::social::{ImageUrl, SocialDescription, SocialTitle};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 
@@ -17,7 +21,7 @@ use crate::refusal::{Refusal, quote};
 const TAKEN: &str = "/docs/problems/alias-taken";
 /// The fields of a create request. The server refuses others.
 const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
-                      forward_query forward_path rules reuse restore mode";
+                      forward_query forward_path rules alias_length redirect_status social reuse restore mode";
 
 /// Follows the rows of one input.
 pub struct Forecast {
@@ -41,6 +45,19 @@ struct Link {
 
 fn time(link: &Record, field: &str) -> Option<UnixMs> {
     link.text(field)?.parse().ok()
+}
+
+/// The field for which the server refuses a link, and the reason.
+type FieldRefusal = (&'static str, Refusal);
+
+fn check_number<T: TryFrom<i64, Error: ToString>>(link: &Record, field: &'static str) -> Result<(), FieldRefusal> {
+    let parsed = link.get(field).and_then(Value::as_i64).map(T::try_from).transpose();
+    parsed.map(drop).map_err(|error| (field, Refusal::invalid(error.to_string())))
+}
+
+fn check_social<T: FromStr<Err: ToString>>(link: &Record, field: &'static str) -> Result<(), FieldRefusal> {
+    let text = link.get("social").and_then(|social| social[field.trim_start_matches("social.")].as_str());
+    text.map(T::from_str).transpose().map(drop).map_err(|error| (field, Refusal::invalid(error.to_string())))
 }
 
 impl Forecast {
@@ -110,8 +127,8 @@ impl Forecast {
         outcome
     }
 
-    /// The target, unless the link is deleted. The error has the field for which the server refuses the link.
-    fn check(&self, link: &Record) -> Result<Option<TargetUrl>, (&'static str, Refusal)> {
+    /// The target, unless the link is deleted.
+    fn check(&self, link: &Record) -> Result<Option<TargetUrl>, FieldRefusal> {
         let url = match link.text("url").unwrap_or_default().parse::<TargetUrl>() {
             _ if link.is_deleted() => None,
             url => Some(url.map_err(|error| ("url", Refusal::new(422, "invalid-url", error.to_string())))?),
@@ -121,6 +138,11 @@ impl Forecast {
         if link.get("max_visits").is_some_and(|limit| !limit.is_null() && !is_limit(limit)) {
             return Err(("max_visits", Refusal::invalid("use a whole number from 1, or none for no limit")));
         }
+        check_number::<AliasLength>(link, "alias_length")?;
+        check_number::<RedirectStatus>(link, "redirect_status")?;
+        check_social::<SocialTitle>(link, "social.title")?;
+        check_social::<SocialDescription>(link, "social.description")?;
+        check_social::<ImageUrl>(link, "social.image")?;
         if let Some(alias) = link.text("alias") {
             check_on(link.text("domain"), alias).map_err(|refusal| ("alias", refusal))?;
         }
@@ -170,7 +192,17 @@ impl Forecast {
 
     fn describe(&self, request: &Record, url: Option<&TargetUrl>, line: u64) -> Link {
         let given = |field: &str| request.get(field).filter(|value| !matches!(value, Value::Null | Value::Bool(false)));
-        let values = ["max_visits", "password", "disabled", "forward_query", "forward_path", "rules"].map(given);
+        let values = [
+            "max_visits",
+            "password",
+            "disabled",
+            "forward_query",
+            "forward_path",
+            "rules",
+            "redirect_status",
+            "social",
+        ]
+        .map(given);
         let times = ["valid_from", "expires_at"].map(|field| time(request, field));
         let tags = request.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
         let tags = Some(tags.collect::<BTreeSet<_>>()).filter(|tags| !tags.is_empty());

@@ -30,6 +30,8 @@ pub enum Note {
     BadDate,
     /// Its clicks can't be read.
     BadClicks,
+    /// Its redirect status isn't one that a link can have.
+    BadRedirectStatus,
     /// A time has no zone.
     NoTimeZone,
     /// It has a name with and without the folder.
@@ -99,6 +101,7 @@ impl fmt::Display for Note {
             }
             Self::BadDate => f.write_str("the creation date can't be read, so it is lost"),
             Self::BadClicks => f.write_str("the clicks are no whole number, so they are lost"),
+            Self::BadRedirectStatus => f.write_str("the redirect status isn't 301, 302, 307 or 308, so it is ignored"),
             Self::NoTimeZone => f.write_str("a time without a zone is read as UTC"),
             Self::WholeNumber => f.write_str("a name such as 4711.0 is a number, so it works as 4711"),
             Self::NoPassword => f.write_str("a placeholder such as `none` or `-` is no password, so the link is open"),

@@ -194,6 +194,7 @@ impl Row {
                 let (first, last) = (&mapping.columns[first].name, &mapping.columns[last].name);
                 return Some(if first == last { first.clone() } else { format!("{first}\" or \"{last}") });
             }
+            "social" => mapping.find(field.replace('.', "_").parse::<Field>().ok()?)?,
             field => mapping.find(field.parse::<Field>().ok()?)?,
         };
         Some(mapping.columns[at].name.clone())

@@ -1,6 +1,7 @@
 //! Reads cells as spreadsheets, databases and pandas write them: empty ones, yes and no, whole numbers and lists.
 
 use serde_json::Value;
+use stint_model::domain::redirect::RedirectStatus;
 use unicode_normalization::UnicodeNormalization as _;
 
 /// What programs and people write for a missing value. Words count only in this spelling: `none` can be a name.
@@ -121,4 +122,14 @@ pub(crate) fn list(cell: &str, separators: &[char]) -> Vec<String> {
         cell.split(separator.unwrap_or(',')).map(str::trim).collect()
     };
     items.into_iter().filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+/// The status in a cell such as `301`, `301.0`, `Permanent (308)` or `temporary`.
+pub(crate) fn redirect_status(cell: &str) -> Option<u16> {
+    let number = cell.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty());
+    match number {
+        Some(number) => RedirectStatus::try_from(number.parse::<i64>().ok()?).ok().map(RedirectStatus::get),
+        None if is_any(cell, &["permanent"]) => Some(301),
+        None => is_any(cell, &["temporary"]).then_some(302),
+    }
 }

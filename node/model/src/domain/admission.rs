@@ -85,7 +85,7 @@ pub enum NotAdmitted {
     #[error("the account matches no rule of sso.roles, and sso.default_team is not set")]
     NoTeam,
     /// The page "People" names everybody by an address. A user name in this form is enough.
-    #[error("the provider sent no mail address")]
+    #[error("the provider sent no email address")]
     NoAddress,
 }
 

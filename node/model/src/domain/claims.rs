@@ -21,17 +21,17 @@ pub struct Claims {
 }
 
 impl Claims {
-    /// The mail address, if the provider guarantees that it belongs to the person.
+    /// The email address, if the provider guarantees that it belongs to the person.
     pub(crate) fn verified_address(&self) -> Option<&str> {
         self.sources.iter().filter(|source| self.is_verified(source)).find_map(address)
     }
 
-    /// The mail address, which may be no more than what the person has typed.
+    /// The email address, which may be no more than what the person has typed.
     pub fn address(&self) -> Option<&str> {
         self.verified_address().or_else(|| self.sources.iter().find_map(address))
     }
 
-    /// What the person knows the account by: its mail address, or else its user name or its subject.
+    /// What the person knows the account by: its email address, or else its user name or its subject.
     pub fn account(&self) -> &str {
         self.address().or_else(|| self.text("preferred_username")).unwrap_or(&self.subject)
     }

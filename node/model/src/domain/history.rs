@@ -173,7 +173,9 @@ impl FieldChange {
 /// All fields except the password.
 fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
     let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
-    let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules } = &**options;
+    let RedirectOptions { valid_from, password_hash: _, forward_query, forward_path, rules, redirect_status, social } =
+        &**options;
+    let [social_title, social_description, social_image] = social.texts();
     let time = |moment: Option<UnixMs>| json!(moment.map(|moment| moment.to_string()));
     let rule = |Rule { url, devices, languages, countries, from, until }: &Rule| {
         json!({ "url": url, "devices": devices, "languages": languages, "countries": countries,
@@ -194,6 +196,10 @@ fn values(content: &LinkContent) -> Vec<(&'static str, Value)> {
         ("forward_query", json!(forward_query)),
         ("forward_path", json!(forward_path)),
         ("rules", rules.iter().map(rule).collect()),
+        ("redirect_status", json!(redirect_status)),
+        ("social.title", json!(social_title)),
+        ("social.description", json!(social_description)),
+        ("social.image", json!(social_image)),
     ]
 }
 

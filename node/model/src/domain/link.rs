@@ -11,6 +11,7 @@ use super::disabled::Disabled;
 use super::label::{Notes, Tags, Title};
 use super::redirect::{RedirectOptions, Rule};
 use super::short_domain::{DomainId, Place};
+use super::social::SocialPreview;
 use super::sparse::{Fields, Sparse};
 use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
@@ -188,13 +189,25 @@ impl Link {
         else {
             return LEAST_WEIGHT;
         };
-        let RedirectOptions { valid_from: _, password_hash: _, forward_query: _, forward_path: _, rules } = &**options;
+        let RedirectOptions {
+            valid_from: _,
+            password_hash: _,
+            forward_query: _,
+            forward_path: _,
+            rules,
+            redirect_status: _,
+            social,
+        } = &**options;
         let rules = rules.iter().map(|Rule { url, devices, languages, countries, from: _, until: _ }| {
             url.as_str().len() + PART * (5 + devices.len() + languages.len() + countries.len())
         });
         let names = alias.iter().chain(&naming.former_codes).map(Alias::as_str);
         let labels = title.iter().map(Title::as_str).chain(notes.iter().map(Notes::as_str)).chain(tags.iter());
-        let texts = names.chain([url.as_str()]).chain(labels).map(|text| PART + text.len());
+        let texts = names
+            .chain([url.as_str()])
+            .chain(labels)
+            .chain(social.texts().into_iter().flatten())
+            .map(|text| PART + text.len());
         LEAST_WEIGHT + texts.chain(rules).sum::<usize>()
     }
 
@@ -277,6 +290,12 @@ impl LinkContent {
             forward_query: true,
             forward_path: true,
             rules: vec![rule],
+            redirect_status: 308.try_into().ok(),
+            social: SocialPreview {
+                title: "Sale".parse().ok(),
+                description: "Until Sunday".parse().ok(),
+                image: "https://example.com/sale.png".parse().ok(),
+            },
         };
         Self {
             url: "https://example.com/été?a=1#b".parse().expect("it is valid"),

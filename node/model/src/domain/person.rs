@@ -6,7 +6,7 @@ use std::str::FromStr;
 use super::access::{OwnerId, Scope, Scopes};
 use super::label::Title;
 
-/// The longest mail address, in bytes, as in SMTP.
+/// The longest email address, in bytes, as in SMTP.
 pub(crate) const MAX_ADDRESS_LENGTH: usize = 254;
 
 /// Begins the name that a removed team gets, so that its own is free again.
@@ -54,13 +54,13 @@ pub enum Rank {
 #[error("use one of viewer, editor, admin")]
 pub struct UnknownRole;
 
-/// A mail address in lower case. Stint sends no mail: it only names a person.
+/// An email address in lower case. Stint sends no mail: it only names a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address(Box<str>);
 
-/// A text that isn't a mail address.
+/// A text that isn't an email address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("enter one mail address, such as name@example.com, with at most {MAX_ADDRESS_LENGTH} characters")]
+#[error("enter one email address, such as name@example.com, with at most {MAX_ADDRESS_LENGTH} characters")]
 pub struct InvalidAddress;
 
 /// A person's place in a team.

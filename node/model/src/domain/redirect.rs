@@ -3,11 +3,14 @@
 
 pub mod codes;
 mod parameters;
+mod status;
 
 use percent_encoding::{CONTROLS, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 use self::parameters::without_own;
+pub use self::status::{BadRedirectStatus, RedirectStatus};
+use super::social::SocialPreview;
 use super::sparse::Fields;
 use super::target_url::TargetUrl;
 use super::timestamp::UnixMs;
@@ -29,6 +32,12 @@ pub struct RedirectOptions {
     pub forward_path: bool,
     /// Other targets for some visitors. The first rule that matches wins.
     pub rules: Vec<Rule>,
+    /// `None` stands for the setting `http.redirect_status`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub redirect_status: Option<RedirectStatus>,
+    /// What preview crawlers get instead of the redirect.
+    #[serde(skip_serializing_if = "SocialPreview::is_empty")]
+    pub social: SocialPreview,
 }
 
 /// Another target for visitors who meet all conditions. An empty list is no condition.
@@ -64,8 +73,15 @@ pub struct Visitor<'a> {
 }
 
 impl Fields for RedirectOptions {
-    const EMPTY: &'static Self =
-        &Self { valid_from: None, password_hash: None, forward_query: false, forward_path: false, rules: Vec::new() };
+    const EMPTY: &'static Self = &Self {
+        valid_from: None,
+        password_hash: None,
+        forward_query: false,
+        forward_path: false,
+        rules: Vec::new(),
+        redirect_status: None,
+        social: SocialPreview::NONE,
+    };
 }
 
 impl Rule {

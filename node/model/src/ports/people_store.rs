@@ -8,6 +8,7 @@ use crate::domain::color::DarkColor;
 use crate::domain::label::Title;
 pub use crate::domain::person::Team;
 use crate::domain::person::{Address, Person, PersonId, Rank, Role, Stamp};
+use crate::domain::short_domain::DomainId;
 use crate::domain::timestamp::UnixMs;
 
 /// A person to store.
@@ -170,4 +171,9 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
 
     /// Changes that colour.
     async fn set_team_color(&self, team: OwnerId, color: DarkColor) -> Result<(), StoreError>;
+
+    /// The domain that the team's forms for new links preselect. `None` is the first domain.
+    async fn default_domain(&self, team: OwnerId) -> Result<Option<DomainId>, StoreError>;
+
+    async fn set_default_domain(&self, team: OwnerId, domain: Option<DomainId>) -> Result<(), StoreError>;
 }

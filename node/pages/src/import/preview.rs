@@ -106,7 +106,7 @@ impl PreviewPage {
 
 impl Found {
     fn new(reading: &Reading, upload: &Upload) -> Self {
-        let Reading { layout, rows, outcomes, suggested, doubts: _ } = reading;
+        let Reading { options: _, layout, rows, outcomes, suggested, doubts: _ } = reading;
         let (mut summary, mut refusals) = (Summary::unabridged(), Vec::new());
         for (row, outcome) in rows.iter().zip(outcomes) {
             summary.add(row, outcome.as_ref());
@@ -241,6 +241,11 @@ const fn label(field: Field) -> &'static str {
         Field::ForwardQuery => "Pass on the query",
         Field::ForwardPath => "Pass on a longer path",
         Field::Rules => "Rules",
+        Field::AliasLength => "Length of a random name",
+        Field::RedirectStatus => "Redirect type",
+        Field::SocialTitle => "Preview title",
+        Field::SocialDescription => "Preview description",
+        Field::SocialImage => "Preview image",
         Field::IosUrl => "Long link for iPhones",
         Field::AndroidUrl => "Long link for Android",
         Field::Utm => "Campaign (UTM)",

@@ -23,6 +23,7 @@ const SHOWN: usize = 400;
 
 /// An input that was read to its end.
 pub(super) struct Reading {
+    pub(super) options: Options,
     pub(super) layout: Layout,
     pub(super) rows: Vec<Row>,
     /// What would become of each row. A skipped one has no outcome.
@@ -57,7 +58,7 @@ impl Reading {
         let Preview { options, layout, doubts, suggested, .. } = preview(|| Ok(open()), &options)?;
         let (rows, mut forecast) = (rows(input, &options)?, Forecast::new(&options));
         let outcomes = rows.iter().map(|row| forecast.of(row, layout.unit)).collect();
-        Ok(Self { layout, rows, outcomes, doubts, suggested })
+        Ok(Self { options, layout, rows, outcomes, doubts, suggested })
     }
 
     /// The create requests of the rows that can get a link, each with the index of its row.

@@ -14,7 +14,7 @@ use stint_api::http::html::layout::Layout;
 use stint_api::http::routes::links::bulk::drafts::{Made, create_rows};
 use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::{Api, RequestId};
-use stint_import::{Change, Outcome, Row, Summary};
+use stint_import::{Change, Forecast, Options, Outcome, Row, Summary};
 use stint_model::ports::entropy::random_128;
 use stint_service::creator::Creator;
 
@@ -96,12 +96,20 @@ pub(super) async fn import(
 
 /// Corrects the outcomes of a reading with what the server's links and settings say. Nothing is changed.
 pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &RequestId, reading: &mut Reading) {
+    let unit = reading.layout.unit;
+    // A row that the server refuses takes no name, so duplicates are found only after the server has answered.
+    let mut each_alone = Forecast::new(&Options { finds_duplicates: false, ..reading.options.clone() });
+    reading.outcomes = reading.rows.iter().map(|row| each_alone.of(row, unit)).collect();
     let links: Vec<_> = reading.requests().into_iter().map(|(at, link)| (at, link.as_dry_run())).collect();
     let requests: Vec<_> = links.iter().map(|(at, link)| (*at, link)).collect();
     let results = create_rows(api, creator, "dry-run".to_owned(), request_id, &requests).await;
     for ((at, _), result) in requests.into_iter().zip(results) {
         let row = &reading.rows[at];
         reading.outcomes[at] = reading.outcomes[at].take().map(|forecast| row.foreseen(forecast, outcome(row, result)));
+    }
+    let mut forecast = Forecast::new(&reading.options);
+    for (row, outcome) in reading.rows.iter().zip(&mut reading.outcomes) {
+        *outcome = outcome.take().map(|alone| forecast.after_earlier_rows(row, unit, alone));
     }
 }
 

@@ -20,6 +20,9 @@ pub(crate) struct Editor {
     pub(crate) is_new: bool,
     pub(crate) has_password: bool,
     pub(crate) knows_countries: bool,
+    /// The setting `http.redirect_status`.
+    pub(crate) default_status: u16,
+
     /// The field that can't be used, and what to change.
     pub(crate) error: Option<(String, String)>,
 }
@@ -28,7 +31,17 @@ impl Editor {
     pub(crate) fn new(api: &Api, form: LinkForm, own_zone: &Zone) -> Self {
         let zone = own_zone.unless(&form.zone).unwrap_or_else(|_| own_zone.clone());
         let (rows, knows_countries) = (form.offered_rows(), api.create.knows_countries);
-        Self { form, rows, zone, domains: Vec::new(), is_new: true, has_password: false, knows_countries, error: None }
+        Self {
+            form,
+            rows,
+            zone,
+            domains: Vec::new(),
+            is_new: true,
+            has_password: false,
+            knows_countries,
+            default_status: api.settings.redirect_status.as_u16(),
+            error: None,
+        }
     }
 
     /// Shows a problem at its field.
@@ -42,9 +55,11 @@ impl Editor {
             "expires_at" if problem.detail().contains("in the past") => {
                 "this time has passed; choose a later one".into()
             }
+            "social" => "this link was made without signing in; duplicate it to give it a preview".into(),
             _ => problem.detail().to_owned(),
         };
-        self.error = Some((field.to_owned(), sentence(&advice)));
+        let input = if field == "social" { "social_title".to_owned() } else { field.replace("social.", "social_") };
+        self.error = Some((input, sentence(&advice)));
         Ok(())
     }
 
@@ -58,6 +73,13 @@ impl Editor {
         let (field, advice) = self.error.as_ref().filter(|(field, _)| field.starts_with("rules"))?;
         let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse::<usize>().ok()).unwrap_or(0);
         ((index + 1).to_string() == number.to_string()).then_some(advice)
+    }
+
+    /// Whether the fields for the social preview are in use.
+    pub(crate) fn shows_social(&self) -> bool {
+        [&self.form.social_title, &self.form.social_description, &self.form.social_image]
+            .iter()
+            .any(|text| !text.is_empty())
     }
 
     /// Whether the fields for other targets are in use.

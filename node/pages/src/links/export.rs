@@ -20,7 +20,7 @@ use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::Api;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::{Link, LinkContent};
-use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::redirect::{RedirectOptions, RedirectStatus};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::filter::{Filter, MANY};
@@ -33,8 +33,6 @@ const HEADERS: [(HeaderName, &str); 4] = [
 ];
 /// The column with the host of a further domain. A table has it only if there are such domains.
 const DOMAIN: &str = "domain";
-/// The last column, so that the others are where earlier releases have them.
-const NOTES: &str = "notes";
 /// Tells Excel that the text is UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
@@ -84,7 +82,7 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
         let cells = cells(api.short_url(link.domain(), &code), code, link.created_at, content, *clicks);
         let cells = cells.into_iter().chain(option_cells(&content.options)).chain(name_cells(api, Some(link)));
         let cells = cells.chain(has_domains.then(|| (DOMAIN, shown(api.host_of(link)))));
-        let cells = cells.chain([(NOTES, shown(content.notes.as_ref()))]);
+        let cells = cells.chain(last_cells(content));
         table.write_record(cells.map(|(_, cell)| safe(&cell))).expect(WRITABLE);
     }
     table.into_inner().expect(WRITABLE)
@@ -94,7 +92,8 @@ fn table(api: &Api, links: &[(Link, u64)], has_domains: bool) -> Vec<u8> {
 fn titles(api: &Api, has_domains: bool) -> String {
     let titles = cells(String::new(), String::new(), UnixMs::MAX, LinkContent::blank(), 0).into_iter();
     let titles = titles.chain(option_cells(&RedirectOptions::default())).chain(name_cells(api, None));
-    let titles: Vec<_> = titles.map(|(title, _)| title).chain(has_domains.then_some(DOMAIN)).chain([NOTES]).collect();
+    let titles = titles.chain(has_domains.then(|| (DOMAIN, String::new()))).chain(last_cells(LinkContent::blank()));
+    let titles: Vec<_> = titles.map(|(title, _)| title).collect();
     format!("{BYTE_ORDER_MARK}{}\n", titles.join(","))
 }
 
@@ -126,7 +125,15 @@ fn cells(
 
 /// The options. The hash of a password is only for those who may write links, so an import refuses such a link.
 fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
-    let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = options;
+    let RedirectOptions {
+        valid_from,
+        password_hash,
+        forward_query,
+        forward_path,
+        rules,
+        redirect_status: _,
+        social: _,
+    } = options;
     let rules: Vec<_> = rules.iter().map(RuleBody::new).collect();
     [
         ("valid_from", shown(*valid_from)),
@@ -144,6 +151,18 @@ fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
     let drawn =
         link.filter(|link| link.alias.is_some() || link.domain().is_some()).map(|link| api.code_of(link.key, None));
     [("former_codes", former.join(", ")), ("drawn_code", shown(drawn))]
+}
+
+/// Add new columns at the end of this list, because people's spreadsheets rely on the positions of the others.
+fn last_cells(content: &LinkContent) -> [(&'static str, String); 5] {
+    let [title, description, image] = content.options.social.texts();
+    [
+        ("notes", shown(content.notes.as_ref())),
+        ("redirect_status", shown(content.options.redirect_status.map(RedirectStatus::get))),
+        ("social_title", shown(title)),
+        ("social_description", shown(description)),
+        ("social_image", shown(image.map(safe_url))),
+    ]
 }
 
 fn shown(value: Option<impl ToString>) -> String {

@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use stint_model::domain::redirect::RedirectStatus;
 
 use super::text;
-use super::value::{BadValue, ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};
+use super::value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};
 
 /// Section `http`.
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -69,39 +70,10 @@ pub struct LimitsConfig {
     pub follow: Option<RateLimit>,
 }
 
-/// 301, 302, 307 or 308.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(try_from = "i64", into = "i64")]
-pub struct RedirectStatus(u16);
-
 impl HttpConfig {
     /// The beginning of short URLs, without a trailing slash. `bound` is the listener's actual address, which matters
     /// if port 0 is configured.
     pub fn public_url_at(&self, bound: SocketAddr) -> WebUrl {
         self.public_url.clone().unwrap_or_else(|| WebUrl::of_listener(bound))
-    }
-}
-
-impl RedirectStatus {
-    /// The status code.
-    pub const fn get(self) -> u16 {
-        self.0
-    }
-}
-
-impl TryFrom<i64> for RedirectStatus {
-    type Error = BadValue;
-
-    fn try_from(status: i64) -> Result<Self, BadValue> {
-        match u16::try_from(status) {
-            Ok(status @ (301 | 302 | 307 | 308)) => Ok(Self(status)),
-            _ => Err(BadValue::new(format!("{status} is not one of 301, 302, 307 and 308"))),
-        }
-    }
-}
-
-impl From<RedirectStatus> for i64 {
-    fn from(status: RedirectStatus) -> Self {
-        Self::from(status.0)
     }
 }

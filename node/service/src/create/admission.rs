@@ -2,7 +2,7 @@
 
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::{Alias, OwnWords};
-use stint_model::domain::link::max_former_codes;
+use stint_model::domain::link::{LinkContent, max_former_codes};
 use stint_model::domain::short_domain::DomainId;
 
 use super::{Author, CreateError, CreateLinks, CreateRequest};
@@ -13,6 +13,16 @@ impl CreateRequest {
     pub(crate) fn names(&self) -> Vec<&Alias> {
         let former = self.restored.iter().flat_map(|restored| restored.former_codes.iter().flatten());
         self.alias.iter().chain(&self.other_names).chain(former.take(max_former_codes(true))).collect()
+    }
+}
+
+impl CreateError {
+    /// A preview can disguise the target, so a team must be accountable for the link.
+    pub(crate) fn check_social_preview(owner: OwnerId, content: &LinkContent) -> Result<(), Self> {
+        if owner == OwnerId::ANONYMOUS && !content.options.social.is_empty() {
+            return Err(Self::NeedsTeam("social"));
+        }
+        Ok(())
     }
 }
 
@@ -29,7 +39,11 @@ impl CreateLinks {
 
     pub(super) fn check_request(&self, request: &CreateRequest) -> Result<(), CreateError> {
         let restored_by_admin = request.restored.as_ref().is_some_and(|restored| restored.by_admin);
+        if request.alias_length.is_some() && request.owner == OwnerId::ANONYMOUS {
+            return Err(CreateError::NeedsTeam("alias_length"));
+        }
         if let Some(content) = &request.content {
+            CreateError::check_social_preview(request.owner, content)?;
             self.check_targets(Some(&content.url), &content.options.rules, restored_by_admin)?;
             CreateError::check_period(content.options.valid_from, content.expires_at)?;
             if let Some(expiry) =
@@ -68,7 +82,7 @@ impl CreateLinks {
     }
 
     /// Refuses a new name that would lead to a link of the first domain on one of the domain's other hosts.
-    async fn refuse_inherited(&self, domain: DomainId, names: &[&Alias]) -> Result<(), CreateError> {
+    pub(super) async fn refuse_inherited(&self, domain: DomainId, names: &[&Alias]) -> Result<(), CreateError> {
         let newest_heir = self.domains.by_id(domain).and_then(|domain| {
             domain.other_hosts.iter().filter(|other| other.inherits_names).map(|other| other.number).max()
         });

@@ -97,6 +97,7 @@ impl CreateLinks {
             domain: _,
             content,
             alias: _,
+            alias_length: _,
             other_names: _,
             password,
             restored: _,

@@ -6,6 +6,8 @@
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::permit::{Permit, WriteLinks};
+use stint_model::domain::social::SocialChange;
+use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::link_store::{Edit, Expected, LinkChange, Rename};
 
 use super::{ChangeRequest, LinkError, ManageLinks, is_audited, is_own};
@@ -23,7 +25,7 @@ pub struct RowMode {
 
 /// Some of [`FieldSet::NAMES`]. It is small, because a bulk request keeps one for each row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct FieldSet(u16);
+pub struct FieldSet(u32);
 
 /// What a row has done to an existing link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,7 +35,7 @@ pub struct Update {
 }
 
 impl FieldSet {
-    pub const NAMES: [&str; 13] = [
+    pub const NAMES: [&str; 18] = [
         "url",
         "title",
         "notes",
@@ -47,14 +49,20 @@ impl FieldSet {
         "forward_path",
         "rules",
         "other_names",
+        "redirect_status",
+        "social",
+        "social.title",
+        "social.description",
+        "social.image",
     ];
 
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         Self::NAMES.into_iter().enumerate().filter(move |(at, _)| self.0 >> at & 1 == 1).map(|(_, name)| name)
     }
 
+    /// A set with `social` also has `social.title`.
     fn has(self, name: &str) -> bool {
-        self.names().any(|own| own == name)
+        self.names().any(|own| own == name || name.split_once('.').is_some_and(|(parent, _)| own == parent))
     }
 
     /// The new value of a field, if the field is in this set and the value differs.
@@ -66,7 +74,7 @@ impl FieldSet {
         let (old_options, new_options) = (&old.options, &new.options);
         let [old_limit, new_limit] = [old, new].map(|content| content.limit.map(|limit| limit.max));
         LinkChange {
-            url: self.pick("url", &old.url, &new.url),
+            url: self.pick("url", &old.url, &new.url).filter(|url| !is_escaped_copy(url, &old.url)),
             title: self.pick("title", &old.title, &new.title),
             notes: self.pick("notes", &old.notes, &new.notes),
             tags: self.pick("tags", &old.tags, &new.tags),
@@ -80,9 +88,32 @@ impl FieldSet {
             forward_query: self.pick("forward_query", &old_options.forward_query, &new_options.forward_query),
             forward_path: self.pick("forward_path", &old_options.forward_path, &new_options.forward_path),
             rules: self.pick("rules", &old_options.rules, &new_options.rules),
+            redirect_status: self.pick("redirect_status", &old_options.redirect_status, &new_options.redirect_status),
+            social: SocialChange {
+                title: self.pick("social.title", &old_options.social.title, &new_options.social.title),
+                description: self.pick(
+                    "social.description",
+                    &old_options.social.description,
+                    &new_options.social.description,
+                ),
+                image: self.pick("social.image", &old_options.social.image, &new_options.social.image).filter(
+                    |image| {
+                        !image
+                            .as_ref()
+                            .zip(old_options.social.image.as_ref())
+                            .is_some_and(|(new, old)| is_escaped_copy(new.url(), old.url()))
+                    },
+                ),
+            },
             by_admin: false,
         }
     }
+}
+
+/// "Save as CSV" writes `;=` as `%3B=`, so that no spreadsheet sees a formula. Importing that isn't an edit.
+fn is_escaped_copy(new: &TargetUrl, old: &TargetUrl) -> bool {
+    let escape = |url: String, sign| url.replace(&format!(";{sign}"), &format!("%3B{sign}"));
+    "=+-@".chars().fold(old.to_string(), escape) == new.as_str()
 }
 
 /// Unknown names are left out.

@@ -7,6 +7,7 @@ use stint_model::domain::access::{ApiKeyHash, OwnerId};
 use stint_model::domain::color::DarkColor;
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{Address, Membership, Person, PersonId, Rank, Role, Stamp, Team};
+use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::{Holding, Invitation, Inviter, NewPerson, PeopleStore};
@@ -118,6 +119,19 @@ async fn run<S: Statements>(
 
 #[async_trait]
 impl<S: Statements> PeopleStore for Portable<S> {
+    async fn default_domain(&self, team: OwnerId) -> Result<Option<DomainId>, StoreError> {
+        let find = "SELECT domain_id FROM default_domains WHERE owner_id = $1";
+        let mut rows: Vec<(i32,)> = self.0.read("find a team's default domain", find, &[number(team.0)]).await?;
+        Ok(rows.pop().and_then(|(id,)| DomainId::new(id)))
+    }
+
+    async fn set_default_domain(&self, team: OwnerId, domain: Option<DomainId>) -> Result<(), StoreError> {
+        let set = "INSERT INTO default_domains (owner_id, domain_id) VALUES ($1, $2)
+                   ON CONFLICT (owner_id) DO UPDATE SET domain_id = $2";
+        let id = i64::from(domain.map_or(0, DomainId::get));
+        self.0.write::<()>("save a team's default domain", set, &[number(team.0), number(id)]).await.map(drop)
+    }
+
     async fn team_color(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError> {
         let find = "SELECT color FROM team_colors WHERE owner_id = $1";
         let mut rows: Vec<(String,)> = self.0.read("find a team's colour", find, &[number(team.0)]).await?;

@@ -39,7 +39,7 @@ async fn the_form_gives_every_target_the_campaign_and_a_pasted_one_replaces_it()
     let rows = json!({ "target-1": "https://example.com/ios#top", "target-2": "market://details?id=a",
         "target-3": "example.com/de?utm_source=post", "languages-3": "German" });
     browser.run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[rows]).await;
-    browser.press("Make the link").await;
+    browser.press("Create link").await;
     browser.sees("Your short link is ready").await;
     let autumn = [
         "https://example.com/ios?utm_campaign=autumn&utm_source=mail#top",

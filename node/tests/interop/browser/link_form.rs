@@ -30,7 +30,7 @@ async fn one_form_makes_a_link_with_every_option_and_changes_it_on_a_phone_with_
         browser
             .run("for (const id in arguments[0]) document.getElementById(id).value = arguments[0][id]", &[values])
             .await;
-        browser.press_by_keyboard("Make the link").await;
+        browser.press_by_keyboard("Create link").await;
         browser.sees("Your short link is ready").await;
         let path = format!("/api/v1/links/{name}");
         let mut expected = node.client().get(&path).await.json();
@@ -65,10 +65,10 @@ async fn the_teams_colour_is_the_one_in_the_field_even_if_it_was_not_drawn() {
     let browser = Chromium::start(&node.node.public_url).await;
     browser.open("/login?next=/ui/links/sale/settings").await;
     browser.sign_in(&node.key).await;
-    browser.press("Draw it").await;
+    browser.press("Update preview").await;
     let drawn = || async { browser.run("return location.search", &[]).await == "?color=%23000000&margin=4" };
     eventually("the address has the look, and no token", drawn).await;
-    browser.sees("Draw it").await;
+    browser.sees("Update preview").await;
     browser.run("document.getElementById('color').value = '#aa0000'", &[]).await;
     browser.press("Make this the team’s colour").await;
     browser.sees("This is now the team’s colour").await;
@@ -90,7 +90,7 @@ async fn a_form_outlasts_its_session_without_javascript_and_asks_for_the_passwor
         browser.fill(label, text).await;
     }
     browser.devtools("Network.clearBrowserCookies", &json!({})).await;
-    browser.press("Make the link").await;
+    browser.press("Create link").await;
     browser.sees("You are signed out").await;
     assert_eq!(browser.run("return document.body.innerHTML.includes('sesame')", &[]).await, false);
 

@@ -7,7 +7,7 @@ use crate::support::{Browser, TestNode, eventually};
 /// Invites somebody from the page "People". Returns the path of the invitation.
 async fn invite(browser: &Chromium, address: &str, role: &str) -> String {
     browser.press("People").await;
-    browser.fill("Mail address", address).await;
+    browser.fill("Email address", address).await;
     browser.tick(role).await;
     browser.press("Invite").await;
     browser.sees(&format!("Send this link to {address}")).await;
@@ -40,7 +40,7 @@ async fn colleagues_join_share_a_link_restore_it_and_one_is_removed() {
     join(&editor, &invite(&admin, "editor@example.com", "Editor").await, "The Editor").await;
     editor.press("Sign out").await;
     editor.press("Sign in").await;
-    editor.fill("Mail address", "editor@example.com").await;
+    editor.fill("Email address", "editor@example.com").await;
     editor.fill("Password", PASSWORD).await;
     editor.press("Sign in").await;
     editor.sees("marketing").await;

@@ -26,7 +26,7 @@ pub(super) fn page() -> String {
     let commands = leaves(&program);
     let mut uses = BTreeMap::<String, usize>::new();
     for argument in commands.iter().flat_map(|command| arguments(command)) {
-        *uses.entry(row(argument)).or_default() += 1;
+        *uses.entry(row(argument)).or_default() += usize::from(!argument.is_positional());
     }
     let mut page = HEAD.to_owned();
     for command in commands {

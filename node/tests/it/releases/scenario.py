@@ -67,6 +67,7 @@ LINKS: list[Json] = [
     {"alias": "protected", "password": PASSWORD},
     {"alias": "manual", "url": "https://example.com/manual?lang=en", "forward_query": True, "forward_path": True},
     {"alias": "get-app", "rules": RULES},
+    {"alias": "previewed", "redirect_status": 308, "social": {"title": "Sale", "image": "https://example.com/a.png"}},
 ]
 # Links that only some releases accept.
 OTHER_LINKS: list[Json] = [

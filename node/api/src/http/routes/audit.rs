@@ -21,7 +21,7 @@ pub(crate) struct AuditLogEntry {
     /// When it was requested, RFC 3339.
     #[schema(format = DateTime)]
     at: String,
-    /// The name of the API key that requested it, or the mail address of the person.
+    /// The name of the API key that requested it, or the email address of the person.
     key_name: String,
     /// The number of that key. Null for people, for the admin key and for keys in a file.
     key_id: Option<i64>,

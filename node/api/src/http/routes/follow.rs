@@ -2,6 +2,7 @@
 
 mod decision;
 mod options;
+mod social;
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -101,10 +102,11 @@ pub(crate) struct LinkPreview {
     params(("code" = String, Path, description = "A code or alias; add `+` for a preview", example = "4nBv2Kq"),
            ("X-Link-Password" = Option<String>, Header, description = "The link's password, if it has one")),
     responses(
-        (status = 302, description = "Redirects to the target (the status is a setting: 301, 302, 307 or 308)",
+        (status = 302, description = "Redirects to the target (the link or a setting can choose 301, 307 or 308)",
          headers(("Location" = String, description = "The target"), ("Cache-Control" = String))),
         (status = 200, description = "The preview, for a code with `+`. For a link with `max_visits`, programs that \
-         preview links get a page with a button instead of the redirect", content((LinkPreview = "application/json"),
+         preview links get a page with a button instead of the redirect. For a link with `social`, the crawlers of \
+            chats get a page with Open Graph tags", content((LinkPreview = "application/json"),
          (String = "text/html"))),
         (status = 401, description = "`password-needed`, `password-wrong`", body = ProblemBody,
          content_type = "application/problem+json"),
@@ -253,6 +255,9 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
             visit.record(Target::Link(Arc::clone(&link)), url.query());
             Ok(Some(redirect.into_response(HeaderMap::new())))
         }
+        Decision::Depends(_) if !is_preview && social::is_wanted(request, &link) => {
+            visit.social_preview(link, tier, rest).await
+        }
         Decision::Depends(url) => {
             check_password(api, request, link.options(), password).await?;
             let url = destination(api, request, url, link.options(), rest, now);
@@ -311,9 +316,17 @@ impl Attempt<'_> {
                 origin(headers),
             )));
         }
-        let redirect = Redirect::new(api, url, !limited && link.options().password_hash.is_none())?;
+        let options = link.options();
+        let mut response =
+            Redirect::new(api, url, !limited && options.password_hash.is_none())?.into_response(HeaderMap::new());
+        if let Some(status) = options.redirect_status {
+            *response.status_mut() = StatusCode::from_u16(status.get()).expect("it is 301 to 308");
+        }
+        if !options.social.is_empty() {
+            social::vary_by_agent(&mut response);
+        }
         self.record(Target::Link(Arc::clone(&link)), &counted_query(&link, url));
-        Ok(Some(redirect.into_response(HeaderMap::new())))
+        Ok(Some(response))
     }
 
     /// Shows that the link leads to `url`. `None` if the link has changed.

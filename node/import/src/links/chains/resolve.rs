@@ -47,7 +47,8 @@ fn has_more(own: &Record, other: &Record) -> bool {
             Some(value) != other.get(field) && value.as_array().is_none_or(|list| !list.is_empty())
         })
     };
-    own.restored("clicks").is_some_and(|clicks| clicks != 0) || ["title", "notes", "tags"].into_iter().any(differs)
+    own.restored("clicks").is_some_and(|clicks| clicks != 0)
+        || ["title", "notes", "tags", "redirect_status", "social"].into_iter().any(differs)
 }
 
 fn is_protected(link: &Record) -> bool {

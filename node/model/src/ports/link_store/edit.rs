@@ -8,7 +8,8 @@ use crate::domain::alias::Alias;
 use crate::domain::disabled::Disabled;
 use crate::domain::label::{Notes, Tags, Title};
 use crate::domain::link::{Link, LinkContent, VisitLimit, max_former_codes};
-use crate::domain::redirect::{RedirectOptions, Rule};
+use crate::domain::redirect::{RedirectOptions, RedirectStatus, Rule};
+use crate::domain::social::SocialChange;
 use crate::domain::target_url::TargetUrl;
 use crate::domain::timestamp::UnixMs;
 
@@ -127,6 +128,9 @@ pub struct LinkChange {
     pub forward_path: Option<bool>,
     /// The new rules, which replace all old ones.
     pub rules: Option<Vec<Rule>>,
+    /// An inner `None` returns to the setting `http.redirect_status`.
+    pub redirect_status: Option<Option<RedirectStatus>>,
+    pub social: SocialChange,
     /// Whether an admin makes the change.
     pub by_admin: bool,
 }
@@ -239,12 +243,23 @@ impl LinkChange {
         set(title, self.title);
         set(notes, self.notes);
         set(tags, self.tags);
-        options.update(|RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules }| {
+        options.update(|options| {
+            let RedirectOptions {
+                valid_from,
+                password_hash,
+                forward_query,
+                forward_path,
+                rules,
+                redirect_status,
+                social,
+            } = options;
             set(valid_from, self.valid_from);
             set(password_hash, self.password_hash);
             set(forward_query, self.forward_query);
             set(forward_path, self.forward_path);
             set(rules, self.rules);
+            set(redirect_status, self.redirect_status);
+            *social = self.social.applied_to(std::mem::take(social));
         });
     }
 
@@ -263,6 +278,8 @@ impl LinkChange {
             forward_query,
             forward_path,
             rules,
+            redirect_status,
+            social,
             by_admin: _,
         } = self;
         let fields = [
@@ -278,6 +295,8 @@ impl LinkChange {
             ("forward_query", forward_query.is_some()),
             ("forward_path", forward_path.is_some()),
             ("rules", rules.is_some()),
+            ("redirect_status", redirect_status.is_some()),
+            ("social", *social != SocialChange::default()),
         ];
         fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name))
     }

@@ -31,7 +31,7 @@ const SHARD_KEYS: [(&str, &str); 17] = [
 ];
 
 /// The tables that would stay on one server: the first three are read in order, and the others are small.
-const NOT_SHARDED: [&str; 21] = [
+const NOT_SHARDED: [&str; 22] = [
     "changes",
     "search_queue",
     "click_queue",
@@ -47,6 +47,7 @@ const NOT_SHARDED: [&str; 21] = [
     "short_domains",
     "shared_statistics",
     "team_colors",
+    "default_domains",
     "reports",
     "audit_events",
     "audit_outcomes",

@@ -55,6 +55,8 @@ pub(crate) struct QrParams {
     /// Adds `?_qr` to the short URL, so that the statistics count its scans in the group `via`. The target never gets
     /// this marker. The default is `false`.
     count_scans: Option<bool>,
+    /// Which of the link's names the short URL has: its `code`, which is the default, or one of its `former_codes`.
+    name: Option<String>,
     /// [`Name`] reads it.
     #[serde(rename = "domain")]
     #[param(ignore)]
@@ -120,7 +122,12 @@ pub(crate) async fn qr_code(
     admit(&api, sender).await?;
     let (size, (color, margin)) = (params.size()?, params.look()?);
     let link = look_up(&api, &code).await?;
-    let short_url = api.encoded_short_url(link.domain(), &api.code(&link));
+    let shown_name = api.code(&link);
+    let name = params.name.as_ref().unwrap_or(&shown_name);
+    if *name != shown_name && !link.naming.former_codes.iter().any(|other| other.as_str() == name) {
+        return Err(Problem::new(ProblemKind::InvalidQuery, "`name` must be one of the link's names"));
+    }
+    let short_url = api.encoded_short_url(link.domain(), name);
     let short_url = if params.count_scans == Some(true) { format!("{short_url}?{SCAN_MARKER}") } else { short_url };
     let draw = move || {
         let drawing = Drawing::of(&short_url, params.level.unwrap_or(QrLevel::Medium).into())?;

@@ -3,6 +3,8 @@
 pub(super) mod mode;
 mod response;
 mod restore;
+mod social;
+mod update;
 
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
@@ -12,19 +14,21 @@ use stint_model::domain::label::Tags;
 use stint_model::domain::link::{LinkContent, VisitLimit, max_former_codes};
 use stint_model::domain::redirect::RedirectOptions;
 use stint_model::domain::short_domain::DomainId;
-use stint_model::domain::target_url::TargetUrl;
-use stint_model::ports::link_store::{Expected, Idempotency, LinkChange};
+use stint_model::domain::social::SocialPreview;
+use stint_model::ports::link_store::Idempotency;
 use stint_service::create::{Author, CreateRequest};
-use stint_service::links::{ChangeRequest, LinkError};
+use stint_service::links::LinkError;
 use stint_service::passwords::Passwords;
 use utoipa::ToSchema;
 
 use self::mode::ModeRequest;
 pub(crate) use self::response::LinkResponse;
 use self::restore::RestoreRequest;
+pub use self::social::SocialBody;
+pub use self::update::UpdateLinkRequest;
 use super::rules::{self, RuleBody};
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{double_option, parse_optional};
+use crate::http::extract::parse_optional;
 use crate::http::state::Api;
 
 /// 2^53 - 1: the largest whole number that every JSON reader keeps exact.
@@ -46,6 +50,11 @@ pub struct CreateLinkRequest {
     /// By default, a code is generated.
     #[schema(min_length = 1, max_length = 64, example = "summer1")]
     pub(crate) alias: Option<String>,
+    /// Instead of `alias`: generates an alias of this length that is easy to read aloud, in lower case and without
+    /// `0 o 1 l i`. Short aliases can be guessed. This needs an API key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 4, maximum = 16, example = json!(null))]
+    pub alias_length: Option<i64>,
     /// More names that lead to the link, with the rules of `alias`: at most 10. If one is taken, no link is created.
     /// Responses list them in `former_codes`. This needs the scope `links:write`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -92,6 +101,13 @@ pub struct CreateLinkRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(max_items = 20)]
     rules: Option<Vec<RuleBody>>,
+    /// 301, 302, 307 or 308. The default is the setting `http.redirect_status`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 301, maximum = 308, example = 302)]
+    redirect_status: Option<i64>,
+    /// The preview in chats and social networks. This needs an API key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    social: Option<Box<SocialBody>>,
     /// Whether an existing link to the same URL can be returned. The default is true if the request has only a `url`.
     /// With `tags`, true returns a link with exactly these tags.
     reuse: Option<bool>,
@@ -118,64 +134,6 @@ pub struct DisabledBody {
     pub reason: Option<String>,
 }
 
-/// A change to a link. Fields left out stay as they are.
-#[derive(Debug, Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(examples(json!({ "title": "Summer sale" })))]
-pub struct UpdateLinkRequest {
-    /// The new target.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(value_type = Option<String>, nullable = false)]
-    pub url: Option<Option<String>>,
-    /// The new expiry, RFC 3339 with a time zone. Null removes it.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(format = DateTime)]
-    pub expires_at: Option<Option<String>>,
-    /// The new visit limit. Earlier visits still count. Null removes the limit, and the number of visits.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(maximum = 9_007_199_254_740_991_u64, minimum = 1)]
-    pub max_visits: Option<Option<u64>>,
-    /// The new title. Null removes it.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
-    pub title: Option<Option<String>>,
-    /// The new notes, at most 2,000 bytes. Null removes them.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(pattern = r"^[^\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]+$", max_length = 2000)]
-    pub notes: Option<Option<String>>,
-    /// The new tags, which replace all old ones. Null removes them.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(pattern = r"^[^,\x00-\x1f\x7f-\x9f]+$", max_length = 64)]
-    pub tags: Option<Option<Vec<String>>>,
-    /// Disables the link, so that visitors get a page with the reason instead of the redirect. Null enables it.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(value_type = Option<DisabledBody>)]
-    pub disabled: Option<Option<DisabledBody>>,
-    /// The new name. The former ones keep leading to the link.
-    #[schema(min_length = 1, max_length = 64)]
-    pub alias: Option<String>,
-    /// More names that lead to the link. They are added to those that it has, because a name never stops working.
-    pub other_names: Option<Vec<String>>,
-    /// When the link begins to work, RFC 3339 with a time zone. Null removes it.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(format = DateTime)]
-    pub valid_from: Option<Option<String>>,
-    /// The new password. Null removes it.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(min_length = 1, max_length = 300, format = Password)]
-    pub password: Option<Option<String>>,
-    /// Whether the query of a visitor's request is added to the target.
-    #[serde(default, deserialize_with = "double_option")]
-    pub forward_query: Option<Option<bool>>,
-    /// Whether a path after the link's name is added to the target.
-    #[serde(default, deserialize_with = "double_option")]
-    pub forward_path: Option<Option<bool>>,
-    /// The new rules, which replace all old ones. Null removes them.
-    #[serde(default, deserialize_with = "double_option")]
-    #[schema(value_type = Option<Vec<RuleBody>>, max_items = 20)]
-    pub rules: Option<Option<Vec<RuleBody>>>,
-}
-
 impl CreateLinkRequest {
     /// A request that contains only a URL.
     pub(crate) fn of(url: String) -> Self {
@@ -199,6 +157,8 @@ impl CreateLinkRequest {
             forward_query,
             forward_path,
             rules,
+            redirect_status,
+            social,
         } = change;
         Self {
             url: url.flatten().unwrap_or_default(),
@@ -215,6 +175,8 @@ impl CreateLinkRequest {
             forward_query: forward_query.flatten(),
             forward_path: forward_path.flatten(),
             rules: rules.flatten(),
+            redirect_status: redirect_status.flatten(),
+            social: social.flatten().map(Box::new),
             ..Self::default()
         }
     }
@@ -258,27 +220,25 @@ impl CreateLinkRequest {
     }
 
     fn validate_on(
-        self,
+        mut self,
         domain: Option<DomainId>,
         author: Author,
         idempotency: Option<Idempotency>,
     ) -> Result<CreateRequest, Problem> {
         let is_deleted = self.restore.as_ref().is_some_and(|restore| restore.deleted == Some(true));
         self.check_restore(is_deleted)?;
-        let disabled = self.disabled.map(DisabledBody::validate).transpose()?;
+        let disabled = self.disabled.take().map(DisabledBody::validate).transpose()?;
         if !author.is_admin() && disabled.as_ref().is_some_and(Disabled::is_legal) {
             return Err(LinkError::Blocked.into());
         }
-        let validate_rules = if self.restore.is_some() { rules::validate_restored } else { rules::validate };
-        let options = RedirectOptions {
-            valid_from: parse_optional("valid_from", self.valid_from)?,
-            password_hash: self.restore.as_ref().and_then(|restore| restore.password_hash.clone()),
-            forward_query: self.forward_query.unwrap_or_default(),
-            forward_path: self.forward_path.unwrap_or_default(),
-            rules: validate_rules(self.rules)?,
-        };
+        let options = self.take_options()?;
         let url = if is_deleted { None } else { Some(self.url.parse()?) };
         let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
+        let alias_length = parse_number("alias_length", self.alias_length)?;
+        if alias.is_some() && alias_length.is_some() {
+            let detail = "leave `alias_length` out, because the request has an `alias`";
+            return Err(Problem::field(ProblemKind::InvalidField, "alias_length", detail));
+        }
         let other_names = other_names(self.other_names)?;
         if !other_names.is_empty() && !author.may_restore() {
             let detail = "only an API key with the scope `links:write` can give a link several names";
@@ -308,6 +268,7 @@ impl CreateLinkRequest {
             domain,
             content,
             alias,
+            alias_length,
             other_names,
             password,
             restored,
@@ -319,11 +280,28 @@ impl CreateLinkRequest {
         })
     }
 
+    fn take_options(&mut self) -> Result<RedirectOptions, Problem> {
+        let validate_rules = if self.restore.is_some() { rules::validate_restored } else { rules::validate };
+        Ok(RedirectOptions {
+            valid_from: parse_optional("valid_from", self.valid_from.take())?,
+            password_hash: self.restore.as_ref().and_then(|restore| restore.password_hash.clone()),
+            forward_query: self.forward_query.unwrap_or_default(),
+            forward_path: self.forward_path.unwrap_or_default(),
+            rules: validate_rules(self.rules.take())?,
+            redirect_status: parse_number("redirect_status", self.redirect_status)?,
+            social: match self.social.take() {
+                Some(social) => social.validate()?.applied_to(SocialPreview::NONE),
+                None => SocialPreview::NONE,
+            },
+        })
+    }
+
     /// Refuses a `restore` that is contradictory.
     fn check_restore(&self, is_deleted: bool) -> Result<(), Problem> {
         let Self {
             url,
             alias,
+            alias_length: _,
             other_names: _,
             domain: _,
             expires_at,
@@ -337,6 +315,8 @@ impl CreateLinkRequest {
             forward_query,
             forward_path,
             rules,
+            redirect_status,
+            social,
             reuse: _,
             restore,
             mode: _,
@@ -356,6 +336,8 @@ impl CreateLinkRequest {
             && *forward_query != Some(true)
             && *forward_path != Some(true)
             && rules.is_none()
+            && redirect_status.is_none()
+            && social.is_none()
             && restore.password_hash.is_none();
         if is_deleted && !(is_erased && alias.is_some()) {
             return refused("restore.deleted", "a deleted link has an `alias`, an empty `url`, and nothing else");
@@ -396,41 +378,6 @@ impl DisabledBody {
     }
 }
 
-impl UpdateLinkRequest {
-    pub fn validate(self) -> Result<ChangeRequest, Problem> {
-        let change = LinkChange {
-            url: self.url.map(target).transpose()?,
-            expires_at: self.expires_at.map(|given| parse_optional("expires_at", given)).transpose()?,
-            max_visits: self.max_visits.map(|given| given.map(visits).transpose()).transpose()?,
-            title: self.title.map(|given| parse_optional("title", given)).transpose()?,
-            notes: self.notes.map(|given| parse_optional("notes", given)).transpose()?,
-            tags: self.tags.map(tags).transpose()?,
-            disabled: self.disabled.map(|given| given.map(DisabledBody::validate).transpose()).transpose()?,
-            valid_from: self.valid_from.map(|given| parse_optional("valid_from", given)).transpose()?,
-            password_hash: self.password.as_ref().map(|_| None),
-            forward_query: self.forward_query.map(Option::unwrap_or_default),
-            forward_path: self.forward_path.map(Option::unwrap_or_default),
-            rules: self.rules.map(rules::validate).transpose()?,
-            by_admin: false,
-        };
-        let alias = self.alias.map(|alias| alias.parse().map(|WantedAlias(alias)| alias)).transpose()?;
-        let password = parse_optional("password", self.password.flatten())?;
-        Ok(ChangeRequest {
-            change,
-            alias,
-            other_names: other_names(self.other_names)?,
-            password,
-            expected: Expected::Any,
-        })
-    }
-}
-
-fn target(given: Option<String>) -> Result<TargetUrl, Problem> {
-    let missing =
-        || Problem::field(ProblemKind::InvalidField, "url", "a link needs a URL; send a new one, or leave `url` out");
-    Ok(given.ok_or_else(missing)?.parse()?)
-}
-
 fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
     let given = given.unwrap_or_default();
     // The exact limit depends on the link and the sender.
@@ -450,6 +397,13 @@ fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
 /// The hash of a request is stored for a day, and is fast to compute. So it must not depend on a password.
 fn hide<T, S: Serializer>(_: &T, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_bool(true)
+}
+
+fn parse_number<T: TryFrom<i64, Error: ToString>>(field: &str, given: Option<i64>) -> Result<Option<T>, Problem> {
+    given
+        .map(T::try_from)
+        .transpose()
+        .map_err(|error| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
 }
 
 fn visits(number: u64) -> Result<i64, Problem> {

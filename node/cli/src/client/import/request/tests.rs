@@ -56,7 +56,7 @@ fn sorted(names: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
 fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_with() {
     let exported: Map<_, _> = fields_of("LinkResponse").into_iter().map(|field| (field, true.into())).collect();
     let sent: Map<_, _> = serde_json::from_str(&json(&Value::from(exported).to_string(), true)).unwrap();
-    let not_exported = ["mode", "other_names", "password", "reuse"];
+    let not_exported = ["alias_length", "mode", "other_names", "password", "reuse"];
     assert_eq!(sorted(sent.keys().map(String::as_str).chain(not_exported)), fields_of("CreateLinkRequest"));
     // The team needs a flag of its own.
     assert_eq!(
@@ -67,7 +67,13 @@ fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_wi
 
 #[test]
 fn a_table_can_have_a_column_for_every_field_except_these() {
-    let columns = reader(Format::Csv, fields_of("CreateLinkRequest").join(",").as_bytes(), false).layout().columns;
+    let columns = reader(
+        Format::Csv,
+        fields_of("CreateLinkRequest").join(",").replace("social", "social_title").as_bytes(),
+        false,
+    )
+    .layout()
+    .columns;
     let ignored: Vec<_> = columns.iter().filter(|column| column.field == Field::Ignore).map(|it| &it.name).collect();
     assert_eq!(ignored, ["mode", "restore", "reuse"], "add a new field to import/src/plan/columns.rs");
 }

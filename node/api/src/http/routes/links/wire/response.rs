@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 use stint_model::domain::link::{Link, LinkContent};
-use stint_model::domain::redirect::RedirectOptions;
+use stint_model::domain::redirect::{RedirectOptions, RedirectStatus};
 use utoipa::ToSchema;
 
-use super::DisabledBody;
+use super::{DisabledBody, SocialBody};
 use crate::http::routes::links::rules::RuleBody;
 use crate::http::state::Api;
 
@@ -65,6 +65,12 @@ pub(crate) struct LinkResponse {
     /// Other targets for some visitors.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rules: Vec<RuleBody>,
+    /// The status of its redirect, if the link has its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    redirect_status: Option<u16>,
+    /// Its preview in chats and social networks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    social: Option<SocialBody>,
     /// The other names that lead to it: those from `other_names`, and those from before it was renamed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     former_codes: Vec<String>,
@@ -88,7 +94,8 @@ impl LinkResponse {
     /// The link as clients see it. Of a deleted link, only its code is left.
     pub(crate) fn new(api: &Api, link: &Link) -> Self {
         let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = link.content_or_blank();
-        let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules } = &**options;
+        let RedirectOptions { valid_from, password_hash, forward_query, forward_path, rules, redirect_status, social } =
+            &**options;
         let code = api.code(link);
         Self {
             short_url: api.short_url(link.domain(), &code),
@@ -110,6 +117,8 @@ impl LinkResponse {
             forward_query: forward_query.then_some(true),
             forward_path: forward_path.then_some(true),
             rules: rules.iter().map(RuleBody::new).collect(),
+            redirect_status: redirect_status.map(RedirectStatus::get),
+            social: SocialBody::new(social),
             former_codes: link.naming.former_codes.iter().map(ToString::to_string).collect(),
             owner_id: link.owner.0,
             team: None,

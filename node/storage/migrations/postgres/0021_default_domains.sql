@@ -1,0 +1,5 @@
+-- The short domain that a team's forms for new links preselect.
+CREATE TABLE default_domains (
+    owner_id  integer PRIMARY KEY,
+    domain_id integer NOT NULL -- 0 is the first domain
+);
