@@ -5,7 +5,7 @@
 
 CHAOS = $(or $(CARGO_TARGET_DIR),target)/debug/examples/chaos
 # The unit tests that start Postgres or Redis have one of these in their names.
-WITHOUT_SERVERS = --skip postgres --skip redis --skip ids::conformance::fallback --skip limits::shared
+WITHOUT_SERVERS = --skip postgres --skip redis --skip conformance::fallback --skip limits::shared
 # Tests often wait for servers, so more of them run at once than there are cores.
 export RUST_TEST_THREADS ?= $(shell expr $$(nproc) + 2)
 # The tests' servers write and sync many small files. In memory, that takes less time, if there is room for 4 GB.

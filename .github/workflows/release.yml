@@ -76,7 +76,7 @@ jobs:
           target/release/stint --version
           mkdir "$NAME"
           strip --strip-all -o "$NAME/stint" target/release/stint
-          cp LICENSE README.md CHANGELOG.md node/process/config.default.toml "$NAME"
+          cp LICENSE README.md CHANGELOG.md node/config/config.default.toml "$NAME"
           # With these options, the same commit always results in the same archive.
           tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(git log -1 --format=%ct)" -cf - "$NAME" | gzip -n >"$NAME.tar.gz"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

@@ -34,9 +34,9 @@ pub use serve::{ServeNode, start_serve};
 use stint_api::http::Manual;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
-use stint_process::telemetry::LogLevel;
-use stint_process::telemetry::traces::Traces;
 pub use stint_storage::postgres::MigrateReport;
+use stint_telemetry::log::LogLevel;
+use stint_telemetry::traces::Traces;
 
 /// How long the stores may take to close.
 const CLOSED_WITHIN: Duration = Duration::from_secs(5);

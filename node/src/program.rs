@@ -20,16 +20,16 @@ use stint_cli::client::{
     Connection, Console, GroupAccess, run_cluster, run_domains, run_healthcheck, run_ids, run_keys, run_links,
     run_namespaces, run_patterns, run_pools,
 };
-use stint_model::ports::clock::SystemClock;
-use stint_model::ports::entropy::OsEntropy;
-use stint_process::config::{
+use stint_config::{
     ClientEnvironment, ConfigError, Disk, EXIT_USAGE, Flag, Inputs, Loaded, Role, WebUrl, client_environment, load,
     unicode_variables,
 };
-use stint_process::keys_file::KeysFile;
-use stint_process::lifecycle::Signals;
-use stint_process::telemetry;
-use stint_process::telemetry::traces::Traces;
+use stint_model::ports::clock::SystemClock;
+use stint_model::ports::entropy::OsEntropy;
+use stint_service::keys_file::KeysFile;
+use stint_tasks::lifecycle::Signals;
+use stint_telemetry::log;
+use stint_telemetry::traces::Traces;
 
 use crate::app::{
     DevNode, MigrateReport, Move, Runtime, allocators_client, check_start, migrate_database, start_dev, start_serve,
@@ -359,7 +359,7 @@ async fn wait_until_stopped(failed: bool, stop: impl Future<Output = bool>, sign
 }
 
 fn node_runtime(loaded: &Loaded) -> anyhow::Result<Runtime> {
-    let log_level = telemetry::start(&loaded.config.log)?;
+    let log_level = log::start(&loaded.config.log)?;
     let (traces, manual) = (Traces::default(), Manual::default());
     Ok(Runtime { clock: Arc::new(SystemClock), entropy: Arc::new(OsEntropy), log_level, traces, manual })
 }

@@ -7,11 +7,11 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use stint_process::lifecycle::Readiness;
-use stint_process::metrics::{AdminMetrics, Registry};
-use stint_process::telemetry::LogLevel;
 use stint_service::cluster::{InspectCluster, Overview, Works};
 use stint_service::health::{Check, Condition, Health};
+use stint_tasks::lifecycle::Readiness;
+use stint_telemetry::log::LogLevel;
+use stint_telemetry::metrics::{AdminMetrics, Registry};
 
 /// What the admin port shows.
 #[derive(Clone, Debug)]

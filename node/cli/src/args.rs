@@ -42,7 +42,7 @@ pub use patterns::{CreatePatternArgs, PatternOutputArgs, PatternsCommand, SetPat
 pub use pools::{CreatePoolArgs, PoolLeasesArgs, PoolOutputArgs, PoolsCommand, SetPoolArgs};
 pub use reading::ReadingArgs;
 pub use serve::ServeArgs;
-use stint_process::config::{EXIT_USAGE, Role, WebUrl};
+use stint_config::{EXIT_USAGE, Role, WebUrl};
 
 const EXAMPLES: &str = "\
 Examples:

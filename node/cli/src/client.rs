@@ -35,8 +35,8 @@ pub use doctor::{ask_for_diagnosis, print_diagnosis};
 use error::ClientError;
 pub use healthcheck::run_healthcheck;
 use http::ApiClient;
+use stint_config::{Secret, WebUrl};
 use stint_model::ports::coordination::Allocator;
-use stint_process::config::{Secret, WebUrl};
 
 use crate::args::{
     ClusterCommand, DomainsCommand, IdsArgs, KeysCommand, LinksCommand, NamespacesCommand, PatternsCommand,

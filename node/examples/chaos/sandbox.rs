@@ -8,7 +8,7 @@ use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use stint_process::lifecycle::Signals;
+use stint_tasks::lifecycle::Signals;
 use tokio::process::Command;
 
 use crate::{Options, say};

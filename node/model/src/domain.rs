@@ -17,6 +17,7 @@ pub mod identity;
 pub mod label;
 pub mod link;
 pub mod on_domain;
+pub mod packed_link;
 pub mod periods;
 pub mod permit;
 pub mod person;

@@ -15,7 +15,7 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::Denied;
 use stint_model::domain::short_domain::DomainId;
-use stint_process::shares::Share;
+use stint_tasks::shares::Share;
 use tokio::sync::Semaphore;
 
 use self::turns::Turns;

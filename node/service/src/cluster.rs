@@ -19,7 +19,7 @@ use stint_model::domain::database::Database;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
-use stint_process::failing::Failing;
+use stint_telemetry::failing::Failing;
 pub use uses::{Use, Works};
 
 use super::health::{self, Check, Health};

@@ -26,8 +26,8 @@ use stint_model::ports::entropy::Entropy;
 use stint_model::ports::id_source::{IdError, KeySource};
 use stint_model::ports::link_store::{Codes, CreateOutcome, Idempotency, LinkStore, NewLink, StoreError};
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_process::batch::{BatchError, Batcher};
-use stint_process::shares::{Busy, Shares};
+use stint_tasks::batch::{BatchError, Batcher};
+use stint_tasks::shares::{Busy, Shares};
 
 pub use self::authors::Author;
 pub use self::restoring::{SpareKeys, TeamsByName};

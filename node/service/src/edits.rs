@@ -6,8 +6,8 @@ use stint_idgen::Key;
 use stint_model::domain::link::Link;
 use stint_model::ports::link_store::{Edit, EditRefusal, Editor, LinkStore, StoreError};
 use stint_model::ports::spawn::Spawn;
-use stint_process::batch::{BatchError, Batcher};
-use stint_process::shares::{Shares, Sizes};
+use stint_tasks::batch::{BatchError, Batcher};
+use stint_tasks::shares::{Shares, Sizes};
 
 use super::tiers::Tiers;
 

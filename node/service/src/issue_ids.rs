@@ -5,7 +5,7 @@ use std::sync::Arc;
 use stint_idgen::allocator::{NamespaceName, Shape};
 use stint_model::domain::identity::{ForeignNamespace, Identity};
 use stint_model::ports::id_source::{IdError, IdRun, NamespaceSource, SNOWFLAKE, SnowflakeSource};
-use stint_process::metrics::KeyMetrics;
+use stint_telemetry::metrics::KeyMetrics;
 
 /// The maximum number of IDs in a request if the response lists them one by one. For Snowflake IDs and scrambled
 /// ones, it always applies.

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::keys_file::KeysFile;
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use stint_model::domain::access::{ApiKey, ApiKeyHash, OwnerId, Scope, Scopes};
@@ -19,7 +20,6 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::key_store::{KeyRecord, KeyStore, NewKey};
 use stint_model::ports::link_store::StoreError;
-use stint_process::keys_file::KeysFile;
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 

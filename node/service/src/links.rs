@@ -26,7 +26,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{Edit, EditRefusal, Editor, Expected, LinkChange, LinkStore, StoreError};
 use stint_model::ports::people_store::PeopleStore;
 use stint_model::ports::record_store::RecordStore;
-use stint_process::batch::BatchError;
+use stint_tasks::batch::BatchError;
 
 pub use self::adjust::Adjustment;
 pub use self::bin::may_restore;

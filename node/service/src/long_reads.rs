@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::permit::Denied;
 use stint_model::ports::link_store::StoreError;
-use stint_process::shares::{Busy, Shares, Sizes};
+use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 

@@ -14,7 +14,7 @@ use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
 use stint_model::domain::alias::compose;
 use stint_model::domain::label::{LabelError, Title};
 use stint_model::ports::entropy::{Entropy, random_128};
-use stint_process::shares::{Busy, Party, Shares, Sizes};
+use stint_tasks::shares::{Busy, Party, Shares, Sizes};
 
 /// How all our hashes begin. These are the defaults of the library, which follow OWASP's advice.
 const PARAMETERS: &str = "$argon2id$v=19$m=19456,t=2,p=1$";

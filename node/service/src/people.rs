@@ -25,7 +25,7 @@ use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_process::shares::{Busy, Shares, Sizes};
+use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::Semaphore;
 
 use super::audit::AuditLog;

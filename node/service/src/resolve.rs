@@ -25,7 +25,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::link_store::{LinkStore, StoreError, VisitOutcome};
-use stint_process::batch::{BatchError, Batcher};
+use stint_tasks::batch::{BatchError, Batcher};
 
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};

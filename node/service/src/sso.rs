@@ -15,7 +15,7 @@ use stint_model::domain::label::Title;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::identity_provider::{Attempt, IdentityProvider, ProviderError};
-use stint_process::shares::{Busy, Party, Shares, Sizes};
+use stint_tasks::shares::{Busy, Party, Shares, Sizes};
 use subtle::ConstantTimeEq;
 
 use super::people::{ManagePeople, PeopleError, SignedIn, Vouched};

@@ -12,10 +12,10 @@ use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_search::{IndexBatch, Indexed};
 use stint_model::ports::link_store::{LinkStore, StoreError};
 use stint_model::ports::record_store::RecordStore;
-use stint_process::batch::portion::Portion;
-use stint_process::cleanup::Cleanup;
-use stint_process::failing::TaskMonitor;
-use stint_process::metrics::Registry;
+use stint_tasks::batch::portion::Portion;
+use stint_tasks::cleanup::Cleanup;
+use stint_telemetry::failing::TaskMonitor;
+use stint_telemetry::metrics::Registry;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::link_cache::MemoryLinkCache;
 use futures_util::future::join_all;
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
@@ -17,7 +18,6 @@ use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::change_feed::FeedPosition;
 use stint_model::ports::link_store::LinkStore;
 use stint_model::ports::shared_cache::SharedCache;
-use stint_process::link_cache::MemoryLinkCache;
 use tokio::time::sleep;
 
 use super::changes::FeedProgress;

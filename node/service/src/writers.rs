@@ -5,8 +5,8 @@ use std::sync::Arc;
 use stint_idgen::Key;
 use stint_model::ports::link_store::{CreateOutcome, LinkStore, NewLink, VisitOutcome};
 use stint_model::ports::spawn::Spawn;
-use stint_process::batch::Batcher;
-use stint_process::metrics::LinkMetrics;
+use stint_tasks::batch::Batcher;
+use stint_telemetry::metrics::LinkMetrics;
 
 /// Writes up to `batches` batches of new links at the same time.
 pub fn of_links(

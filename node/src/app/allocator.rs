@@ -15,14 +15,14 @@ use stint_allocator::member::{AllocatorMember, MemberFailure, MemberOptions, Mem
 use stint_allocator::server::RpcServer;
 use stint_allocator::transport::Connections;
 use stint_api::http::server::{self, bind};
+use stint_config::Config;
 use stint_model::domain::periods::period_at;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::spawn::Spawn;
-use stint_process::config::Config;
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::{Registry, condition_metrics, member_metrics, pool_metrics};
 use stint_service::health::{Allocators, Health};
 use stint_service::tasks;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::{Registry, condition_metrics, member_metrics, pool_metrics};
 
 use self::own_node::start_own_node;
 use super::api::configured_keys;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use stint_api::http::brand::Brand;
-use stint_process::config::{Color, PagesConfig};
+use stint_config::{Color, PagesConfig};
 
 /// Reads the logo, if there is one.
 pub(super) fn brand(pages: &PagesConfig) -> anyhow::Result<Arc<Brand>> {

@@ -1,6 +1,6 @@
 //! The startup checks that need no running node. `stint config check` runs them, to report errors before a start.
 
-use stint_process::config::{Config, Role};
+use stint_config::{Config, Role};
 use stint_storage::postgres::servers::Servers;
 
 use super::api::configured_keys;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use stint_allocator::remote::{RemoteAllocator, RemoteOptions};
 use stint_allocator::rpc::ClusterSecret;
 use stint_allocator::transport::{Connections, Dial, TcpDialer, Tls, TlsFiles};
-use stint_process::config::ClusterConfig;
-use stint_process::metrics::{Registry, set_certificate_expiry};
+use stint_config::ClusterConfig;
+use stint_telemetry::metrics::{Registry, set_certificate_expiry};
 
 /// How long a command may take in total, over all allocators that it tries.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -11,12 +11,12 @@ use stint_api::http::Routes;
 use stint_api::http::server::{Server, ServerLimits, bind, listen};
 use stint_api::http::state::IdApi;
 use stint_api::resp::{Commands, RespServer, TransactionMemory};
+use stint_config::{Config, RespConfig};
 use stint_model::ports::spawn::Spawn;
-use stint_process::config::{Config, RespConfig};
-use stint_process::lifecycle::{Readiness, Tasks, raise_open_file_limit};
-use stint_process::metrics::{AdminMetrics, Registry, RespMetrics};
 use stint_service::cluster::InspectCluster;
 use stint_service::health::Health;
+use stint_tasks::lifecycle::{Readiness, Tasks, raise_open_file_limit};
+use stint_telemetry::metrics::{AdminMetrics, Registry, RespMetrics};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -64,7 +64,7 @@ pub(super) fn resp_tls(config: &RespConfig) -> anyhow::Result<Option<TlsAcceptor
     let chain = chain.with_context(|| format!("can't read a certificate from {cert} (resp.cert)"))?;
     // The path isn't shown, because somebody may have set the key itself.
     let key = PrivateKeyDer::from_pem_file(key).context("can't read a private key from the file resp.key")?;
-    let server = stint_process::tls::server(chain, key)
+    let server = stint_config::tls::server(chain, key)
         .with_context(|| format!("{cert} (resp.cert) has no certificate for the key in resp.key"))?;
     Ok(Some(Arc::new(server).into()))
 }

@@ -4,13 +4,13 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_adapters::clicks::Countries;
-use stint_adapters::ids::snowflake::SnowflakeIds;
-use stint_adapters::redis_server::RedisServer;
+use stint_clicks::Countries;
+use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::domain::database::Database;
 use stint_model::ports::coordination::Availability;
-use stint_process::metrics::{ClickMetrics, Registry};
+use stint_redis::server::RedisServer;
 use stint_service::cluster::{Contact, KnownServers, Overview, ReservedIds};
+use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::own_worker::OwnWorker;
 

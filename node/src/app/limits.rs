@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use stint_adapters::cache::redis::prefix_of;
-use stint_adapters::limits::{LocalLimiter, SharedLimiter};
-use stint_adapters::redis_server::RedisServer;
 use stint_api::http::limits::LimitedClients;
+use stint_config::{Config, RateLimit};
 use stint_model::domain::rate::{Policy, Rate};
 use stint_model::ports::rate_limiter::RateLimiter;
-use stint_process::config::{Config, RateLimit};
-use stint_process::metrics::{LimitMetrics, Registry};
+use stint_redis::cache::redis::prefix_of;
+use stint_redis::limits::{LocalLimiter, SharedLimiter};
+use stint_redis::server::RedisServer;
 use stint_service::limits::{Limit, RateLimits};
+use stint_telemetry::metrics::{LimitMetrics, Registry};
 
 use super::Runtime;
 

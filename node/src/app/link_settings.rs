@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use metrics::Gauge;
-use stint_adapters::clicks::Countries;
+use stint_clicks::Countries;
+use stint_config::Config;
 use stint_model::domain::hosts::HostSet;
-use stint_process::config::Config;
-use stint_process::failing::TaskMonitor;
-use stint_process::hosts_file::HostsFile;
-use stint_process::lifecycle::Tasks;
+use stint_service::hosts_file::HostsFile;
 use stint_service::own_host::OwnHost;
 use stint_service::targets::{DomainList, DomainLists, ListSource, TargetPolicy};
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::failing::TaskMonitor;
 
 use super::sso::SsoSettings;
 

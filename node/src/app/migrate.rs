@@ -1,6 +1,6 @@
 //! `stint migrate`: brings the schema of the database up to date.
 
-use stint_process::config::{Config, DatabaseUrl};
+use stint_config::{Config, DatabaseUrl};
 use stint_storage::postgres::{MigrateReport, migrate_primary};
 
 /// Migrates the database. Any of the configured servers may be the primary.

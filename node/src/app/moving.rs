@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
+use stint_config::{Config, DatabaseUrl, IdSourceKind};
 use stint_idgen::allocator::{Command, Reply};
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::entropy::{Entropy, random_128};
 use stint_model::ports::link_store::LaneMark;
-use stint_process::config::{Config, DatabaseUrl, IdSourceKind};
 use stint_storage::postgres::{Intake, Record};
 use stint_storage::transfer::{Source, Table};
 

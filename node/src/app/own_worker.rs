@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stint_adapters::ids::snowflake::SnowflakeIds;
+use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::id_source::{IdError, SnowflakeError};
 use stint_service::health::{Component, Condition};

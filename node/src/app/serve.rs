@@ -14,21 +14,21 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use stint_adapters::ids::raft::RaftIds;
-use stint_adapters::ids::snowflake::SnowflakeIds;
 use stint_api::http;
 use stint_api::http::Routes;
 use stint_api::http::state::IdApi;
 use stint_cli::args::ServeArgs;
+use stint_config::{Config, IdSourceKind, Role};
+use stint_id_sources::raft::RaftIds;
+use stint_id_sources::snowflake::SnowflakeIds;
 use stint_model::ports::coordination::{Allocator, Availability};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::spawn::Spawn;
-use stint_process::config::{Config, IdSourceKind, Role};
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::Registry;
 use stint_service::fence::skip_ahead;
 use stint_service::health::{Allocators, Component, Health, IdReadiness};
 use stint_service::tasks;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::Registry;
 
 use self::ids::{start_namespaces, start_snowflakes};
 pub(crate) use self::rehearsal::rehearse_start;

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
-use stint_adapters::oidc::{OidcProvider, ProviderClient, Registration};
 use stint_api::http::sso::{CALLBACK, Sso};
+use stint_config::SsoConfig;
 use stint_idgen::CodeKey;
 use stint_model::domain::admission::{Admission, SsoPolicy};
-use stint_process::config::SsoConfig;
+use stint_oidc::{OidcProvider, ProviderClient, Registration};
 use stint_service::sso::SingleSignOn;
 
 use super::Runtime;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, anyhow};
 use stint_cli::args::AllocatorArgs;
-use stint_process::config::{Config, Loaded, Role, WebUrl};
+use stint_config::{Config, Loaded, Role, WebUrl};
 use tokio_util::sync::CancellationToken;
 
 use super::{

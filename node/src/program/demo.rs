@@ -8,8 +8,8 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use stint_cli::args::{Command, HealthcheckArgs, Invocation};
 use stint_cli::client::{Connection, Console, run_healthcheck, run_namespaces};
+use stint_config::{Disk, Inputs, Role, Secret, WebUrl, load};
 use stint_model::ports::coordination::Allocator;
-use stint_process::config::{Disk, Inputs, Role, Secret, WebUrl, load};
 use tokio::time::{sleep, timeout};
 
 use self::members::{Member, Members, SIZE};

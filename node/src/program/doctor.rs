@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use stint_api::diagnosis::Diagnosis;
 use stint_cli::args::DoctorArgs;
 use stint_cli::client::{Connection, ask_for_diagnosis, print_diagnosis};
-use stint_process::config::{Config, Role, Secret, WebUrl};
+use stint_config::{Config, Role, Secret, WebUrl};
 
 use super::{configuration, console, environment, report_problems, tokio_runtime};
 use crate::app::rehearse_start;

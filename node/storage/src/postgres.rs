@@ -36,7 +36,7 @@ use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::spawn::Spawn;
-use stint_process::batch::Batcher;
+use stint_tasks::batch::Batcher;
 
 use self::connection::{PoolerError, is_broken, is_pooler_error, was_rolled_back};
 pub use self::intake::{Intake, Record};

@@ -9,7 +9,7 @@ use crate::support::TestNode;
 fn the_generated_documents_are_up_to_date() {
     let documents = [
         ("openapi.json", stint_api::http::document()),
-        ("reference/metrics.md", stint_process::metrics::document().unwrap()),
+        ("reference/metrics.md", stint_telemetry::metrics::document().unwrap()),
         ("reference/commands.md", commands::page()),
     ];
     for (name, text) in documents {

@@ -43,7 +43,7 @@ async fn after_the_quick_start_the_examples_give_the_answers_that_they_show() {
     assert_eq!(program.client().get("/").await.status, 200);
 
     // The test uses a free port instead of the default one.
-    let default = format!("http://{}", between(&read("node/process/config.default.toml"), "\nlisten = \"", "\""));
+    let default = format!("http://{}", between(&read("node/config/config.default.toml"), "\nlisten = \"", "\""));
     assert!(read("README.md").contains(&format!("open <{default}>")), "the quick start must name {default}");
     let examples = block("Examples").replace(&format!("{default}/"), &format!("{}/", program.base));
     assert_eq!(examples.matches("http://").count(), examples.matches(&program.base).count(), "{examples}");

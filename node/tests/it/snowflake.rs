@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
+use stint_id_sources::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint_idgen::allocator::{Command, IdOrigin, NamespaceName, Reply, Stamped, State};
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{
@@ -19,8 +19,8 @@ use stint_model::ports::coordination::{
 };
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::id_source::{IdError, SnowflakeError, SnowflakeSource as _};
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::{Registry, SnowflakeMetrics};
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::{Registry, SnowflakeMetrics};
 use tokio::task::JoinSet;
 
 use crate::support::{DEADLINE, eventually, faketime};

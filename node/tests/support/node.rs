@@ -5,11 +5,11 @@ use std::sync::{Arc, LazyLock};
 
 use stint::app::{DevNode, Runtime, start_dev};
 use stint_api::http::Manual;
+use stint_config::{Disk, Flag, Inputs, Role, load};
 use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
-use stint_process::config::{Disk, Flag, Inputs, Role, load};
-use stint_process::telemetry;
-use stint_process::telemetry::traces::Traces;
+use stint_telemetry::log;
+use stint_telemetry::traces::Traces;
 use tempfile::TempDir;
 
 use super::Client;
@@ -89,7 +89,7 @@ pub(crate) async fn open(dir: &Path, settings: &[(&'static str, &str)], repair: 
         .collect();
     let inputs = Inputs { role: Role::Dev, file: None, flags: &flags, files: &Disk };
     let config = load(inputs, []).map_err(|error| anyhow::anyhow!("{error}"))?.config;
-    let (subscriber, log_level) = telemetry::subscriber(&config.log, false, std::io::sink);
+    let (subscriber, log_level) = log::subscriber(&config.log, false, std::io::sink);
     // The log level can be changed only while the subscriber exists.
     Box::leak(Box::new(subscriber));
     let runtime = Runtime {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::database::{Cause, Obstacle};
-use stint_process::failing::Failing;
 use stint_service::cluster::{Bound, Finding};
+use stint_telemetry::failing::Failing;
 use utoipa::ToSchema;
 
 use crate::http::html::format::{sentence, span};

@@ -12,7 +12,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use hyper::body::{Frame, SizeHint};
 use stint_model::domain::access::OwnerId;
-use stint_process::shares::{Busy, Party, Share, Shares};
+use stint_tasks::shares::{Busy, Party, Share, Shares};
 
 /// A body of this weight is free. That is about 4 KiB of JSON.
 const FREE_WEIGHT: usize = 16 << 10;
@@ -122,7 +122,7 @@ impl HttpBody for Pieces {
 #[cfg(test)]
 mod tests {
     use http_body_util::BodyExt as _;
-    use stint_process::shares::Sizes;
+    use stint_tasks::shares::Sizes;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stint_process::shares::{Busy, Shares, Sizes};
+use stint_tasks::shares::{Busy, Shares, Sizes};
 
 use super::account;
 

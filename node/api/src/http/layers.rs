@@ -14,10 +14,10 @@ use stint_model::domain::rate::Client;
 use stint_model::domain::short_domain::{ShortDomain, with_request};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::trace::TraceContext;
-use stint_process::failing::{Purpose, Work};
-use stint_process::metrics;
-use stint_process::shares::Party;
-use stint_process::telemetry::traces::RequestSpan;
+use stint_tasks::shares::Party;
+use stint_telemetry::failing::{Purpose, Work};
+use stint_telemetry::metrics;
+use stint_telemetry::traces::RequestSpan;
 
 use super::account;
 use super::error::{PROBLEM_JSON, Problem, ProblemKind, ShownProblem, Wording};

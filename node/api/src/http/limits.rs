@@ -10,8 +10,8 @@ use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use ipnet::IpNet;
 use stint_model::domain::rate::{Client, Policy, Rate};
-use stint_process::metrics::LimitMetrics;
 use stint_service::limits::{Allowance, Excess, RateLimits, whole_seconds};
+use stint_telemetry::metrics::LimitMetrics;
 
 const RATE_LIMIT: HeaderName = HeaderName::from_static("ratelimit");
 const RATE_LIMIT_POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
@@ -127,7 +127,7 @@ mod tests {
 
     use stint_model::ports::clock::ManualClock;
     use stint_model::ports::rate_limiter::Taken;
-    use stint_process::metrics::Registry;
+    use stint_telemetry::metrics::Registry;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{CONTROLS, utf8_percent_encode};
-use stint_adapters::clicks::{Collector, Countries};
+use stint_clicks::{Collector, Countries};
 use stint_idgen::{Key, KeyCodec};
 use stint_model::domain::alias::Alias;
 use stint_model::domain::link::Link;
@@ -15,8 +15,6 @@ use stint_model::domain::short_domain::DomainId;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::entropy::Entropy;
-use stint_process::metrics::{HttpMetrics, LinkMetrics, SignInMetrics};
-use stint_process::telemetry::traces::Traces;
 use stint_service::allocators::OperateAllocators;
 use stint_service::audit::AuditLog;
 use stint_service::cluster::InspectCluster;
@@ -42,6 +40,8 @@ use stint_service::short_domains::{KnownDomains, ShortDomains};
 use stint_service::stats::LinkStats;
 use stint_service::targets::TargetPolicy;
 use stint_service::workers::LeaseWorkers;
+use stint_telemetry::metrics::{HttpMetrics, LinkMetrics, SignInMetrics};
+use stint_telemetry::traces::Traces;
 use tokio_util::sync::CancellationToken;
 
 use super::brand::Brand;

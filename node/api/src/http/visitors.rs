@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use axum::http::{HeaderMap, HeaderValue, header};
-use stint_adapters::clicks::{Agent, Profile};
+use stint_clicks::{Agent, Profile};
 
 use super::state::IdApi;
 

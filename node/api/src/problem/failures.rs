@@ -8,8 +8,8 @@ use parking_lot::{Mutex, MutexGuard};
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::trace::TraceContext;
-use stint_process::failing::{FailureTracker, Work};
-use stint_process::shares::Busy;
+use stint_tasks::shares::Busy;
+use stint_telemetry::failing::{FailureTracker, Work};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 

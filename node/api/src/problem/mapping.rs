@@ -9,8 +9,6 @@ use stint_model::domain::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::IdError;
 use stint_model::ports::link_store::StoreError;
-use stint_process::batch::BatchError;
-use stint_process::shares::Busy;
 use stint_service::create::CreateError;
 use stint_service::decode_ids::DecodeError;
 use stint_service::issue_ids::{GapCause, IssueError, MAX_COUNT_IN_RANGES};
@@ -19,6 +17,8 @@ use stint_service::limits::Excess;
 use stint_service::long_reads::ReadError;
 use stint_service::namespaces::{INT53_LIMIT, NamespaceError};
 use stint_service::targets::TargetRefusal;
+use stint_tasks::batch::BatchError;
+use stint_tasks::shares::Busy;
 
 use super::{Problem, ProblemKind};
 

@@ -9,11 +9,11 @@ use stint_idgen::allocator::NamespaceName;
 use stint_model::domain::access::ApiKeyHash;
 use stint_model::domain::identity::Identity;
 use stint_model::domain::rate::Client;
-use stint_process::failing::{Purpose, Work};
-use stint_process::metrics::RespMetrics;
 use stint_service::issue_ids::IssueIds;
 use stint_service::keys::IdentifyCallers;
 use stint_service::limits::RateLimits;
+use stint_telemetry::failing::{Purpose, Work};
+use stint_telemetry::metrics::RespMetrics;
 
 use super::answer::Answer;
 use super::command::{Command, Form, Increment, OnKeys, is};

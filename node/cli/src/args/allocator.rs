@@ -1,6 +1,6 @@
 //! Arguments of `stint allocator`.
 
-use stint_process::config::{Config, Flag};
+use stint_config::{Config, Flag};
 
 const EXAMPLES: &str = "\
 To found a group of three, run this on each machine, with its own --node-id; --bootstrap is for the first start only:

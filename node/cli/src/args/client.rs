@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, RangedI64ValueParser};
 use clap::{Args, Subcommand};
-use stint_process::config::{ClientEnvironment, Secret, Span, WebUrl};
+use stint_config::{ClientEnvironment, Secret, Span, WebUrl};
 
 /// The default address of `stint dev`.
 const DEFAULT_SERVER: ([u8; 4], u16) = ([127, 0, 0, 1], 8080);

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
-use stint_process::config::{ClientEnvironment, Flag, HostPort, Peer, WebUrl};
+use stint_config::{ClientEnvironment, Flag, HostPort, Peer, WebUrl};
 
 use super::client::{ClientArgs, Target};
 

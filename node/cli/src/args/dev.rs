@@ -1,6 +1,6 @@
 //! Arguments of `stint dev`, the default command.
 
-use stint_process::config::Flag;
+use stint_config::Flag;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,6 +1,6 @@
 //! Arguments of `stint doctor`.
 
-use stint_process::config::{Flag, Secret, WebUrl};
+use stint_config::{Flag, Secret, WebUrl};
 
 use super::ServeArgs;
 

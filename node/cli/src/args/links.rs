@@ -6,8 +6,8 @@ use std::str::FromStr;
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Subcommand};
+use stint_config::Secret;
 use stint_import::Format;
-use stint_process::config::Secret;
 
 use super::client::ClientArgs;
 use super::domains::host;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use stint_process::config::Flag;
+use stint_config::Flag;
 
 const EXAMPLES: &str = "\
 Example:

@@ -1,6 +1,6 @@
 //! Arguments of `stint serve`.
 
-use stint_process::config::Flag;
+use stint_config::Flag;
 
 const EXAMPLES: &str = "\
 Examples:

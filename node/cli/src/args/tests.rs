@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use stint_process::config::{ClientEnvironment, Secret};
+use stint_config::{ClientEnvironment, Secret};
 
 use super::*;
 
@@ -34,7 +34,7 @@ fn without_a_command_the_flags_are_those_of_dev() {
     }
 }
 
-fn flags(flags: Vec<stint_process::config::Flag>) -> Vec<(&'static str, &'static str, String)> {
+fn flags(flags: Vec<stint_config::Flag>) -> Vec<(&'static str, &'static str, String)> {
     flags.into_iter().map(|flag| (flag.flag, flag.key, flag.value)).collect()
 }
 

@@ -22,7 +22,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stint_process::config::Secret;
+use stint_config::Secret;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::rustls::RootCertStore;
 
@@ -299,10 +299,10 @@ fn connector(is_encrypted: bool) -> io::Result<HttpsConnector<HttpConnector>> {
     http.set_nodelay(true);
     let tls = HttpsConnectorBuilder::new();
     let tls = if is_encrypted {
-        tls.with_provider_and_native_roots(stint_process::tls::provider())?
+        tls.with_provider_and_native_roots(stint_config::tls::provider())?
     } else {
         // Commands also run in containers without certificates.
-        tls.with_tls_config(stint_process::tls::client(RootCertStore::empty()))
+        tls.with_tls_config(stint_config::tls::client(RootCertStore::empty()))
     };
     Ok(tls.https_or_http().enable_http1().wrap_connector(http))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, Obstacle};
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
-use stint_process::failing::{Failing, Purpose};
+use stint_telemetry::failing::{Failing, Purpose};
 
 use super::{Contact, Member, MemberState, Overview, ReservedIds};
 use crate::namespaces::Rest;

@@ -1,7 +1,7 @@
 //! What people do with Stint, and whether it works in a given state of the servers.
 
 use stint_model::domain::database::Database;
-use stint_process::failing::Purpose;
+use stint_telemetry::failing::Purpose;
 
 use super::{Contact, Overview, ReservedIds};
 

@@ -6,7 +6,7 @@ use stint_model::domain::access::{OwnerId, Scope};
 use stint_model::domain::identity::Identity;
 use stint_model::domain::link::{Link, LinkContent, LinkState};
 use stint_model::domain::permit::{Denied, Permit, WriteLinks};
-use stint_process::shares::{Shares, Sizes};
+use stint_tasks::shares::{Shares, Sizes};
 
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink};
 

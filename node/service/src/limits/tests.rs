@@ -1,7 +1,7 @@
 //! Tests of the rate limits: which clients must wait, and how long. The tests control the clock.
 
-use stint_adapters::limits::LocalLimiter;
 use stint_model::ports::clock::ManualClock;
+use stint_redis::limits::LocalLimiter;
 
 use super::*;
 

@@ -18,7 +18,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::entropy::random_128;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::{Invitation, Inviter, NewPerson};
-use stint_process::shares::Party;
+use stint_tasks::shares::Party;
 
 use super::sign_in::parse_name;
 use super::{MAX_INVITATIONS, MAX_MEMBERS, ManagePeople, PeopleError, SignedIn};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use stint_model::domain::identity::{Credential, Identity, SESSION_LIFETIME};
 use stint_model::domain::label::Title;
 use stint_model::domain::person::{Address, Person};
-use stint_process::shares::Party;
+use stint_tasks::shares::Party;
 
 use super::{MIN_PASSWORD_LENGTH, ManagePeople, PeopleError, SignedIn};
 use crate::passwords::{NO_PASSWORD, Password};

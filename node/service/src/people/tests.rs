@@ -5,8 +5,8 @@ use stint_model::domain::admission::SsoPolicy;
 use stint_model::domain::permit::{ManageTeam, Permit};
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::entropy::OsEntropy;
-use stint_process::shares::Party;
 use stint_storage::sqlite::SqliteStore;
+use stint_tasks::shares::Party;
 use tempfile::TempDir;
 
 use super::members::{Intent, Removal};

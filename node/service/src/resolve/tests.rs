@@ -8,6 +8,7 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use crate::link_cache::MemoryLinkCache;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use futures_util::poll;
@@ -20,8 +21,7 @@ use stint_model::domain::sparse::Sparse;
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::link_store::{CreateOutcome, EarlierRequest, Edit, EditRefusal, Editor, ListQuery, NewLink};
 use stint_model::ports::spawn::Spawn as _;
-use stint_process::lifecycle::Tasks;
-use stint_process::link_cache::MemoryLinkCache;
+use stint_tasks::lifecycle::Tasks;
 use tokio::sync::Semaphore;
 
 use super::*;

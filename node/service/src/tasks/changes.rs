@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
-use stint_process::metrics::CacheMetrics;
+use stint_telemetry::metrics::CacheMetrics;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -75,15 +75,15 @@ async fn measure(metrics: &CacheMetrics, clock: &dyn Clock, last_read: Duration)
 
 #[cfg(test)]
 mod tests {
+    use crate::link_cache::MemoryLinkCache;
     use async_trait::async_trait;
-    use stint_adapters::cache::disabled::NoSharedCache;
     use stint_model::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
     use stint_model::ports::clock::ManualClock;
     use stint_model::ports::link_store::StoreError;
     use stint_model::ports::spawn::Spawn as _;
-    use stint_process::lifecycle::Tasks;
-    use stint_process::link_cache::MemoryLinkCache;
-    use stint_process::metrics::Registry;
+    use stint_redis::cache::disabled::NoSharedCache;
+    use stint_tasks::lifecycle::Tasks;
+    use stint_telemetry::metrics::Registry;
     use tokio::sync::mpsc;
     use tokio::time::Instant;
 

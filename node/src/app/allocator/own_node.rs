@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use stint_allocator::transport::Tls;
+use stint_config::Config;
 use stint_model::ports::coordination::Availability;
-use stint_process::config::Config;
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::Registry;
 use stint_service::health::{Component, Condition};
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::Registry;
 
 use crate::app::coordination::client_with;
 use crate::app::frontend::Ports;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_adapters::ids::raft::RaftIds;
 use stint_allocator::group::Group;
+use stint_id_sources::raft::RaftIds;
 use stint_model::domain::database::{self, Cause, Obstacle};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
-use stint_process::lifecycle::Tasks;
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};
 use stint_storage::sqlite::SqliteStore;
+use stint_tasks::lifecycle::Tasks;
 use tokio::time::{sleep, timeout};
 
 use crate::app::known_servers::LinkStorage;

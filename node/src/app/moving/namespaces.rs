@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use stint_adapters::ids::raft::links_spec;
+use stint_id_sources::raft::links_spec;
 use stint_idgen::allocator::{Command, Creation, MAX_IDS_AT_ONCE, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
 use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStatus};
 

@@ -6,8 +6,8 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use stint_config::Config;
 use stint_idgen::CodeKey;
-use stint_process::config::Config;
 use tempfile::NamedTempFile;
 
 use crate::data_dir::MovingDir;

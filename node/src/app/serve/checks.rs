@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use stint_adapters::ids::raft::links_spec;
-use stint_adapters::redis_server::RedisServer;
+use stint_config::IdSourceKind;
+use stint_id_sources::raft::links_spec;
 use stint_idgen::{CodeKey, Lane};
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
-use stint_process::config::IdSourceKind;
+use stint_redis::server::RedisServer;
 use stint_service::fence::{
     FenceError, check_code_key, check_raft_lane, check_workers, claim_block_lane, same_code_key,
 };

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use stint_adapters::redis_server::{RedisServer, RedisState};
 use stint_model::domain::database::{self, Replica};
 use stint_model::ports::clock::Clock;
+use stint_redis::server::{RedisServer, RedisState};
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};
 use stint_storage::postgres::servers::Servers;
 

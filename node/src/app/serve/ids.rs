@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use stint_adapters::ids::blocks::{LaneKeys, LaneParts};
-use stint_adapters::ids::fallback::{FallbackKeys, NamedSource};
-use stint_adapters::ids::raft::RaftIds;
-use stint_adapters::ids::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
-use stint_adapters::redis_server::RedisServer;
+use stint_config::{Config, IdSourceKind};
+use stint_id_sources::blocks::{LaneKeys, LaneParts};
+use stint_id_sources::fallback::{FallbackKeys, NamedSource};
+use stint_id_sources::raft::RaftIds;
+use stint_id_sources::snowflake::{CrateGenerators, SnowflakeIds, SnowflakeOptions};
 use stint_model::ports::coordination::Allocator;
 use stint_model::ports::id_source::KeySource;
-use stint_process::config::{Config, IdSourceKind};
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::{FallbackMetrics, IdMetrics, Registry, SnowflakeMetrics};
+use stint_redis::server::RedisServer;
 use stint_storage::postgres::PgStore;
 use stint_storage::postgres::servers::Servers;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::{FallbackMetrics, IdMetrics, Registry, SnowflakeMetrics};
 
 use crate::app::Runtime;
 use crate::app::api::{block_options, id_options};

@@ -5,21 +5,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stint_adapters::redis_server::RedisServer;
 use stint_allocator::disk::free_bytes;
+use stint_config::{Config, IdSourceKind, Role};
 use stint_idgen::Lane;
 use stint_model::domain::database::{Cause, Database, Obstacle};
 use stint_model::ports::click_queue::ClickQueue as _;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{Allocator, Availability as _};
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_process::config::{Config, IdSourceKind, Role};
-use stint_process::lifecycle::Tasks;
+use stint_redis::server::RedisServer;
 use stint_service::cluster::{Contact, Overview};
 use stint_service::fence::{self, FenceError, same_code_key};
 use stint_storage::postgres::PgStore;
 use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::Servers;
+use stint_tasks::lifecycle::Tasks;
 use tokio::time::timeout;
 
 use super::shortener::{configured_code_key, database_servers, redis_server, timeline_register};

@@ -4,11 +4,11 @@ mod cuttable_allocator;
 
 use cuttable_allocator::{CuttableAllocator, send};
 use serde_json::{Value, json};
+use stint_config::{Disk, Flag, Inputs, load};
 use stint_model::ports::clock::SystemClock;
 use stint_model::ports::entropy::OsEntropy;
-use stint_process::config::{Disk, Flag, Inputs, load};
-use stint_process::telemetry;
-use stint_process::telemetry::traces::Traces;
+use stint_telemetry::log;
+use stint_telemetry::traces::Traces;
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn start(allocator: &Arc<CuttableAllocator>) -> ServeNode {
     let flags = settings.map(|(key, value)| Flag { flag: "--test", key, value: value.to_owned() });
     let loaded = load(Inputs { role: Role::Serve, file: None, flags: &flags, files: &Disk }, []).unwrap();
     loaded.check_serve().unwrap();
-    let (subscriber, log_level) = telemetry::subscriber(&loaded.config.log, false, std::io::sink);
+    let (subscriber, log_level) = log::subscriber(&loaded.config.log, false, std::io::sink);
     // The log level can only be changed while the subscriber exists.
     Box::leak(Box::new(subscriber));
     let runtime = Runtime {

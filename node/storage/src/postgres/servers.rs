@@ -54,7 +54,7 @@ pub use status::{NoPrimary, ServersStatus};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::DatabaseClock;
 use stint_model::ports::spawn::Spawn;
-use stint_process::metrics::DatabaseMetrics;
+use stint_telemetry::metrics::DatabaseMetrics;
 pub use succession::Adopts;
 use tokio::sync::watch as channel;
 use tracker::Tracker;

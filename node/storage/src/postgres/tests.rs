@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::link_store::{LinkStore as _, NewLink};
-use stint_process::lifecycle::Tasks;
+use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::{migrated_database, shared};
 use stint_testbed::tcp_proxy::TcpProxy;
 use tokio::time::Instant;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stint::app::allocators_client;
+use stint_config::{Disk, Inputs, Role, load};
 use stint_idgen::allocator::{self, HolderId, Reply};
 use stint_model::ports::coordination::Allocator;
-use stint_process::config::{Disk, Inputs, Role, load};
 use tokio::task::JoinSet;
 
 use crate::support::faults::{self, CLOCK_JUMPS};

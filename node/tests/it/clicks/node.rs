@@ -7,8 +7,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_adapters::clicks::{self, ClickOptions, Collector, Target, Visit};
-use stint_adapters::redis_server::RedisServer;
+use stint_clicks::{self, ClickOptions, Collector, Target, Visit};
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::Link;
@@ -25,10 +24,11 @@ use stint_model::ports::clock::{Clock, SystemClock};
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::{ClickMetrics, Registry};
+use stint_redis::server::RedisServer;
 use stint_storage::postgres::clicks::PgClickStore;
 use stint_storage::postgres::servers::Servers;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::{ClickMetrics, Registry};
 use tokio::runtime::Runtime;
 
 use crate::support::{DEADLINE, Redis, eventually};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::civil::Date;
-use stint_adapters::clicks::{Profile, Target, Visit};
+use stint_clicks::{Profile, Target, Visit};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::label::Tags;
 use stint_model::domain::link::{Link, LinkContent};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stint_adapters::clicks::ClickOptions;
+use stint_clicks::ClickOptions;
 use stint_model::ports::click_queue::ClickQueue as _;
 
 use super::node::{Database, Fault, Node, fresh_database, migrate, options};

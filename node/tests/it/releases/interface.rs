@@ -195,8 +195,7 @@ impl Interface {
         // Each variable can name a file. If that is missing, the error says which setting the variable is for.
         for variable in variables {
             let environment = [(format!("{variable}_FILE"), "/no/such/file".to_owned())];
-            let Err(error) = stint_process::config::client_environment(environment, &stint_process::config::Disk)
-            else {
+            let Err(error) = stint_config::client_environment(environment, &stint_config::Disk) else {
                 continue;
             };
             let error = error.to_string();
@@ -207,7 +206,7 @@ impl Interface {
     }
 
     fn add_metrics(&mut self) {
-        for row in stint_process::metrics::document().unwrap().lines().filter(|line| line.starts_with("| `")) {
+        for row in stint_telemetry::metrics::document().unwrap().lines().filter(|line| line.starts_with("| `")) {
             let row = row.replace(['`', ','], "");
             let cells: Vec<&str> = row.split('|').map(str::trim).collect();
             let labels = cells[4].split_whitespace().map(|label| format!("label:{label}"));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use stint_adapters::ids::snowflake::{Generator, GeneratorFactory, RolledBack};
+use stint_id_sources::snowflake::{Generator, GeneratorFactory, RolledBack};
 use stint_idgen::snowflake::{SEQUENCE_BITS, Snowflake, WorkerId};
 use stint_model::ports::clock::Clock;
 

@@ -12,7 +12,6 @@ use stint_model::domain::target_url::TargetUrlError;
 use stint_model::ports::coordination::{CoordinationError, MemberError};
 use stint_model::ports::id_source::{IdError, SnowflakeError};
 use stint_model::ports::link_store::StoreError;
-use stint_process::batch::BatchError;
 use stint_service::create::CreateError;
 use stint_service::decode_ids::DecodeError;
 use stint_service::issue_ids::IssueError;
@@ -20,6 +19,7 @@ use stint_service::limits::Excess;
 use stint_service::links::LinkError;
 use stint_service::namespaces::{BadSetting, NamespaceError};
 use stint_service::targets::TargetRefusal;
+use stint_tasks::batch::BatchError;
 
 use super::*;
 

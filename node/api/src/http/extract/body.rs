@@ -10,7 +10,7 @@ use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;
 use serde::de::value::MapDeserializer;
 use serde_json::Value;
-use stint_process::shares::Busy;
+use stint_tasks::shares::Busy;
 
 use crate::http::account::{charge_body, weight};
 use crate::http::error::{Problem, ProblemKind};

@@ -15,7 +15,7 @@ use axum::{Extension, Json};
 use futures_util::FutureExt as _;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
-use stint_adapters::clicks::{AgentKind, Target, Visit};
+use stint_clicks::{AgentKind, Target, Visit};
 use stint_model::domain::alias::{Alias, trim_punctuation};
 use stint_model::domain::link::Link;
 use stint_model::domain::rate::{Client, Policy};

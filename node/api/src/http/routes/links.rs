@@ -21,9 +21,9 @@ use axum::response::{IntoResponse, Response};
 use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Permit, ReadLinks};
-use stint_process::metrics::LinkMetrics;
 use stint_service::create::{Author, CreateRequest, CreatedLink};
 use stint_service::links::{ChangeRequest, LinkError};
+use stint_telemetry::metrics::LinkMetrics;
 
 use self::versions::{IfMatch, etag, expected};
 use self::wire::{CreateLinkRequest, LinkResponse, UpdateLinkRequest};

@@ -5,7 +5,7 @@ use std::net::TcpStream as Client;
 
 use axum::Router;
 use axum::routing::get;
-use stint_process::lifecycle::Tasks;
+use stint_tasks::lifecycle::Tasks;
 
 use super::*;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use serde_json::{Value, json};
-use stint_process::config::Secret;
+use stint_config::Secret;
 use tokio::time::{Instant, sleep};
 
 use super::read_status;

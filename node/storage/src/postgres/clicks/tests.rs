@@ -13,7 +13,7 @@ use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue as _};
 use stint_model::ports::click_store::HistoryRow;
 use stint_model::ports::link_search::{ClickPosition, LinkSearch as _};
 use stint_model::ports::link_store::LinkStore as _;
-use stint_process::lifecycle::Tasks;
+use stint_tasks::lifecycle::Tasks;
 use stint_testbed::postgres::fresh_database;
 
 use super::*;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
 use stint_model::domain::database::Obstacle;
-use stint_process::metrics::DatabaseMetrics;
+use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 

@@ -8,7 +8,7 @@ use askama::Template;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
-use stint_adapters::clicks::Target;
+use stint_clicks::Target;
 use stint_model::domain::link::Link;
 use stint_model::domain::social::ImageUrl;
 use stint_service::resolve::Follow;

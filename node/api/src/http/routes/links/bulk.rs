@@ -17,8 +17,8 @@ use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use futures_util::{Stream, StreamExt as _, stream};
-use stint_process::shares::{Party, Share};
 use stint_service::bulk::Row;
+use stint_tasks::shares::{Party, Share};
 
 use self::answer::{BulkResult, answer};
 use self::drafts::{LinkDraft, Outcome, create_all};

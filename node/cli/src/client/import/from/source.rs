@@ -6,7 +6,7 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use hyper::StatusCode;
 use serde_json::{Map, Value};
-use stint_process::config::Secret;
+use stint_config::Secret;
 use url::Url;
 
 use crate::client::error::ClientError;

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use stint_idgen::Lane;
 use stint_model::ports::link_store::FenceStore as _;
-use stint_process::lifecycle::Tasks;
+use stint_tasks::lifecycle::Tasks;
 
 use super::rig::{Node, Register, name, options, primary};
 use super::*;

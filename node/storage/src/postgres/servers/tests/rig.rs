@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use sqlx::Row as _;
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::timeline::TimelineRegister;
-use stint_process::lifecycle::Tasks;
-use stint_process::metrics::Registry;
+use stint_tasks::lifecycle::Tasks;
+use stint_telemetry::metrics::Registry;
 use stint_testbed::postgres::Postgres;
 use tokio::time::{Instant, interval};
 

@@ -8,8 +8,8 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
-use stint_process::shares::Share;
 use stint_service::limits::{Allowance, Excess};
+use stint_tasks::shares::Share;
 use utoipa::ToSchema;
 
 use super::drafts::Outcome;

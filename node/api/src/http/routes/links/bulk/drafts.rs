@@ -7,13 +7,13 @@ use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, stream};
 use stint_import::Record;
 use stint_model::ports::trace::TraceContext;
-use stint_process::failing::{Purpose, Work};
-use stint_process::shares::{Party, Share};
 use stint_service::bulk::{self, Bulk, Draft, Row};
 use stint_service::create::{Author, CreateRequest};
 use stint_service::creator::Creator;
 use stint_service::limits::Allowance;
 use stint_service::links::{RowMode, Update};
+use stint_tasks::shares::{Party, Share};
+use stint_telemetry::failing::{Purpose, Work};
 
 use super::refusals::Refusals;
 use crate::http::account;

@@ -1,0 +1,352 @@
+//! Reads the chunks that any node has sent to the stream, appends them to the database's queue, and removes them from
+//! the stream after the commit. A chunk that costs too much for one transaction is appended in pieces.
+//!
+//! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or piece is
+//! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
+//! takes it over.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use redis::RedisError;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::ClickChunk;
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
+use stint_tasks::batch::portion::Portion;
+use stint_telemetry::metrics::ClickMetrics;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::ClickOptions;
+use super::entry::{Unreadable, decode};
+use super::pieces::{MAX_COST, cost_of_chunk, mark, pieces};
+use super::redis_stream::{ClickStream, Entry};
+use super::writer::{WriteError, Writer};
+
+/// While another node has the turn to count, that node reads the stream too, so that more nodes cause no more
+/// transactions. This node still reads it this often, in case the other one can't reach Redis.
+const STANDBY_PAUSE: Duration = Duration::from_secs(5);
+/// The pause after a failure.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// How many entries are read at a time. Their sizes aren't known before, and Redis must answer within 250 ms.
+const ENTRIES: Portion = Portion::new(8, 64, Duration::from_millis(80)).at_least(8);
+/// The stream is behind if there was always more to count for this long.
+const BEHIND_AFTER: Duration = Duration::from_millis(300);
+/// How long entries in an unknown format are left to newer nodes. Upgrading all nodes takes less time.
+const LEFT_TO_NEWER_NODES: Duration = Duration::from_hours(1);
+/// Entries that are older than this are not counted: the number of their chunk may soon be deleted from the database,
+/// and then a repeated chunk can't be recognized.
+const STALE_AFTER: Duration = Duration::from_hours(6 * 24);
+/// When consumers of processes that have ended are removed from the group.
+const CONSUMER_FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
+const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
+
+/// Moves the chunks in the stream to the database.
+#[derive(Debug)]
+pub(super) struct Consumer {
+    stream: ClickStream,
+    /// Each chunk has the ID of its entry as its label.
+    writer: Writer<String>,
+    clock: RetentionClock,
+    /// Tells the sender that the database works, but that new entries would wait.
+    is_behind: Arc<AtomicBool>,
+    metrics: ClickMetrics,
+    options: ClickOptions,
+    entries: Portion,
+    /// Entries that were read, and are decoded when the writer has room.
+    packed: VecDeque<Entry>,
+    /// Whether the last read got as many entries as it asked for.
+    was_read_full: bool,
+    /// The entries whose chunks the writer has, by their ID.
+    open: HashMap<String, OpenEntry>,
+    group_created: bool,
+    claim_cursor: String,
+    /// Set after a failed read, which may have given entries to this node although its answer was lost.
+    held_cursor: Option<String>,
+    next_claim: Instant,
+    next_check: Instant,
+    failing: bool,
+}
+
+#[derive(Debug)]
+struct OpenEntry {
+    chunks_left: usize,
+    since: Instant,
+}
+
+/// Entries that can be removed from the stream.
+#[derive(Debug, Default)]
+struct Finished {
+    ids: Vec<String>,
+    aside: Vec<Entry>,
+    consumed: u64,
+    damaged: u64,
+    stale: u64,
+}
+
+/// Why a batch failed.
+#[derive(Debug, thiserror::Error)]
+enum BatchError {
+    #[error("the click stream can't be read")]
+    Redis(#[from] RedisError),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+/// What to do with an entry.
+enum Verdict {
+    Count(ClickChunk),
+    /// Another node has settled it.
+    Settled,
+    /// It is left to a newer node, or to one that knows the database's time.
+    Leave,
+    Damaged,
+    Stale,
+}
+
+impl Consumer {
+    pub(super) fn new(
+        stream: ClickStream,
+        writer: Writer<String>,
+        clock: RetentionClock,
+        is_behind: Arc<AtomicBool>,
+        metrics: ClickMetrics,
+        options: ClickOptions,
+    ) -> Self {
+        let now = Instant::now();
+        Self {
+            stream,
+            writer,
+            clock,
+            is_behind,
+            metrics,
+            options,
+            entries: ENTRIES,
+            packed: VecDeque::new(),
+            was_read_full: false,
+            open: HashMap::new(),
+            group_created: false,
+            claim_cursor: "0-0".to_owned(),
+            held_cursor: None,
+            next_claim: now,
+            next_check: now,
+            failing: false,
+        }
+    }
+
+    /// Reads until `stop` is cancelled. Another node then takes over the entries that are not settled.
+    pub(super) async fn run(mut self, mut is_standing_by: watch::Receiver<bool>, stop: CancellationToken) {
+        let mut caught_up_at = Instant::now();
+        while !stop.is_cancelled() {
+            let outcome = self.process_batch().await;
+            self.log_outcome(outcome.as_ref().err());
+            let has_more = matches!(outcome, Ok(true));
+            self.is_behind.store(has_more && caught_up_at.elapsed() >= BEHIND_AFTER, Ordering::Relaxed);
+            if has_more {
+                continue;
+            }
+            let pause = if outcome.is_ok() { self.options.poll_every } else { RETRY_AFTER };
+            stop.run_until_cancelled(self.rest(pause, &mut is_standing_by)).await;
+            caught_up_at = Instant::now();
+        }
+    }
+
+    /// Waits for `pause`. If this node holds no entries, it then waits until the stream may have some.
+    async fn rest(&self, pause: Duration, is_standing_by: &mut watch::Receiver<bool>) {
+        sleep(pause).await;
+        if self.open.is_empty() && self.packed.is_empty() {
+            drop(timeout(STANDBY_PAUSE, is_standing_by.wait_for(|is_standing_by| !is_standing_by)).await);
+            self.stream.woken().await;
+        }
+    }
+
+    /// Reads, counts and settles one batch. Returns whether more is waiting.
+    async fn process_batch(&mut self) -> Result<bool, BatchError> {
+        self.release_failed();
+        // What was read before is counted even if Redis fails now.
+        let read = self.read().await;
+        let mut finished = Finished::default();
+        let counted = self.count(&mut finished).await;
+        self.settle(finished).await?;
+        let has_counted = counted?;
+        read?;
+        let has_entries = self.was_read_full || !self.packed.is_empty();
+        let has_work = self.writer.has_untried() || (has_entries && self.writer.room() > 0);
+        Ok(has_work || (has_counted && self.writer.failed().len() > 0))
+    }
+
+    /// Forgets the entries that still fail when other nodes may take them over. They stay in the stream.
+    fn release_failed(&mut self) {
+        let before = self.open.len();
+        for id in self.writer.failed() {
+            if self.open.get(id).is_some_and(|entry| entry.since.elapsed() >= self.options.claim_after) {
+                self.open.remove(id);
+            }
+        }
+        if self.open.len() < before {
+            self.writer.retain(|id, _| self.open.contains_key(id));
+        }
+    }
+
+    /// Reads entries, unless enough are waiting.
+    async fn read(&mut self) -> Result<(), RedisError> {
+        if !self.packed.is_empty() || self.writer.room() == 0 {
+            return Ok(());
+        }
+        if !self.group_created {
+            self.stream.create_group().await?;
+            self.group_created = true;
+        }
+        let (count, started) = (self.entries.size(), Instant::now());
+        let entries = self.next_entries(count).await.inspect_err(|_| {
+            self.entries.failed();
+            self.held_cursor = Some("0".to_owned());
+            // Redis may have lost its data, including the group.
+            self.group_created = false;
+        })?;
+        self.entries.succeeded(entries.len(), started.elapsed());
+        self.packed = entries.into();
+        self.was_read_full = self.packed.len() >= count;
+        Ok(())
+    }
+
+    async fn next_entries(&mut self, count: usize) -> Result<Vec<Entry>, RedisError> {
+        let mut entries = self.old_entries(count).await?;
+        if entries.len() < count {
+            entries.extend(self.stream.read(count - entries.len(), None).await?);
+        }
+        Ok(entries)
+    }
+
+    /// Entries that were read before: by this node, if the answer was lost, or by one that hasn't settled them in time.
+    async fn old_entries(&mut self, count: usize) -> Result<Vec<Entry>, RedisError> {
+        let now = Instant::now();
+        if now >= self.next_check {
+            self.next_check = now + CONSUMERS_CHECKED_EVERY;
+            self.stream.forget_consumers(CONSUMER_FORGOTTEN_AFTER).await?;
+        }
+        if let Some(cursor) = self.held_cursor.take() {
+            let entries = self.stream.read(count, Some(&cursor)).await?;
+            if let Some(last) = entries.last() {
+                self.held_cursor = Some(last.id.clone());
+                return Ok(entries);
+            }
+        }
+        if now >= self.next_claim {
+            let (cursor, entries) = self.stream.claim(self.options.claim_after, &self.claim_cursor, count).await?;
+            if cursor == "0-0" {
+                self.next_claim = now + self.options.claim_after / 3;
+            }
+            self.claim_cursor = cursor;
+            return Ok(entries);
+        }
+        Ok(Vec::new())
+    }
+
+    /// Adds a batch to the database. Returns whether there was one.
+    async fn count(&mut self, finished: &mut Finished) -> Result<bool, WriteError> {
+        while self.writer.room() > 0
+            && let Some(entry) = self.packed.pop_front()
+        {
+            // A node also takes over its own entries.
+            if !self.open.contains_key(&entry.id) {
+                self.unpack(entry, finished).await?;
+            }
+        }
+        let written = self.writer.write().await?;
+        for id in &written {
+            let Some(entry) = self.open.get_mut(id) else { continue };
+            entry.chunks_left -= 1;
+            if entry.chunks_left == 0 {
+                self.open.remove(id);
+                finished.consumed += 1;
+                finished.ids.push(id.clone());
+            }
+        }
+        Ok(!written.is_empty())
+    }
+
+    /// Gives the chunk of an entry to the writer, or finishes an entry that has nothing to count.
+    async fn unpack(&mut self, entry: Entry, finished: &mut Finished) -> Result<(), WriteError> {
+        match self.clock.agreed().map_or(Verdict::Leave, |now| judge(&entry, now)) {
+            Verdict::Leave => return Ok(()),
+            Verdict::Settled => {}
+            Verdict::Count(chunk) if cost_of_chunk(&chunk) <= MAX_COST => {
+                self.open_entry(&entry, vec![chunk]);
+                return Ok(());
+            }
+            Verdict::Count(chunk) => {
+                if self.writer.divide(chunk.id, mark(chunk.id)).await? {
+                    self.open_entry(&entry, pieces(chunk));
+                    return Ok(());
+                }
+                finished.consumed += 1;
+            }
+            Verdict::Damaged => {
+                finished.damaged += 1;
+                finished.aside.push(entry.clone());
+            }
+            Verdict::Stale => {
+                finished.stale += 1;
+                finished.aside.push(entry.clone());
+            }
+        }
+        finished.ids.push(entry.id);
+        Ok(())
+    }
+
+    fn open_entry(&mut self, entry: &Entry, chunks: Vec<ClickChunk>) {
+        self.open.insert(entry.id.clone(), OpenEntry { chunks_left: chunks.len(), since: Instant::now() });
+        for chunk in chunks {
+            self.writer.push(entry.id.clone(), chunk);
+        }
+    }
+
+    async fn settle(&self, Finished { ids, aside, consumed, damaged, stale }: Finished) -> Result<(), RedisError> {
+        self.stream.settle(&ids, &aside).await?;
+        self.metrics.consumed.increment(consumed);
+        self.metrics.damaged.increment(damaged);
+        self.metrics.stale.increment(stale);
+        if damaged + stale > 0 {
+            tracing::warn!(damaged, stale, "chunks of clicks were not counted, but moved to `stint:clicks:aside`");
+        }
+        Ok(())
+    }
+
+    fn log_outcome(&mut self, error: Option<&BatchError>) {
+        let is_failing = error.is_some() || self.writer.failed().len() > 0;
+        match error {
+            Some(error) => self.metrics.consuming.failed(error),
+            None if is_failing => {}
+            None => self.metrics.consuming.succeeded(),
+        }
+        match (std::mem::replace(&mut self.failing, is_failing), error) {
+            (_, Some(BatchError::Redis(error))) if error.code() == Some("NOGROUP") => {
+                tracing::warn!("Redis has lost its data: any clicks that were waiting there are not counted");
+            }
+            (false, Some(error)) => {
+                tracing::warn!(error = %Chain(error), "could not move clicks from Redis to the database; trying again");
+            }
+            (true, None) if !is_failing => tracing::info!("clicks are moved from Redis to the database again"),
+            _ => {}
+        }
+    }
+}
+
+fn judge(entry: &Entry, now: UnixMs) -> Verdict {
+    if entry.deleted {
+        return Verdict::Settled;
+    }
+    let (Some(bytes), Some(added_at)) = (&entry.bytes, entry.added_at()) else { return Verdict::Damaged };
+    let age = now.since(UnixMs::from_clock(added_at));
+    match decode(bytes) {
+        _ if age > STALE_AFTER => Verdict::Stale,
+        Ok(chunk) => Verdict::Count(chunk),
+        Err(Unreadable::NewerVersion) if age < LEFT_TO_NEWER_NODES => Verdict::Leave,
+        Err(Unreadable::NewerVersion | Unreadable::Damaged) => Verdict::Damaged,
+    }
+}

@@ -1,0 +1,284 @@
+//! Moves clicks from the database's queue into the statistics, in *rounds*. One node at a time has the turn to do so.
+//!
+//! A round writes each row about once, however many clicks it got. So the more there was to count, the longer the next
+//! round waits. It begins at once when no more clicks arrive, or so many that counting them later would end too late.
+
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, TransactionTime};
+use stint_model::ports::error_chain::Chain;
+use stint_model::ports::retention_clock::RetentionClock;
+use stint_tasks::batch::portion::Portion;
+use stint_telemetry::metrics::ClickMetrics;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use self::plan::{Plan, Speed, pause_after};
+use super::pieces::MAX_COST;
+use super::writer::{WriteError, in_time};
+
+/// How long a turn lasts unless it is renewed. If the counting node is killed, another one takes over after this time.
+const TURN: Duration = Duration::from_secs(5);
+/// How often a turn is renewed, and how often the other nodes ask for it while clicks are waiting.
+const ASK_EVERY: Duration = Duration::from_secs(2);
+/// How often the node that has the turn looks at the queue.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// How often an idle node looks for clicks that a node has left behind.
+const IDLE_LOOK_EVERY: Duration = Duration::from_secs(15);
+/// After this time without a new batch, waiting saves no work.
+const QUIET_AFTER: Duration = Duration::from_secs(1);
+/// After this time, a round gives way to the next one, in which all owners get their turn again.
+const LONGEST_ROUND: Duration = Duration::from_secs(10);
+/// How often a round lists the queue again, so that each part is counted up to its newest clicks.
+const LIST_EVERY: Duration = Duration::from_secs(1);
+/// How often the work that has piled up is estimated during a pause.
+const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
+/// How long a node that stops goes on counting. The rest stays in the queue.
+const LAST_ROUND: Duration = Duration::from_secs(2);
+const BATCHES_PER_OWNER: u32 = 100_000;
+/// The most that one owner's batches may cost once the statistics are [`OVERDUE`]. That is several million counts.
+const MAX_QUEUED: u32 = 2 << 30;
+const OVERDUE: Duration = Duration::from_mins(1);
+
+/// Counts the clicks in the queue.
+#[derive(Debug)]
+pub(super) struct Counter {
+    queue: Arc<dyn ClickQueue>,
+    process: u128,
+    clock: RetentionClock,
+    metrics: ClickMetrics,
+    /// Notified when this node has appended to the queue.
+    pub(super) appended: Arc<Notify>,
+    /// Whether another node has the turn.
+    pub(super) is_standing_by: watch::Sender<bool>,
+    /// When this node took or renewed the turn, if it has it.
+    turn: Option<Instant>,
+    /// The queue as it was last seen, and when it last got a new batch or was emptied.
+    backlog: Option<Backlog>,
+    changed_at: Instant,
+    next_round: Instant,
+    /// When the last round began, and how fast it counted.
+    last_round: (Instant, Speed),
+    estimated_at: Instant,
+    portion: Portion,
+    /// The batches of failed transactions. They come last, in halves, so that one that always fails stops no other.
+    retries: VecDeque<Vec<i64>>,
+    is_failing: bool,
+}
+
+impl Counter {
+    pub(super) fn new(queue: Arc<dyn ClickQueue>, process: u128, clock: RetentionClock, metrics: ClickMetrics) -> Self {
+        let time = queue.transaction_time().usual;
+        // At best, a database counts about one full batch in a millisecond.
+        let largest = MAX_COST * usize::try_from(time.as_millis()).unwrap_or(1);
+        Self {
+            queue,
+            process,
+            clock,
+            metrics,
+            appended: Arc::default(),
+            is_standing_by: watch::Sender::new(false),
+            turn: None,
+            backlog: None,
+            changed_at: Instant::now(),
+            next_round: Instant::now(),
+            last_round: (Instant::now(), Speed::default()),
+            estimated_at: Instant::now(),
+            portion: Portion::new(4 * MAX_COST, largest, time).at_least(MAX_COST),
+            retries: VecDeque::new(),
+            is_failing: false,
+        }
+    }
+
+    /// Counts until `stop` is cancelled, and then for one more round.
+    pub(super) async fn run(mut self, stop: CancellationToken) {
+        stop.run_until_cancelled(self.keep_counting()).await;
+        if !matches!(timeout(LAST_ROUND, self.finish()).await, Ok(Ok(()))) && self.backlog.is_some() {
+            tracing::info!("some clicks stay in the database's queue, where the next node will count them");
+        }
+    }
+
+    async fn keep_counting(&mut self) {
+        loop {
+            let outcome = self.step().await;
+            if outcome.is_ok() && (self.retries.is_empty() || self.turn.is_none()) {
+                self.metrics.counting.succeeded();
+            }
+            match outcome {
+                Ok(()) if self.turn.is_some() => sleep(LOOK_EVERY).await,
+                Ok(()) if self.backlog.is_some() => sleep(ASK_EVERY).await,
+                Ok(()) => drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await),
+                Err(error) => {
+                    self.report(&error);
+                    sleep(QUIET_AFTER).await;
+                }
+            }
+        }
+    }
+
+    async fn finish(&mut self) -> Result<(), WriteError> {
+        self.look().await?;
+        if self.backlog.is_some() && self.has_turn().await? {
+            self.round().await?;
+        }
+        self.end_turn().await
+    }
+
+    async fn step(&mut self) -> Result<(), WriteError> {
+        self.look().await?;
+        if self.backlog.is_none() {
+            self.is_standing_by.send_replace(false);
+            // Nodes that stand by rely on this one until they ask again.
+            if self.changed_at.elapsed() > ASK_EVERY {
+                self.end_turn().await?;
+            }
+        } else if self.has_turn().await? && self.is_round_due().await? {
+            self.round().await?;
+        }
+        Ok(())
+    }
+
+    async fn is_round_due(&mut self) -> Result<bool, WriteError> {
+        let (began, speed) = self.last_round;
+        if Instant::now() < self.next_round && self.estimated_at.max(began).elapsed() >= ESTIMATE_EVERY {
+            self.estimated_at = Instant::now();
+            let waiting = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
+            self.next_round = self.next_round.min(began + speed.longest_pause(&waiting));
+        }
+        Ok(Instant::now() >= self.next_round.min(self.changed_at + QUIET_AFTER))
+    }
+
+    async fn look(&mut self) -> Result<(), WriteError> {
+        let found = in_time(self.queue.backlog()).await.map(|backlog| {
+            if std::mem::replace(&mut self.backlog, backlog) != backlog {
+                self.changed_at = Instant::now();
+            }
+        });
+        self.metrics.queue_delay.set(self.delay());
+        found
+    }
+
+    fn delay(&self) -> Duration {
+        self.backlog.map_or(Duration::ZERO, |backlog| self.clock.stamp().since(backlog.since))
+    }
+
+    /// Takes or renews the turn, if that is due.
+    async fn has_turn(&mut self) -> Result<bool, WriteError> {
+        if self.turn.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
+            let asked = Instant::now();
+            self.turn = in_time(self.queue.take_turn(self.process, TURN)).await?.then_some(asked);
+            self.is_standing_by.send_replace(self.turn.is_none());
+        }
+        Ok(self.turn.is_some())
+    }
+
+    async fn end_turn(&mut self) -> Result<(), WriteError> {
+        if self.turn.take().is_some() {
+            in_time(self.queue.take_turn(self.process, Duration::ZERO)).await?;
+            // Another node may have appended a batch, and have been refused, since the last look.
+            self.appended.notify_one();
+        }
+        Ok(())
+    }
+
+    async fn round(&mut self) -> Result<(), WriteError> {
+        let began = Instant::now();
+        self.drop_excess().await?;
+        let (batches, mut next_list) = self.list().await?;
+        let pause = pause_after(&batches);
+        let mut plan = Plan::new(batches);
+        let mut speed = Speed::default();
+        while !plan.is_done() && began.elapsed() < LONGEST_ROUND && self.has_turn().await? {
+            let (ids, cost) = plan.take(self.portion.size(), self.largest_transaction());
+            let started = Instant::now();
+            if self.count(&ids).await {
+                self.portion.succeeded(cost, started.elapsed());
+                speed.add(cost, started.elapsed());
+                // The metric includes the time of the round.
+                self.look().await?;
+            } else {
+                self.portion.failed();
+            }
+            if !plan.is_done() && Instant::now() >= next_list {
+                let batches;
+                (batches, next_list) = self.list().await?;
+                plan.update(batches);
+            }
+        }
+        self.retry().await?;
+        self.changed_at = Instant::now();
+        self.last_round = (began, speed);
+        self.next_round = if plan.is_done() { began + pause } else { began };
+        Ok(())
+    }
+
+    /// Returns the batches that haven't failed, and when to list them again. That takes a tenth of the time at most.
+    async fn list(&self) -> Result<(Vec<Batch>, Instant), WriteError> {
+        let began = Instant::now();
+        let mut batches = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
+        let failed: HashSet<i64> = self.retries.iter().flatten().copied().collect();
+        batches.retain(|batch| !failed.contains(&batch.id));
+        Ok((batches, began + LIST_EVERY.max(10 * began.elapsed())))
+    }
+
+    /// The cost that fits into the longest transaction that the database allows.
+    fn largest_transaction(&self) -> usize {
+        let TransactionTime { usual, longest } = self.queue.transaction_time();
+        let cost = self.portion.size() as u128 * longest.as_micros() / usual.as_micros().max(1);
+        usize::try_from(cost).unwrap_or(usize::MAX)
+    }
+
+    /// Tries the batches that have failed, for about a second.
+    async fn retry(&mut self) -> Result<(), WriteError> {
+        let began = Instant::now();
+        for _ in 0..self.retries.len() {
+            if began.elapsed() < QUIET_AFTER
+                && self.has_turn().await?
+                && let Some(ids) = self.retries.pop_front()
+            {
+                self.count(&ids).await;
+            }
+        }
+        if self.retries.is_empty() && std::mem::take(&mut self.is_failing) {
+            tracing::info!("clicks are counted again");
+        }
+        Ok(())
+    }
+
+    /// Runs one transaction, and returns whether it succeeded.
+    async fn count(&mut self, ids: &[i64]) -> bool {
+        let counted = in_time(self.queue.count_batches(ids)).await;
+        match &counted {
+            Ok(clicks) => self.metrics.counted.increment(*clicks),
+            Err(error) => {
+                self.report(error);
+                self.retries.extend(ids.chunks(ids.len().div_ceil(2)).map(<[i64]>::to_vec));
+            }
+        }
+        counted.is_ok()
+    }
+
+    async fn drop_excess(&self) -> Result<(), WriteError> {
+        let lost = if self.delay() > OVERDUE { in_time(self.queue.drop_excess(MAX_QUEUED)).await? } else { 0 };
+        if lost > 0 {
+            self.metrics.shed.increment(lost);
+            tracing::error!(lost, "an owner gets more clicks than the database can count, so the newest were dropped");
+        }
+        Ok(())
+    }
+
+    /// Logs the first failure that holds up clicks.
+    fn report(&mut self, error: &WriteError) {
+        self.metrics.counting.failed(error);
+        if self.backlog.is_some() && !std::mem::replace(&mut self.is_failing, true) {
+            tracing::warn!(error = %Chain(error), "could not count clicks; trying again");
+        }
+    }
+}

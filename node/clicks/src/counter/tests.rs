@@ -1,0 +1,134 @@
+//! Tests of how late clicks are counted, in simulated time.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use stint_model::domain::timestamp::UnixMs;
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::ports::clock::{Clock as _, SystemClock};
+use stint_model::ports::link_store::StoreError;
+use stint_telemetry::metrics::Registry;
+
+use super::*;
+
+const PARTS: i32 = 16;
+const BATCH_EVERY: Duration = Duration::from_millis(500);
+
+/// The queue of one busy owner. As with real visitors, four times the clicks have only twice the links, and so take
+/// twice as long to count.
+#[derive(Debug)]
+struct SimulatedQueue {
+    time_of_one_batch: Duration,
+    transaction_time: TransactionTime,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Debug, Default)]
+struct Seen {
+    waiting: BTreeMap<i64, (Batch, Instant)>,
+    longest_delay: Duration,
+    longest_transaction: Duration,
+    time_counting: Duration,
+}
+
+#[async_trait]
+impl ClickQueue for SimulatedQueue {
+    async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
+        let newest = self.seen.lock().waiting.keys().next_back().copied();
+        Ok(newest.map(|newest| Backlog { since: UnixMs::from_clock(SystemClock.unix_ms()), newest }))
+    }
+
+    async fn take_turn(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
+        Ok(true)
+    }
+
+    async fn batches(&self, _: u32) -> Result<Vec<Batch>, StoreError> {
+        Ok(self.seen.lock().waiting.values().map(|(batch, _)| *batch).collect())
+    }
+
+    async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
+        let mut by_part = BTreeMap::<i32, f64>::new();
+        for id in ids {
+            *by_part.entry(self.seen.lock().waiting[id].0.part).or_default() += 1.0;
+        }
+        let time = self.time_of_one_batch.mul_f64(by_part.into_values().map(f64::sqrt).sum());
+        sleep(time).await;
+        let mut seen = self.seen.lock();
+        let delay = ids.iter().map(|id| seen.waiting.remove(id).unwrap().1.elapsed()).max().unwrap();
+        seen.longest_delay = seen.longest_delay.max(delay);
+        seen.longest_transaction = seen.longest_transaction.max(time);
+        seen.time_counting += time;
+        Ok(ids.len() as u64)
+    }
+
+    fn transaction_time(&self) -> TransactionTime {
+        self.transaction_time
+    }
+
+    async fn enqueue(&self, _: &[ClickChunk], _: UnixMs) -> Result<(), StoreError> {
+        unreachable!()
+    }
+
+    async fn divide_chunk(&self, _: ChunkId, _: ChunkId, _: UnixMs) -> Result<bool, StoreError> {
+        unreachable!()
+    }
+
+    async fn drop_excess(&self, _: u32) -> Result<u64, StoreError> {
+        unreachable!()
+    }
+}
+
+/// Gives each part two batches a second for five minutes, and waits until all are counted.
+async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
+    let queue = Arc::new(SimulatedQueue {
+        time_of_one_batch: Duration::from_millis(ms_of_one_batch),
+        transaction_time: TransactionTime { usual: Duration::from_secs(1), longest },
+        seen: Mutex::default(),
+    });
+    let counter = Counter::new(
+        queue.clone(),
+        1,
+        RetentionClock::embedded(Arc::new(SystemClock)),
+        ClickMetrics::new(&Registry::new().unwrap()),
+    );
+    let (appended, stop) = (counter.appended.clone(), CancellationToken::new());
+    let visiting = async {
+        for step in 0..600 {
+            for part in 0..PARTS {
+                let batch = Batch { id: (step * PARTS + part).into(), owner: None, part, cost: MAX_COST };
+                queue.seen.lock().waiting.insert(batch.id, (batch, Instant::now()));
+            }
+            appended.notify_one();
+            sleep(BATCH_EVERY).await;
+        }
+        sleep(Duration::from_mins(10)).await;
+        stop.cancel();
+    };
+    tokio::join!(counter.run(stop.clone()), visiting);
+    let seen = std::mem::take(&mut *queue.seen.lock());
+    assert!(seen.waiting.is_empty());
+    seen
+}
+
+#[tokio::test(start_paused = true)]
+async fn clicks_are_at_most_30_s_late_even_if_counting_all_parts_once_takes_25_s() {
+    for ms_of_one_batch in [10, 50, 100, 150, 200, 220] {
+        let seen = five_minutes(ms_of_one_batch, Duration::from_secs(3)).await;
+        assert!(seen.longest_delay <= Duration::from_secs(30), "{ms_of_one_batch} ms: {seen:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_that_is_fast_enough_rests_between_rounds() {
+    let seen = five_minutes(25, Duration::from_secs(3)).await;
+    assert!(seen.time_counting < Duration::from_secs(45), "{seen:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_does_not_make_transactions_longer_than_the_database_allows() {
+    for longest in [1500, 3000].map(Duration::from_millis) {
+        let seen = five_minutes(300, longest).await;
+        assert!(seen.longest_transaction <= longest, "{seen:?}");
+    }
+}

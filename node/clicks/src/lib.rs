@@ -1,0 +1,153 @@
+//! Counts clicks. Each node collects the visits of its redirects in memory, counts them, and sends the counts to a
+//! Redis stream ten times a second. From there, each chunk of counts moves exactly once to a queue in the database.
+//! Without Redis, or while the stream is behind, nodes append to that queue directly. One node at a time adds the
+//! queue to the statistics.
+//!
+//! `docs/running/failures.md` says which clicks can be lost, and `docs/reference/limits.md` has the sizes.
+
+mod agent;
+mod cleanup;
+mod collector;
+mod consumer;
+mod counter;
+mod countries;
+mod digest;
+mod entry;
+mod origin;
+mod pieces;
+mod redis_stream;
+mod salts;
+mod sender;
+mod transit;
+mod watcher;
+mod writer;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use stint_model::ports::click_queue::ClicksInTransit;
+use stint_model::ports::click_store::{ClickStore, KnowsDomains};
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::retention_clock::RetentionClock;
+use stint_model::ports::spawn::Spawn;
+use stint_tasks::cleanup::keep_clean;
+use stint_telemetry::metrics::ClickMetrics;
+use tokio_util::sync::CancellationToken;
+
+pub use self::agent::{Agent, AgentKind};
+use self::cleanup::OldClicks;
+pub use self::collector::{Collector, Profile, Target, Visit};
+use self::consumer::Consumer;
+use self::counter::Counter;
+pub use self::countries::{Countries, CountriesError};
+use self::digest::Digest;
+use self::redis_stream::ClickStream;
+use self::salts::Salts;
+use self::sender::{Delivery, Sender};
+use self::transit::Transit;
+use self::watcher::Watcher;
+use self::writer::Writer;
+use stint_redis::server::RedisServer;
+
+/// Limits and intervals for counting clicks.
+#[derive(Clone, Debug)]
+pub struct ClickOptions {
+    /// How many links may have clicks that wait in memory. Above this, owners with many such links lose clicks.
+    pub max_waiting: usize,
+    /// How many days the counts of a day are kept.
+    pub keep_days: u16,
+    /// How many days the counts of a quarter hour are kept.
+    pub keep_quarter_hour_days: u16,
+    /// Where the countries of visitors are found, if they are known.
+    pub countries: Option<Arc<Countries>>,
+    /// The short domains, for which there are sums too.
+    pub domains: Option<Arc<dyn KnowsDomains>>,
+    /// How often collected clicks are sent. A crash loses the clicks of up to this time.
+    pub send_every: Duration,
+    /// The pause after reading all new entries of the stream.
+    pub poll_every: Duration,
+    /// How long a node may hold a chunk without settling it, before another node takes it over. Older releases wait
+    /// longer, so during an upgrade, the entries that they can't read go to a new node.
+    pub claim_after: Duration,
+    /// How long a stopping node tries to deliver the last chunks to Redis or the database.
+    pub stop_patience: Duration,
+}
+
+impl ClickOptions {
+    /// The default intervals, with room for the clicks on this many links.
+    pub const fn new(max_waiting: usize) -> Self {
+        Self {
+            max_waiting,
+            keep_days: u16::MAX,
+            keep_quarter_hour_days: 100,
+            countries: None,
+            domains: None,
+            send_every: Duration::from_millis(100),
+            poll_every: Duration::from_millis(400),
+            claim_after: Duration::from_secs(5),
+            stop_patience: Duration::from_secs(5),
+        }
+    }
+}
+
+/// What the rest of a node needs of the counting.
+#[derive(Debug)]
+pub struct Clicks {
+    pub collector: Arc<Collector>,
+    pub in_transit: Arc<dyn ClicksInTransit>,
+    pub metrics: ClickMetrics,
+}
+
+/// Starts counting clicks into `store`, through `stream` if there is one. When the tasks of `spawn` are asked to
+/// finish, they first send the clicks recorded so far. Later clicks are lost.
+pub fn start(
+    options: ClickOptions,
+    stream: Option<RedisServer>,
+    store: Arc<dyn ClickStore>,
+    clock: RetentionClock,
+    entropy: Arc<dyn Entropy>,
+    spawn: &dyn Spawn,
+    metrics: ClickMetrics,
+) -> Clicks {
+    let process = u128::from_be_bytes(random_128(&*entropy));
+    let collector = Arc::new(Collector::new(metrics.shed.clone()));
+    let salts = Arc::new(Salts::new(&*entropy));
+    let keeping = Arc::clone(&salts).keep(Arc::clone(&store), clock.clone(), entropy, metrics.salts.clone());
+    spawn_endless(spawn, "visitor salts", keeping);
+    if let Some(countries) = options.countries.clone() {
+        spawn_endless(spawn, "countries", countries.keep());
+    }
+    let stream = stream.map(|server| ClickStream::new(server, process));
+    let is_behind = Arc::new(AtomicBool::new(false));
+    let counter = Counter::new(store.clone(), process, clock.clone(), metrics.clone());
+    if let Some(stream) = stream.clone() {
+        spawn_endless(spawn, "click backlog", Watcher::new(stream.clone(), metrics.clone()).run());
+        let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
+        let consumer =
+            Consumer::new(stream, writer, clock.clone(), is_behind.clone(), metrics.clone(), options.clone());
+        spawn.spawn("click consumer", Box::pin(consumer.run(counter.is_standing_by.subscribe(), spawn.stopping())));
+    }
+    let in_transit = Arc::new(Transit { stream: stream.clone(), send_every: options.send_every });
+    let writer = Writer::new(store.clone(), clock.clone(), counter.appended.clone());
+    spawn_endless(spawn, "click cleanup", keep_clean(OldClicks::new(store, &options), clock, metrics.cleanup.clone()));
+    let mut digest = Digest::new(options.max_waiting, salts, options.countries.clone(), metrics.shed.clone());
+    digest.domains.clone_from(&options.domains);
+    let delivery = Delivery::new(process, stream, is_behind, writer, metrics.clone());
+    let sender = Sender { collector: Arc::clone(&collector), digest, delivery, options };
+    // The counter stops after the sender, so that its last round has the last clicks.
+    let all_sent = CancellationToken::new();
+    spawn.spawn("click counter", Box::pin(counter.run(all_sent.clone())));
+    spawn.spawn("click sender", Box::pin(sender.run(spawn.stopping()).map(move |()| all_sent.cancel())));
+    Clicks { collector, in_transit, metrics }
+}
+
+/// Starts a task that never ends by itself.
+fn spawn_endless(spawn: &dyn Spawn, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+    let stop = spawn.stopping();
+    let task = async move {
+        stop.run_until_cancelled(task).await;
+    };
+    spawn.spawn(name, Box::pin(task));
+}

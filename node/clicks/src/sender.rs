@@ -1,0 +1,213 @@
+//! Sends the collected clicks to the Redis stream. If that fails, it writes them to the database, and if that fails
+//! too, it keeps them in memory and tries again.
+//!
+//! A chunk keeps its number, however often and wherever it is sent, so it can be sent again if the result is unknown.
+//! Chunks are made only when they can be sent. Until then, clicks wait in the digest, where owners take turns.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use stint_model::ports::click_queue::{ChunkId, ClickChunk};
+use stint_model::ports::error_chain::Chain;
+use stint_telemetry::metrics::ClickMetrics;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::ClickOptions;
+use super::collector::Collector;
+use super::digest::Digest;
+use super::entry::encode;
+use super::pieces::{MAX_COST, divide};
+use super::redis_stream::ClickStream;
+use super::writer::Writer;
+
+/// How long Redis isn't tried again after it failed.
+const STREAM_PAUSE: Duration = Duration::from_secs(1);
+/// How often a node that is stopping says how many clicks are left.
+const REPORT_EVERY: Duration = Duration::from_secs(2);
+/// How many chunks are sent in one call of Redis.
+const CHUNKS_AT_ONCE: usize = 8;
+
+/// Counts visits, and sends the counts.
+#[derive(Debug)]
+pub(super) struct Sender {
+    pub(super) collector: Arc<Collector>,
+    pub(super) digest: Digest,
+    pub(super) delivery: Delivery,
+    pub(super) options: ClickOptions,
+}
+
+/// Sends chunks to Redis or the database.
+#[derive(Debug)]
+pub(super) struct Delivery {
+    process: u128,
+    last_seq: u64,
+    stream: Option<ClickStream>,
+    /// Set while the database works, but this node's consumer can't keep up with the stream.
+    is_stream_behind: Arc<AtomicBool>,
+    /// Holds all chunks until they are delivered, also those that go to the stream.
+    writer: Writer<()>,
+    metrics: ClickMetrics,
+    stream_paused_until: Option<Instant>,
+    failing: bool,
+}
+
+impl Sender {
+    /// Sends clicks until `stop` is cancelled, and then the last ones that were collected.
+    pub(super) async fn run(mut self, stop: CancellationToken) {
+        stop.run_until_cancelled(self.digest.prepare()).await;
+        let mut rest = self.options.send_every;
+        while stop.run_until_cancelled(pause(&self.collector, rest)).await.is_some() && !stop.is_cancelled() {
+            self.digest.collect(&self.collector).await;
+            let has_sent = self.send_and_collect().await;
+            rest = if has_sent && self.has_more() { Duration::ZERO } else { self.options.send_every };
+        }
+        self.digest.collect(&self.collector).await;
+        self.send_the_rest().await;
+    }
+
+    /// How many clicks by people are only in this node's memory.
+    fn waiting(&self) -> u64 {
+        self.digest.clicks() + self.delivery.writer.chunks().map(ClickChunk::clicks).sum::<u64>()
+    }
+
+    fn has_more(&self) -> bool {
+        !self.digest.is_empty() || self.delivery.writer.chunks().next().is_some()
+    }
+
+    /// Sends some clicks, and returns whether it could. If this takes long, visits are still counted.
+    async fn send_and_collect(&mut self) -> bool {
+        let to_stream = self.delivery.can_stream() && !self.delivery.should_bypass_stream();
+        self.delivery.take_chunks(&mut self.digest, to_stream);
+        let mut delivering = std::pin::pin!(self.delivery.deliver(to_stream));
+        loop {
+            tokio::select! {
+                biased;
+                has_sent = &mut delivering => return has_sent,
+                () = pause(&self.collector, self.options.send_every) => self.digest.collect(&self.collector).await,
+            }
+        }
+    }
+
+    /// Returns when Redis or the database has taken all clicks, or when both have failed for long enough.
+    async fn send_the_rest(&mut self) {
+        let (mut give_up_at, mut report_at) = (None, Instant::now() + REPORT_EVERY);
+        while self.has_more() {
+            if Instant::now() >= report_at {
+                report_at = Instant::now() + REPORT_EVERY;
+                let waiting = self.waiting();
+                tracing::warn!(waiting, "counting the last clicks; those left after http.shutdown_deadline are lost");
+            }
+            let to_stream = self.delivery.can_stream();
+            self.delivery.take_chunks(&mut self.digest, to_stream);
+            if self.delivery.deliver(to_stream).await {
+                continue;
+            }
+            if Instant::now() >= *give_up_at.get_or_insert_with(|| Instant::now() + self.options.stop_patience) {
+                let lost = self.waiting();
+                self.delivery.metrics.shed.increment(lost);
+                tracing::error!(lost, "the last clicks are lost: neither Redis nor the database accepted them");
+                return;
+            }
+            sleep(self.options.send_every).await;
+        }
+    }
+}
+
+/// Waits for some time, or until many visits have been collected.
+async fn pause(collector: &Collector, time: Duration) {
+    tokio::select! {
+        () = sleep(time) => {}
+        () = collector.half_full() => {}
+    }
+}
+
+impl Delivery {
+    pub(super) const fn new(
+        process: u128,
+        stream: Option<ClickStream>,
+        is_stream_behind: Arc<AtomicBool>,
+        writer: Writer<()>,
+        metrics: ClickMetrics,
+    ) -> Self {
+        let (last_seq, stream_paused_until, failing) = (0, None, false);
+        Self { process, last_seq, stream, is_stream_behind, writer, metrics, stream_paused_until, failing }
+    }
+
+    fn can_stream(&self) -> bool {
+        self.stream.is_some() && self.stream_paused_until.is_none_or(|until| until <= Instant::now())
+    }
+
+    /// The stream is counted in order, so in a long one, every owner's clicks would wait for those of the busiest.
+    fn should_bypass_stream(&self) -> bool {
+        self.is_stream_behind.load(Ordering::Relaxed) && self.writer.failed().len() == 0
+    }
+
+    /// Makes the chunks for one call of Redis or one transaction.
+    fn take_chunks(&mut self, digest: &mut Digest, to_stream: bool) {
+        let is_idle = self.writer.chunks().next().is_none();
+        let room = if to_stream && is_idle { CHUNKS_AT_ONCE * MAX_COST } else { self.writer.room() };
+        for counts in divide(digest.take(room)) {
+            self.last_seq += 1;
+            let chunk = ClickChunk { id: ChunkId { process: self.process, seq: self.last_seq }, counts };
+            self.metrics.collected.increment(chunk.clicks());
+            self.writer.push((), chunk);
+        }
+    }
+
+    /// Returns whether Redis or the database has taken some chunks.
+    async fn deliver(&mut self, to_stream: bool) -> bool {
+        let has_delivered = (to_stream && self.send_to_stream().await) || self.write_to_store().await;
+        if has_delivered {
+            self.metrics.queueing.succeeded();
+        }
+        has_delivered
+    }
+
+    /// Returns whether the stream accepted some chunks. Even if this is false, it may have them.
+    async fn send_to_stream(&mut self) -> bool {
+        let (ids, entries): (Vec<ChunkId>, Vec<Vec<u8>>) =
+            self.writer.chunks().take(CHUNKS_AT_ONCE).map(|chunk| (chunk.id, encode(chunk))).unzip();
+        let Some(stream) = self.stream.as_ref().filter(|_| !ids.is_empty()) else { return false };
+        let outcome = stream.add(&entries).await;
+        self.metrics.streaming.note(&outcome);
+        match outcome {
+            Ok(()) => {
+                self.writer.retain(|(), id| !ids.contains(&id));
+                self.metrics.streamed.increment(ids.len() as u64);
+                if self.stream_paused_until.take().is_some() {
+                    tracing::info!("clicks go through Redis again");
+                }
+                true
+            }
+            Err(error) => {
+                if self.stream_paused_until.is_none() {
+                    tracing::warn!(error = %Chain(&error), "could not send clicks to Redis; using the database");
+                }
+                self.stream_paused_until = Some(Instant::now() + STREAM_PAUSE);
+                false
+            }
+        }
+    }
+
+    /// Returns whether the database accepted some chunks. Even if this is false, it may have them.
+    async fn write_to_store(&mut self) -> bool {
+        match self.writer.write().await {
+            Ok(written) => {
+                self.metrics.direct.increment(written.len() as u64);
+                if !written.is_empty() && self.writer.failed().len() == 0 && std::mem::take(&mut self.failing) {
+                    tracing::info!("clicks are written again");
+                }
+                !written.is_empty()
+            }
+            Err(error) => {
+                self.metrics.queueing.failed(&error);
+                if !std::mem::replace(&mut self.failing, true) {
+                    tracing::warn!(error = %Chain(&error), "could not write clicks; keeping them in memory");
+                }
+                false
+            }
+        }
+    }
+}

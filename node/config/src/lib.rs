@@ -1,0 +1,190 @@
+//! The configuration: defaults < file < environment < flags, merged setting by setting.
+//!
+//! Every value records its source, so each problem is reported in one line that names the setting and its source. All
+//! problems are reported together. The environment and the files are parameters.
+
+mod allocator;
+mod auth;
+mod cache;
+mod cluster;
+mod database;
+mod dev;
+mod environment;
+mod error;
+mod http;
+mod ids;
+mod layers;
+mod links;
+mod load;
+mod log;
+mod log_modules;
+mod pages;
+mod rules;
+mod secret;
+mod serve;
+mod show;
+mod source;
+mod sso;
+mod text;
+pub mod tls;
+mod value;
+mod warnings;
+
+#[cfg(test)]
+mod tests;
+
+use ::http::HeaderName;
+pub use auth::{AnonymousCreate, AuthConfig};
+pub use cache::{CacheConfig, RedisUrl};
+pub use cluster::{ClusterConfig, HostPort, Peer, TlsConfig};
+pub use database::{DatabaseConfig, DatabaseUrl};
+pub use environment::{ClientEnvironment, client_environment, unicode_variables};
+pub use error::ConfigError;
+pub use http::{HttpConfig, LimitsConfig};
+pub use ids::{IdSourceKind, IdsConfig};
+pub use links::LinksConfig;
+pub use load::{Inputs, Loaded, load};
+pub use log::{LogConfig, LogFilter, LogFormat, TraceConfig};
+pub use pages::{Color, PagesConfig};
+pub use secret::Secret;
+use serde::{Deserialize, Serialize};
+pub use source::{Disk, Flag, ReadFile, Source};
+pub use sso::SsoConfig;
+pub use value::{ByteSize, ListenAddress, Network, RateLimit, Span, WebUrl};
+
+/// The exit code of all configuration and usage errors (`EX_USAGE` of sysexits).
+pub const EXIT_USAGE: u8 = 64;
+
+/// The role of the process. A few defaults depend on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Role {
+    /// All functions in one process with embedded storage.
+    Dev,
+    /// A stateless node, with links or only with IDs.
+    Serve,
+    /// A member of the allocators' group.
+    Allocator,
+}
+
+impl Role {
+    /// The settings whose defaults for this role differ from `config.default.toml`.
+    fn defaults(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            // There is usually no proxy in front of these roles that would need time to react.
+            Self::Dev | Self::Allocator => &[("http.drain_delay", "0s")],
+            Self::Serve => &[("http.listen", "0.0.0.0:8080")],
+        }
+    }
+
+    /// The command, as users type it.
+    pub const fn command(self) -> &'static str {
+        match self {
+            Self::Dev => "stint dev",
+            Self::Serve => "stint serve",
+            Self::Allocator => "stint allocator",
+        }
+    }
+}
+
+/// The whole configuration. `config.default.toml` describes every setting.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// The public port.
+    pub http: HttpConfig,
+    /// The names and targets of links.
+    pub links: LinksConfig,
+    /// The look of the pages.
+    pub pages: PagesConfig,
+    /// The admin port.
+    pub admin: AdminConfig,
+    /// The port for the Redis protocol.
+    pub resp: RespConfig,
+    /// Access without an API key, and the admin key.
+    pub auth: AuthConfig,
+    /// Single sign-on.
+    pub sso: SsoConfig,
+    /// The source of link keys and IDs.
+    pub ids: IdsConfig,
+    /// The allocators.
+    pub cluster: ClusterConfig,
+    /// The code key.
+    pub codes: CodesConfig,
+    /// Postgres.
+    pub database: DatabaseConfig,
+    /// The caches for redirects.
+    pub cache: CacheConfig,
+    /// Click counting.
+    pub clicks: ClicksConfig,
+    /// The log.
+    pub log: LogConfig,
+    /// Traces.
+    pub trace: TraceConfig,
+}
+
+/// Section `admin`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdminConfig {
+    /// The address for metrics, readiness checks and the log level.
+    #[serde(with = "text::one")]
+    pub listen: ListenAddress,
+}
+
+/// Section `resp`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct RespConfig {
+    /// The address. Without it, there is no such port.
+    #[serde(with = "text::optional")]
+    pub listen: Option<ListenAddress>,
+    /// The file with the certificate chain for TLS.
+    #[serde(with = "text::optional")]
+    pub cert: Option<String>,
+    /// The file with its private key.
+    #[serde(with = "text::optional")]
+    pub key: Option<String>,
+}
+
+/// Section `codes`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct CodesConfig {
+    /// The code key, 32 hexadecimal digits.
+    #[serde(with = "text::optional")]
+    pub key: Option<Secret>,
+}
+
+/// Section `clicks`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClicksConfig {
+    /// How many links can have clicks that wait in memory to be counted.
+    pub queue_size: usize,
+    /// How many days statistics are kept.
+    pub keep_days: u16,
+    /// How many days the statistics of quarter hours are kept.
+    pub keep_quarter_hour_days: u16,
+    /// The file with the countries of networks.
+    #[serde(with = "text::optional")]
+    pub country_database: Option<String>,
+    /// The header in which a trusted proxy names the visitor's country.
+    #[serde(with = "text::optional")]
+    pub country_header: Option<HeaderName>,
+}
+
+impl Config {
+    /// Whether links may be created without an API key.
+    pub fn anonymous_create(&self, role: Role) -> bool {
+        match self.auth.anonymous_create {
+            AnonymousCreate::Always => true,
+            AnonymousCreate::Never => false,
+            AnonymousCreate::Auto => {
+                // With another public URL, there is probably a proxy on this machine that forwards requests from
+                // everybody.
+                let is_private = self.http.public_url.as_ref().is_none_or(WebUrl::is_loopback);
+                role == Role::Dev && self.http.listen.is_loopback() && is_private
+            }
+        }
+    }
+}

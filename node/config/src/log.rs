@@ -1,0 +1,206 @@
+//! Sections `log` and `trace`: logs and traces of the process.
+
+use std::fmt;
+use std::str::FromStr;
+
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::Targets;
+
+use super::log_modules::current_names;
+use super::text;
+use super::value::{BadValue, WebUrl};
+
+/// Section `log`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct LogConfig {
+    /// The format of log lines.
+    #[serde(with = "text::one")]
+    pub format: LogFormat,
+    /// Which messages are logged.
+    #[serde(with = "text::one")]
+    pub filter: LogFilter,
+}
+
+/// Section `trace`.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct TraceConfig {
+    /// The URL of an OTLP/HTTP collector.
+    #[serde(with = "text::optional")]
+    pub endpoint: Option<WebUrl>,
+    /// One in this many traces is recorded. This applies only to traces that start here.
+    pub one_in: u32,
+    /// The URL for traces that OpenTelemetry's variables name.
+    #[serde(skip)]
+    standard_url: Option<String>,
+    /// Why the collector that these variables name can't be used.
+    #[serde(skip)]
+    obstacle: Option<&'static str>,
+    /// `OTEL_SERVICE_NAME`, or `service.name` in `OTEL_RESOURCE_ATTRIBUTES`.
+    #[serde(skip)]
+    pub service_name: Option<String>,
+    /// Whether `OTEL_TRACES_SAMPLER` names a sampler that the SDK has. That sampler replaces `one_in`.
+    #[serde(skip)]
+    pub has_standard_sampler: bool,
+}
+
+impl TraceConfig {
+    /// The whole URL to which spans are sent.
+    pub fn url(&self) -> Option<String> {
+        self.endpoint.as_ref().map(|endpoint| with_path(endpoint.as_str())).or_else(|| self.standard_url.clone())
+    }
+
+    /// Says so if OpenTelemetry's variables ask for traces that aren't sent.
+    pub(super) fn warning(&self) -> Option<String> {
+        let obstacle = self.obstacle.filter(|_| self.endpoint.is_none())?;
+        Some(format!("no traces are sent, because {obstacle}; set trace.endpoint to an OTLP/HTTP collector"))
+    }
+
+    /// Reads OpenTelemetry's variables. Platforms set them for all programs, so a collector that Stint can't use is no
+    /// error.
+    pub(super) fn add_defaults(&mut self, variables: &[(String, String)]) {
+        let get = |wanted: &str| {
+            let found = variables.iter().find(|(name, _)| name.strip_prefix("OTEL_") == Some(wanted));
+            found.map(|(_, value)| value.trim()).filter(|value| !value.is_empty())
+        };
+        let attribute =
+            || get("RESOURCE_ATTRIBUTES")?.split(',').find_map(|it| it.trim().strip_prefix("service.name="));
+        self.service_name = get("SERVICE_NAME")
+            .map(str::to_owned)
+            .or_else(|| Some(percent_decode_str(attribute()?).decode_utf8_lossy().into_owned()));
+        let sampler = get("TRACES_SAMPLER").map(|sampler| sampler.trim_start_matches("parentbased_"));
+        self.has_standard_sampler = matches!(sampler, Some("always_on" | "always_off" | "traceidratio"));
+        let protocol = get("EXPORTER_OTLP_TRACES_PROTOCOL").or_else(|| get("EXPORTER_OTLP_PROTOCOL"));
+        let is_wanted = get("TRACES_EXPORTER").is_none_or(|exporters| exporters.contains("otlp"))
+            && !get("SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let whole = get("EXPORTER_OTLP_TRACES_ENDPOINT").map(str::to_owned);
+        let url = whole.or_else(|| get("EXPORTER_OTLP_ENDPOINT").map(with_path));
+        let Some(url) = url.filter(|_| is_wanted) else { return };
+        if protocol.is_some_and(|protocol| protocol != "http/protobuf") {
+            self.obstacle = Some("OTEL_EXPORTER_OTLP_PROTOCOL isn't http/protobuf");
+        } else if url.parse::<WebUrl>().is_err() {
+            self.obstacle = Some("OTEL_EXPORTER_OTLP_ENDPOINT isn't a URL with http:// or https://");
+        } else {
+            self.standard_url = Some(url);
+        }
+    }
+}
+
+fn with_path(endpoint: &str) -> String {
+    const PATH: &str = "/v1/traces";
+    format!("{}{PATH}", endpoint.trim_end_matches('/').trim_end_matches(PATH))
+}
+
+/// The format of log lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogFormat {
+    /// Pretty on a terminal, otherwise JSON.
+    Auto,
+    /// One JSON object per line.
+    Json,
+    /// Readable text.
+    Pretty,
+}
+
+/// Selects which messages are logged, such as `info,stint::http=debug`. It is always valid.
+#[derive(Debug, Clone, PartialEq)]
+pub struct LogFilter {
+    text: String,
+    targets: Targets,
+}
+
+impl LogFilter {
+    /// The level of each module, also under its current name if the filter uses an older one.
+    pub fn targets(&self) -> Targets {
+        let by_length: Vec<_> = self.targets.iter().collect();
+        let moved =
+            by_length.into_iter().rev().flat_map(|(name, level)| current_names(name).map(move |it| (it, level)));
+        // Of equal names the last wins: that from the longer module, or that which the filter has itself.
+        self.targets.clone().with_targets(moved).with_targets(&self.targets)
+    }
+
+    /// The parts in the order in which they are applied.
+    pub fn in_order(&self) -> String {
+        self.targets.to_string()
+    }
+}
+
+impl FromStr for LogFormat {
+    type Err = BadValue;
+
+    fn from_str(text: &str) -> Result<Self, BadValue> {
+        match text {
+            "auto" => Ok(Self::Auto),
+            "json" => Ok(Self::Json),
+            "pretty" => Ok(Self::Pretty),
+            other => Err(BadValue::expected(other, "one of auto, json and pretty")),
+        }
+    }
+}
+
+impl FromStr for LogFilter {
+    type Err = BadValue;
+
+    fn from_str(text: &str) -> Result<Self, BadValue> {
+        // The filter would accept a single word that isn't a level as the name of a module, and log nothing else.
+        // `inof` would turn off the log.
+        let misspelt = |part: &str| {
+            part.split('=').any(str::is_empty) || !part.contains('=') && part.parse::<LevelFilter>().is_err()
+        };
+        let parts: Vec<&str> = text.split(',').map(str::trim).collect();
+        match parts.join(",").parse() {
+            // Filters for spans, such as `[request]=debug`, would have no effect.
+            Ok(targets) if !parts.into_iter().any(misspelt) && !text.contains('[') => {
+                Ok(Self { text: text.to_owned(), targets })
+            }
+            _ => Err(BadValue::expected(text, "a log filter such as info or info,stint::http=debug")),
+        }
+    }
+}
+
+impl fmt::Display for LogFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Auto => "auto",
+            Self::Json => "json",
+            Self::Pretty => "pretty",
+        })
+    }
+}
+
+impl fmt::Display for LogFilter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_for_a_module_applies_in_whichever_crate_it_is() {
+        let filter: LogFilter = "info,stint::http=debug,stint::storage::postgres=debug".parse().unwrap();
+        let modules = ["stint_api::http::layers", "stint_pages::sso", "stint_storage::postgres", "stint_api::resp"];
+        let enabled = modules.map(|module| filter.targets().would_enable(module, &tracing::Level::DEBUG));
+        assert_eq!(enabled, [true, true, true, false]);
+        assert_eq!(filter.in_order(), "stint::storage::postgres=debug,stint::http=debug,info");
+        for (name, module) in [
+            ("stint::ids::raft", "stint_id_sources::raft::pool"),
+            ("stint_adapters", "stint_clicks"),
+            ("stint_adapters::redis_server", "stint_redis::server"),
+            ("stint_process::telemetry", "stint_telemetry::traces"),
+        ] {
+            let targets = format!("off,{name}=debug").parse::<LogFilter>().unwrap().targets();
+            assert!(targets.would_enable(module, &tracing::Level::DEBUG), "{name}");
+            assert!(!targets.would_enable("stint_tasks::batch", &tracing::Level::DEBUG), "{name}");
+        }
+        for text in ["stint_pages=debug,stint::http=off", "stint::http::ui=debug,stint::http=off"] {
+            let targets = text.parse::<LogFilter>().unwrap().targets();
+            assert!(targets.would_enable("stint_pages::sso", &tracing::Level::DEBUG), "{text}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Issues link keys from the blocks of one lane, counted in Redis or in Postgres.
+//!
+//! **Invariant: no key is issued twice, even if the counter loses its data.** A block is used only after the database's
+//! primary has raised the lane's mark past it, and only while the database stays on the same timeline.
+
+#[cfg(test)]
+pub(super) mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use stint_idgen::allocator::NamespaceName;
+use stint_idgen::{IdRange, Key, Lane, Pool};
+use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE, REDIS_SOURCE};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::id_source::{IdError, KeySource};
+use stint_model::ports::spawn::Spawn;
+use stint_telemetry::metrics::{IdMetrics, Registry};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::postgres_blocks::PostgresBlocks;
+use super::redis_blocks::RedisBlocks;
+pub use super::supply::BlockOptions;
+use super::supply::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
+use stint_redis::server::RedisServer;
+
+/// How long one attempt to get a block may take. A block that arrives later is never used.
+const TAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Issues keys from the blocks of one lane.
+#[derive(Debug)]
+pub struct LaneKeys {
+    lane: Lane,
+    supply: Arc<Supply>,
+    metrics: IdMetrics,
+}
+
+/// What each lane's pool needs in addition to its source.
+#[derive(Clone, Debug)]
+pub struct LaneParts {
+    /// How large blocks are, and how long to wait for them.
+    pub options: BlockOptions,
+    /// The primary's timeline. When it changes, reserved IDs are discarded.
+    pub timelines: watch::Receiver<Option<u32>>,
+    /// Where metrics are registered.
+    pub registry: Registry,
+    /// The clock, to measure rates.
+    pub clock: Arc<dyn Clock>,
+    /// Starts the refill task.
+    pub spawn: Arc<dyn Spawn>,
+}
+
+/// The source of a lane, with a time limit. It never issues IDs beyond the lane's end.
+#[derive(Debug)]
+struct LaneSource {
+    lane: Lane,
+    source: Box<dyn BlockSource>,
+    metrics: IdMetrics,
+}
+
+impl LaneKeys {
+    /// Blocks that Redis counts, under a name that contains `deployment`. `store` has the lane's mark. The lane should
+    /// already be claimed (`stint_service::fence::claim_block_lane`). Otherwise, the first block claims it.
+    pub fn redis(server: RedisServer, store: Arc<dyn BlockStore>, deployment: &str, parts: LaneParts) -> Self {
+        let metrics = IdMetrics::new(&parts.registry, REDIS_SOURCE);
+        let source = RedisBlocks::new(server, store, deployment, metrics.clone());
+        Self::start(Lane::Redis, Box::new(source), metrics, parts)
+    }
+
+    /// Blocks that the database counts. The lane is claimed as for [`LaneKeys::redis`].
+    pub fn postgres(store: Arc<dyn BlockStore>, parts: LaneParts) -> Self {
+        let metrics = IdMetrics::new(&parts.registry, POSTGRES_SOURCE);
+        Self::start(Lane::Postgres, Box::new(PostgresBlocks::new(store)), metrics, parts)
+    }
+
+    fn start(lane: Lane, source: Box<dyn BlockSource>, metrics: IdMetrics, parts: LaneParts) -> Self {
+        let source = LaneSource { lane, source, metrics: metrics.clone() };
+        let supply = Supply::start(
+            NamespaceName::links(),
+            Box::new(source),
+            TimelineWatch::new(parts.timelines),
+            parts.options,
+            metrics.clone(),
+            parts.clock,
+            &*parts.spawn,
+        );
+        Self { lane, supply, metrics }
+    }
+
+    /// Whether keys can be drawn without the source.
+    ///
+    /// # Errors
+    /// Why they can't.
+    pub fn readiness(&self) -> Result<(), String> {
+        self.supply.readiness()
+    }
+}
+
+#[async_trait]
+impl KeySource for LaneKeys {
+    async fn next_key(&self) -> Result<Key, IdError> {
+        let counter = self.supply.draw(1, Pool::next).await?;
+        self.metrics.issued_to_links.increment(1);
+        self.lane.key(counter).ok_or(IdError::Exhausted)
+    }
+}
+
+#[async_trait]
+impl BlockSource for LaneSource {
+    async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock> {
+        let late = Err(NoBlock::Late { waited: TAKE_TIMEOUT });
+        let taken = timeout(TAKE_TIMEOUT, self.source.take(want)).await.unwrap_or(late)?;
+        let block = IdRange::new(taken.start(), taken.end().min(Lane::CAPACITY));
+        let block = block.map_err(|_| NoBlock::Ended(Ended::Exhausted))?;
+        self.metrics.set_lane_used(self.lane, block.end());
+        Ok(block)
+    }
+}

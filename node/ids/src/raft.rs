@@ -1,0 +1,306 @@
+//! Issues IDs from the allocators.
+//!
+//! Each namespace has a pool with the current block and the next one. A task refills the pool, so that drawing an ID
+//! needs neither waiting nor a lock. Blocks of `links` are recorded in the database before any of their IDs is issued.
+//! Ordered namespaces have no blocks: each draw asks the allocators.
+
+mod direct;
+mod first_use;
+mod holder;
+mod pool;
+mod stock;
+#[cfg(test)]
+pub(super) mod tests;
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use holder::Holder;
+use parking_lot::RwLock;
+use pool::NamespacePool;
+use stint_idgen::allocator::{Command, Creation, NamespaceName, NamespaceSpec, Refusal, Reply, Shape};
+use stint_idgen::scramble::ScrambleKey;
+use stint_idgen::{Key, Lane, Pool};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::{Allocator, CoordinationError, NamespaceReport};
+use stint_model::ports::entropy::{Entropy, random_128};
+use stint_model::ports::id_source::{IdError, IdReadiness, IdRun, KeySource, MAX_BLOCK, NamespaceSource, submit};
+use stint_model::ports::link_store::FenceStore;
+use stint_model::ports::spawn::Spawn;
+use stint_telemetry::metrics::IdMetrics;
+
+use super::breaker::Breaker;
+use super::supply::{BlockOptions, Supply, TimelineWatch};
+
+/// The options of a node that gets IDs from the allocators.
+#[derive(Clone, Debug)]
+pub struct RaftIdOptions {
+    /// The node's name in the allocators' records, for people.
+    pub label: String,
+    /// How long the reserved IDs should last at the current rate.
+    pub headroom: Duration,
+    /// The smallest block to request, in IDs.
+    pub min_block: u64,
+    /// The same for link keys, which are practically unlimited.
+    pub min_links_block: u64,
+    /// The largest block to request, in IDs.
+    pub max_block: u64,
+    /// How long a draw waits for a block before it fails.
+    pub patience: Duration,
+}
+
+/// What all pools of this process share.
+#[derive(Debug)]
+struct Context {
+    allocator: Arc<dyn Allocator>,
+    /// Where blocks of link keys are recorded. Without it, there is no pool for links.
+    fence: Option<Arc<dyn FenceStore>>,
+    options: RaftIdOptions,
+    metrics: IdMetrics,
+    clock: Arc<dyn Clock>,
+    entropy: Arc<dyn Entropy>,
+    spawn: Arc<dyn Spawn>,
+    /// Lets draws that need an answer of the allocators fail immediately while there is none.
+    breaker: Breaker,
+}
+
+/// IDs of all namespaces, from the allocators.
+#[derive(Debug)]
+pub struct RaftIds {
+    context: Arc<Context>,
+    links: Option<Arc<Supply>>,
+    others: RwLock<HashMap<NamespaceName, Arc<NamespacePool>>>,
+}
+
+impl RaftIds {
+    /// Gets IDs from `allocator`, and records blocks of link keys in `fence`. Before this, the namespace `links` must
+    /// exist, and the lane must have been checked (`stint_service::fence`). Without `fence`, there are no link keys.
+    pub fn start(
+        allocator: Arc<dyn Allocator>,
+        fence: Option<Arc<dyn FenceStore>>,
+        options: RaftIdOptions,
+        metrics: IdMetrics,
+        clock: Arc<dyn Clock>,
+        entropy: Arc<dyn Entropy>,
+        spawn: Arc<dyn Spawn>,
+    ) -> Self {
+        let context = Arc::new(Context {
+            allocator,
+            fence,
+            options,
+            metrics,
+            clock,
+            entropy,
+            spawn,
+            breaker: Breaker::default(),
+        });
+        let links = context.fence.is_some().then(|| {
+            let holder = Holder::new(NamespaceName::links(), None, None, false, Arc::clone(&context));
+            start_supply(NamespaceName::links(), holder, &context)
+        });
+        Self { context, links, others: RwLock::default() }
+    }
+
+    /// Whether IDs of at least one namespace can be drawn without the allocators. Exhausted namespaces don't count: no
+    /// node can issue more of their IDs.
+    ///
+    /// # Errors
+    /// Why not: no IDs were drawn yet, or no namespace has reserved IDs left.
+    pub fn readiness(&self) -> Result<(), String> {
+        let others = self.others.read();
+        let supplies = || self.links.iter().chain(others.values().filter_map(|pool| pool.supply()));
+        if supplies().next().is_none() {
+            return Err("no IDs are reserved yet".to_owned());
+        }
+        // Usually the first one is ready, and the others aren't looked at.
+        if supplies().any(|supply| supply.readiness().is_ok()) {
+            return Ok(());
+        }
+        supplies().find(|supply| supply.lacks_ids()).map_or(Ok(()), |lacking| lacking.readiness())
+    }
+
+    /// The pool of a namespace. It is started at the first use.
+    async fn pool(&self, namespace: &NamespaceName) -> Result<Arc<NamespacePool>, IdError> {
+        if let Some(pool) = self.others.read().get(namespace) {
+            return Ok(Arc::clone(pool));
+        }
+        let report = Box::pin(self.context.find_or_begin(namespace)).await?;
+        self.start_pool(report)
+    }
+
+    /// Drops a pool whose namespace a restore has lost. The next request then finds or begins the new one, and this one
+    /// can be repeated.
+    fn drop_if_lost(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
+        if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
+            return error;
+        }
+        let mut others = self.others.write();
+        if others.get(namespace).is_some_and(|current| Arc::ptr_eq(current, pool)) {
+            others.remove(namespace);
+        }
+        CoordinationError::Unavailable { source: Box::new(error) }.into()
+    }
+
+    fn start_pool(&self, report: NamespaceReport) -> Result<Arc<NamespacePool>, IdError> {
+        Ok(match self.others.write().entry(report.status.name.clone()) {
+            Entry::Occupied(started) => Arc::clone(started.get()),
+            Entry::Vacant(place) => Arc::clone(place.insert(Arc::new(NamespacePool::start(report, &self.context)?))),
+        })
+    }
+}
+
+/// Whether the refusal says that the allocators no longer have the namespace as this node knows it.
+const fn is_lost(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_))
+}
+
+/// The namespace `links` is the whole Raft lane: its IDs are the lane's counters.
+pub fn links_spec() -> NamespaceSpec {
+    NamespaceSpec::contiguous(0, Lane::CAPACITY, MAX_BLOCK)
+}
+
+impl RaftIdOptions {
+    fn blocks(&self, namespace: &NamespaceName) -> BlockOptions {
+        let Self { headroom, min_block, min_links_block, max_block, patience, .. } = *self;
+        let min_block = if *namespace == NamespaceName::links() { min_links_block } else { min_block };
+        BlockOptions { headroom, min_block, max_block, patience }
+    }
+}
+
+impl Context {
+    /// Waits for an answer of the allocators, unless they have just failed to give one.
+    async fn ask<T>(&self, question: impl Future<Output = Result<T, CoordinationError>>) -> Result<T, IdError> {
+        if !self.breaker.admits(self.options.patience) {
+            return Err(IdError::Stalled { waited: self.options.patience });
+        }
+        let answer = question.await.inspect_err(|error| {
+            if !error.is_unconfigured() {
+                self.breaker.trip();
+            }
+        })?;
+        self.breaker.reset();
+        Ok(answer)
+    }
+
+    /// Creates or changes a namespace. Returns its new spec, and whether it is new.
+    async fn submit_namespace(&self, command: Command) -> Result<(NamespaceSpec, bool), IdError> {
+        match submit(&*self.allocator, command).await? {
+            Reply::Namespace { spec, created } => Ok((spec, created)),
+            reply => unreachable!("unexpected reply to a change of a namespace: {reply:?}"),
+        }
+    }
+}
+
+fn start_supply(namespace: NamespaceName, holder: Holder, context: &Arc<Context>) -> Arc<Supply> {
+    let options = context.options.blocks(&namespace);
+    Supply::start(
+        namespace,
+        Box::new(holder),
+        // The allocators guarantee that the grant is unique, whatever happens to the database.
+        TimelineWatch::disabled(),
+        options,
+        context.metrics.clone(),
+        Arc::clone(&context.clock),
+        &*context.spawn,
+    )
+}
+
+impl IdReadiness for RaftIds {
+    fn readiness(&self) -> Result<(), String> {
+        Self::readiness(self)
+    }
+}
+
+#[async_trait]
+impl KeySource for RaftIds {
+    async fn next_key(&self) -> Result<Key, IdError> {
+        let links = self.links.as_ref().ok_or(IdError::Exhausted)?;
+        let counter = links.draw(1, Pool::next).await?;
+        self.context.metrics.issued_to_links.increment(1);
+        Lane::Raft.key(counter).ok_or(IdError::Exhausted)
+    }
+}
+
+#[async_trait]
+impl NamespaceSource for RaftIds {
+    async fn issue(&self, namespace: &NamespaceName, count: u64) -> Result<Vec<IdRun>, IdError> {
+        let pool = self.pool(namespace).await?;
+        let runs = pool.draw(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+        pool.count_issued(count);
+        Ok(runs)
+    }
+
+    async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError> {
+        let pool = self.pool(namespace).await?;
+        let run = pool.draw_consecutive(count).await.map_err(|error| self.drop_if_lost(namespace, &pool, error))?;
+        Ok(run.inspect(|_| pool.count_issued(count)))
+    }
+
+    fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64> {
+        let others = self.others.read();
+        let pool = others.get(namespace)?;
+        pool.draw_reserved().inspect(|_| pool.count_issued(1))
+    }
+
+    async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
+        Ok(self.pool(namespace).await?.supply().is_none_or(|supply| !supply.lacks_ids()))
+    }
+
+    async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError> {
+        let is_started = self.others.read().contains_key(namespace);
+        if !is_started && let Some(report) = self.context.find(namespace).await? {
+            self.start_pool(report)?;
+        }
+        Ok(())
+    }
+
+    async fn shape(&self, namespace: &NamespaceName) -> Result<Option<Shape>, IdError> {
+        Ok(self.pool(namespace).await?.shape.clone())
+    }
+
+    async fn is_reservable(&self, namespace: &NamespaceName) -> Result<bool, IdError> {
+        Ok(self.pool(namespace).await?.is_reservable)
+    }
+
+    fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64> {
+        self.others.read().get(namespace)?.stride_if_ordered()
+    }
+
+    fn label(&self, namespace: &NamespaceName) -> NamespaceName {
+        self.others.read().get(namespace).map_or(namespace, |pool| &pool.label).clone()
+    }
+
+    async fn create_namespace(
+        &self,
+        mut creation: Creation,
+        never_existed: bool,
+    ) -> Result<(NamespaceSpec, bool), IdError> {
+        if let Creation::Shaped { shape: Shape::Scrambled { .. }, key, .. } = &mut creation {
+            *key = Some(ScrambleKey::from_bytes(random_128(&*self.context.entropy)));
+        }
+        self.context.submit_namespace(creation.request(never_existed)).await
+    }
+
+    async fn update_namespace(
+        &self,
+        name: &NamespaceName,
+        quota: Option<u64>,
+        max_block: u64,
+    ) -> Result<NamespaceSpec, IdError> {
+        let command = Command::UpdateNamespace { name: name.clone(), quota, max_block };
+        let (spec, _) = self.context.submit_namespace(command).await?;
+        self.reopen(name);
+        Ok(spec)
+    }
+
+    fn reopen(&self, name: &NamespaceName) {
+        if let Some(pool) = self.others.read().get(name)
+            && let Some(supply) = pool.supply()
+        {
+            supply.reopen();
+        }
+    }
+}

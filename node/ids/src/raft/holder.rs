@@ -1,0 +1,130 @@
+//! The holder of one namespace's blocks: requests them from the allocators, records them in the database, and reports
+//! which IDs were used.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use stint_idgen::allocator::{Command, Grant, HolderId, MAX_IDS_AT_ONCE, NamespaceName, Refusal, Reply};
+use stint_idgen::{BlockUse, IdRange, Lane};
+use stint_model::ports::entropy::random_128;
+use tokio::time::timeout;
+
+use super::stock::Stock;
+use super::{Context, is_lost};
+use crate::supply::{BlockSource, Ended, NoBlock};
+
+/// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The holder has a new identity after each start, so it can't be confused with an earlier process.
+#[derive(Debug)]
+pub(super) struct Holder {
+    id: HolderId,
+    namespace: NamespaceName,
+    /// `None` for link keys, which are practically unlimited.
+    stock: Option<Arc<Stock>>,
+    /// That of the key, if the namespace is scrambled.
+    fingerprint: Option<u64>,
+    /// Whether a pattern covers the namespace.
+    has_pattern: bool,
+    /// The number of the next request, or of the current one until it is answered.
+    request: u64,
+    /// Grants that were not reported yet, oldest first.
+    grants: VecDeque<Grant>,
+    context: Arc<Context>,
+}
+
+impl Holder {
+    pub(super) fn new(
+        namespace: NamespaceName,
+        stock: Option<Arc<Stock>>,
+        fingerprint: Option<u64>,
+        has_pattern: bool,
+        context: Arc<Context>,
+    ) -> Self {
+        let id = HolderId(u128::from_be_bytes(random_128(&*context.entropy)));
+        Self { id, namespace, stock, fingerprint, has_pattern, request: 1, grants: VecDeque::new(), context }
+    }
+
+    /// Requests a block with the current request number.
+    async fn request_block(&self, want: u64) -> Result<Grant, NoBlock> {
+        let (namespace, label) = (self.namespace.clone(), self.context.options.label.clone());
+        let (holder, request) = (self.id, self.request);
+        let command = if let Some(fingerprint) = self.fingerprint {
+            Command::GrantScrambled { namespace, want, holder, label, request, fingerprint }
+        } else {
+            Command::Grant { namespace, want, holder, label, request }
+        };
+        let allocator = &self.context.allocator;
+        let grant = match allocator.submit(command).await? {
+            Reply::Granted(grant) => grant,
+            Reply::Wait { ms } => return Err(NoBlock::HeldBack(Duration::from_millis(ms))),
+            Reply::Refused(refusal) if is_lost(&refusal) && !self.namespace.is_links() => {
+                return Err(NoBlock::Ended(Ended::Lost(refusal)));
+            }
+            Reply::Refused(refusal) => return Err(NoBlock::Ended(Ended::Refused(refusal))),
+            reply => unreachable!("unexpected reply to a request for a block: {reply:?}"),
+        };
+        if self.namespace == NamespaceName::links() {
+            let source = allocator.cluster_id().expect("the cluster is known once it has granted a block");
+            let fence = self.context.fence.as_ref().expect("the pool of `links` exists only with a database");
+            if !fence.raise_mark(Lane::Raft, &source, grant.range.end()).await? {
+                return Err(NoBlock::Ended(Ended::LaneTaken));
+            }
+            self.context.metrics.set_lane_used(Lane::Raft, grant.range.end());
+        }
+        Ok(grant)
+    }
+
+    async fn return_grant(&self, grant: &Grant, used_to: u64) {
+        let command = Command::Return { holder: self.id, grant: grant.id, used_to };
+        match timeout(REPORT_TIMEOUT, self.context.allocator.submit(command)).await {
+            Ok(Ok(Reply::Returned { .. } | Reply::Refused(Refusal::GrantNotLive(_)))) => {}
+            outcome => tracing::debug!(?outcome, "could not report how many IDs of a block were used"),
+        }
+    }
+}
+
+#[async_trait]
+impl BlockSource for Holder {
+    /// The request number stays the same until an answer arrives. So if an answer is lost, the next attempt returns the
+    /// same block, and there is no gap.
+    async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock> {
+        let answer = self.request_block(want).await;
+        if matches!(answer, Ok(_) | Err(NoBlock::Ended(_))) {
+            self.request += 1;
+        }
+        let grant = answer?;
+        let range = grant.range;
+        self.grants.push_back(grant);
+        Ok(range)
+    }
+
+    fn is_last(&self, block: IdRange, wanted: u64) -> bool {
+        let wanted = wanted.min(MAX_IDS_AT_ONCE);
+        self.stock.as_ref().map_or(block.len() < wanted, |stock| stock.ends_with(block.len(), wanted))
+    }
+
+    fn is_one_of_many(&self) -> bool {
+        self.has_pattern
+    }
+
+    async fn max_advance(&mut self) -> u64 {
+        let Some(stock) = &self.stock else { return u64::MAX };
+        stock.refresh(&*self.context.allocator).await;
+        stock.max_advance(self.context.options.min_block)
+    }
+
+    /// Reports how many IDs of the blocks were used. This is only for the allocators' statistics, so a lost report does
+    /// no harm. The unused IDs of a block become a gap, because they are never granted again.
+    async fn report_uses(&mut self, uses: Vec<BlockUse>) {
+        for done in uses {
+            let Some(at) = self.grants.iter().position(|grant| grant.range == done.block) else { continue };
+            if let Some(grant) = self.grants.remove(at) {
+                self.return_grant(&grant, done.used_to).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The IDs of one namespace on this node: where its counters come from, and how they become IDs.
+
+use std::sync::{Arc, OnceLock};
+
+use metrics::Counter;
+use stint_idgen::IdRange;
+use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Refusal, Shape};
+use stint_idgen::scramble::Scrambler;
+use stint_model::domain::periods::Periods;
+use stint_model::ports::coordination::NamespaceReport;
+use stint_model::ports::id_source::{IdError, IdRun};
+
+use super::direct::{Counters, DirectIds, MAX_SHARED, OrderedIds};
+use super::holder::Holder;
+use super::stock::Stock;
+use super::{Context, start_supply};
+use crate::supply::Supply;
+
+/// Up to this many consecutive IDs come from reserved blocks. More would too often reach the end of a block.
+const MAX_CONSECUTIVE_FROM_BLOCKS: u64 = 1_000;
+/// Other tasks can run after this many IDs were scrambled, which takes less than a millisecond.
+const SCRAMBLED_AT_ONCE: usize = 2_048;
+const GRANTED: &str = "granted counters lie in their namespace";
+
+/// The IDs of one namespace.
+#[derive(Debug)]
+pub(super) struct NamespacePool {
+    /// How counters are converted to IDs. It has no limit, because the namespace's limit can rise.
+    spec: NamespaceSpec,
+    /// Converts them instead, in a scrambled namespace.
+    scrambler: Option<Scrambler>,
+    pub(super) shape: Option<Shape>,
+    /// Whether clients may reserve its IDs.
+    pub(super) is_reservable: bool,
+    /// The namespace's name in metrics: its own, or the prefix of its pattern.
+    pub(super) label: NamespaceName,
+    source: Source,
+    /// For the requests that are too large for `source`.
+    direct: Arc<DirectIds>,
+    /// Counts its issued IDs. It is kept here, so that a request doesn't have to look it up.
+    issued: OnceLock<Counter>,
+}
+
+/// Where a draw gets its IDs.
+#[derive(Debug)]
+enum Source {
+    Blocks(Arc<Supply>, Arc<Stock>),
+    Ordered(OrderedIds),
+}
+
+impl NamespacePool {
+    /// Starts the task that gets the namespace's counters.
+    pub(super) fn start(report: NamespaceReport, context: &Arc<Context>) -> Result<Self, IdError> {
+        let NamespaceReport { status, shape, key, pattern, compact, .. } = report;
+        let (name, spec) = (status.name.clone(), NamespaceSpec { limit: u64::MAX, ..status.spec });
+        let unusable = || IdError::Refused(Refusal::BadShape);
+        let fingerprint = key.map(|key| key.fingerprint());
+        let (counters, scrambler) = match &shape {
+            None => (if compact { Counters::Compact } else { Counters::Plain }, None),
+            Some(Shape::Periodic(periodic)) => {
+                (Counters::in_periods(Periods::of(periodic).ok_or_else(unusable)?), None)
+            }
+            Some(Shape::Scrambled { digits }) => {
+                let (key, fingerprint) = key.zip(fingerprint).ok_or_else(unusable)?;
+                (Counters::Scrambled(fingerprint), Some(Scrambler::new(key, *digits).ok_or_else(unusable)?))
+            }
+        };
+        let is_reservable = matches!(counters, Counters::Plain | Counters::Scrambled(_));
+        let direct = Arc::new(DirectIds::new(name.clone(), counters, context));
+        let source = if status.ordered {
+            Source::Ordered(OrderedIds::start(&direct))
+        } else {
+            let stock = Arc::new(Stock::new(status));
+            let holder = Holder::new(
+                name.clone(),
+                Some(Arc::clone(&stock)),
+                fingerprint,
+                pattern.is_some(),
+                Arc::clone(context),
+            );
+            Source::Blocks(start_supply(name.clone(), holder, context), stock)
+        };
+        Ok(Self {
+            spec,
+            scrambler,
+            shape,
+            is_reservable,
+            label: pattern.unwrap_or(name),
+            source,
+            direct,
+            issued: OnceLock::new(),
+        })
+    }
+
+    /// The reserved IDs. An ordered namespace has none.
+    pub(super) const fn supply(&self) -> Option<&Arc<Supply>> {
+        match &self.source {
+            Source::Blocks(supply, _) => Some(supply),
+            Source::Ordered(_) => None,
+        }
+    }
+
+    pub(super) fn stride_if_ordered(&self) -> Option<u64> {
+        self.supply().is_none().then_some(self.spec.stride)
+    }
+
+    pub(super) fn count_issued(&self, count: u64) {
+        self.issued.get_or_init(|| self.direct.context.metrics.issued(&self.label)).increment(count);
+    }
+
+    /// Draws one ID, unless it would have to wait.
+    pub(super) fn draw_reserved(&self) -> Option<u64> {
+        let counter = self.supply()?.draw_reserved(1)?.first()?.start();
+        Some(self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED))
+    }
+
+    pub(super) async fn draw(&self, count: u64) -> Result<Vec<IdRun>, IdError> {
+        let ranges = match &self.source {
+            Source::Blocks(supply, stock) if count > 1 && !stock.is_plenty_for(count) => {
+                Box::pin(self.draw_large(supply, stock, count)).await?
+            }
+            Source::Blocks(supply, _) => supply.draw_exactly(count).await?,
+            Source::Ordered(ordered) if count <= MAX_SHARED => vec![ordered.take(count).await?],
+            Source::Ordered(_) => vec![self.direct.take(count).await?],
+        };
+        Ok(match &self.scrambler {
+            None => IdRun::join_all(ranges.into_iter().map(|range| self.run(range))),
+            Some(scrambler) => scramble(scrambler, ranges).await,
+        })
+    }
+
+    /// Draws more IDs than blocks seem able to serve. The allocators then give all of them at once, or none.
+    async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
+        if count > supply.remaining() {
+            stock.refresh(&*self.direct.context.allocator).await;
+            // A block may be on its way to this node.
+            let own = supply.remaining() + stock.max_advance(self.direct.context.options.min_block);
+            if !stock.blocks_can_serve(count, own) {
+                return Ok(vec![self.direct.take(count).await?]);
+            }
+        }
+        supply.draw_exactly(count).await
+    }
+
+    /// `None` if the namespace has no consecutive IDs.
+    pub(super) async fn draw_consecutive(&self, count: u64) -> Result<Option<IdRun>, IdError> {
+        if self.spec.stride != 1 || self.scrambler.is_some() {
+            return Ok(if count == 1 { self.draw(1).await?.pop() } else { None });
+        }
+        if count <= MAX_CONSECUTIVE_FROM_BLOCKS {
+            // IDs from the end of one block and the start of the next become a gap.
+            for _ in 0..2 {
+                if let [run] = self.draw(count).await?[..] {
+                    return Ok(Some(run));
+                }
+            }
+        }
+        match self.direct.take(count).await {
+            // The rest of the namespace or of its quota may be in this node's blocks.
+            Err(refused @ IdError::Refused(_)) if count > MAX_CONSECUTIVE_FROM_BLOCKS => {
+                if let [run] = self.draw(count).await?[..] { Ok(Some(run)) } else { Err(refused) }
+            }
+            taken => Ok(Some(self.run(taken?))),
+        }
+    }
+
+    /// Only for a namespace that isn't scrambled.
+    fn run(&self, counters: IdRange) -> IdRun {
+        IdRun::of_counters(&self.spec, counters).expect(GRANTED)
+    }
+}
+
+async fn scramble(scrambler: &Scrambler, ranges: Vec<IdRange>) -> Vec<IdRun> {
+    let mut runs = Vec::new();
+    for range in ranges {
+        for counter in range.start()..range.end() {
+            runs.push(IdRun::one(scrambler.id(counter).expect(GRANTED)));
+            if runs.len().is_multiple_of(SCRAMBLED_AT_ONCE) {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+    runs
+}

@@ -1,0 +1,305 @@
+//! A node's reserved IDs and the task that refills them, shared by all sources that give out blocks.
+//!
+//! The next block is requested while half of the current one remains, so that drawing an ID needs neither waiting nor a
+//! lock. The [`BlockSource`] decides where a block comes from and makes sure that it is safe to use.
+
+mod leftovers;
+mod refill;
+mod timeline_watch;
+mod waiting;
+
+use std::fmt::Debug;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use leftovers::Leftovers;
+use refill::Refill;
+use stint_idgen::allocator::{NamespaceName, Refusal};
+use stint_idgen::{BlockUse, IdRange, Pool};
+use stint_model::ports::clock::Clock;
+use stint_model::ports::coordination::CoordinationError;
+use stint_model::ports::id_source::IdError;
+use stint_model::ports::link_store::StoreError;
+use stint_model::ports::spawn::Spawn;
+use stint_telemetry::metrics::IdMetrics;
+pub(super) use timeline_watch::TimelineWatch;
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+use waiting::WaitingDraws;
+
+use super::breaker::Breaker;
+
+/// How large blocks are, and how long to wait for them.
+#[derive(Clone, Copy, Debug)]
+pub struct BlockOptions {
+    /// How long the reserved IDs should last at the current rate.
+    pub headroom: Duration,
+    /// The smallest block to request, in IDs.
+    pub min_block: u64,
+    /// The largest block to request, in IDs.
+    pub max_block: u64,
+    /// How long a draw waits for a block before it fails.
+    pub patience: Duration,
+}
+
+/// Where blocks come from. Only one task calls a source, so the source can remember its last request.
+#[async_trait]
+pub(super) trait BlockSource: Send + Debug + 'static {
+    /// Returns a block of 1 to `want` IDs that belongs only to this node and can be used immediately.
+    ///
+    /// If this call is cancelled, the only possible consequence is a gap. After an error it is called again, except
+    /// after [`NoBlock::Ended`].
+    async fn take(&mut self, want: u64) -> Result<IdRange, NoBlock>;
+
+    /// Whether the source has no more IDs, after it has answered a request for `wanted` IDs with this block.
+    fn is_last(&self, block: IdRange, wanted: u64) -> bool {
+        block.len() < wanted
+    }
+
+    /// Whether there may be thousands of such sources. They have no gauge, and their task sleeps while they are idle.
+    fn is_one_of_many(&self) -> bool {
+        false
+    }
+
+    /// The largest block to request while no draw waits for more.
+    async fn max_advance(&mut self) -> u64 {
+        u64::MAX
+    }
+
+    /// Reports how many IDs were used of blocks that are finished.
+    async fn report_uses(&mut self, uses: Vec<BlockUse>) {
+        drop(uses);
+    }
+}
+
+/// Why there is no block.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoBlock {
+    #[error("the allocator gave no answer")]
+    Allocator(#[from] CoordinationError),
+    #[error("the block could not be recorded in the database")]
+    Fence(#[from] StoreError),
+    #[error("can't get a block of IDs from Redis")]
+    Redis(#[source] Box<dyn std::error::Error + Send + Sync>),
+    #[error("no block of IDs was received within {waited:?}")]
+    Late { waited: Duration },
+    #[error("{attempts} blocks in a row were behind the database's mark")]
+    Behind { attempts: u32 },
+    #[error("the source grants the block in {0:?}")]
+    HeldBack(Duration),
+    #[error("the source has stopped granting blocks of IDs")]
+    Ended(Ended),
+}
+
+/// Why the source has no more blocks, for now or permanently.
+#[derive(Clone, Debug)]
+pub(super) enum Ended {
+    Refused(Refusal),
+    /// A restore has lost the namespace. The pool is closed, and its task ends.
+    Lost(Refusal),
+    Exhausted,
+    LaneTaken,
+}
+
+/// One pool. It is shared by the callers that draw IDs and the refill task.
+#[derive(Debug)]
+pub(super) struct Supply {
+    namespace: NamespaceName,
+    pool: Arc<Pool>,
+    /// IDs already taken from the pool, which the next [`Supply::draw_exactly`] uses first.
+    leftovers: Leftovers,
+    options: BlockOptions,
+    metrics: IdMetrics,
+    /// See [`BlockSource::is_one_of_many`].
+    is_one_of_many: bool,
+    /// Wakes the refill task.
+    refill: Notify,
+    /// Whether the refill task was already woken.
+    asked: AtomicBool,
+    /// The next block has at least what these lack.
+    waiting: WaitingDraws,
+    /// Counts blocks. Wakes callers that wait for one.
+    arrivals: watch::Sender<Arrivals>,
+    /// Ends the refill task's pause after a refusal, because the source may have IDs again.
+    reopened: Notify,
+    /// Whether the source had no IDs left after its last answer.
+    is_source_empty: AtomicBool,
+    /// Counts how often the source has answered that a block must wait.
+    held_back: AtomicU64,
+    /// Lets draws fail immediately while no block arrives.
+    breaker: Breaker,
+}
+
+/// How many blocks have arrived, and why there are no more, if so.
+#[derive(Clone, Debug, Default)]
+struct Arrivals {
+    blocks: u64,
+    ended: Option<Ended>,
+    /// The error of the last request for a block, if the database refused to record it.
+    refusal: Option<StoreError>,
+}
+
+impl Ended {
+    /// Whether a later request can succeed, because an operator can raise a quota or a limit, and end a pause.
+    const fn is_temporary(&self) -> bool {
+        matches!(self, Self::Refused(Refusal::QuotaReached { .. } | Refusal::Exhausted(_) | Refusal::Paused(_)))
+    }
+}
+
+impl From<Ended> for IdError {
+    fn from(ended: Ended) -> Self {
+        match ended {
+            Ended::Refused(Refusal::Exhausted(_)) | Ended::Exhausted => Self::Exhausted,
+            Ended::Refused(refusal) | Ended::Lost(refusal) => Self::Refused(refusal),
+            Ended::LaneTaken => Self::LaneTaken,
+        }
+    }
+}
+
+impl Supply {
+    /// Creates an empty pool and a task that keeps it filled from `source` until the node stops. `namespace` is the
+    /// name in metrics and logs. When `timeline_watch` reports a new timeline, the existing blocks are discarded.
+    pub(super) fn start(
+        namespace: NamespaceName,
+        source: Box<dyn BlockSource>,
+        timeline_watch: TimelineWatch,
+        options: BlockOptions,
+        metrics: IdMetrics,
+        clock: Arc<dyn Clock>,
+        spawn: &dyn Spawn,
+    ) -> Arc<Self> {
+        let (pool, filler) = Pool::new();
+        let supply = Arc::new(Self {
+            namespace,
+            pool,
+            leftovers: Leftovers::default(),
+            options,
+            metrics,
+            is_one_of_many: source.is_one_of_many(),
+            refill: Notify::new(),
+            asked: AtomicBool::new(true),
+            waiting: WaitingDraws::default(),
+            arrivals: watch::Sender::default(),
+            reopened: Notify::new(),
+            is_source_empty: AtomicBool::new(false),
+            held_back: AtomicU64::new(0),
+            breaker: Breaker::default(),
+        });
+        let task = Refill::new(Arc::clone(&supply), filler, source, timeline_watch, clock, spawn.stopping());
+        spawn.spawn("id refill", Box::pin(task.run()));
+        supply
+    }
+
+    /// Whether IDs can be drawn without the source.
+    pub(super) fn readiness(&self) -> Result<(), String> {
+        match self.remaining() {
+            0 => Err(format!("no reserved IDs of `{}` are left", self.namespace)),
+            _ => Ok(()),
+        }
+    }
+
+    /// How many IDs can be drawn without the source.
+    pub(super) fn remaining(&self) -> u64 {
+        self.pool.remaining() + self.leftovers.len()
+    }
+
+    /// Draws exactly `count` IDs, in ascending order. A request that fails, or whose client disconnects, uses none.
+    pub(super) async fn draw_exactly(&self, count: u64) -> Result<Vec<IdRange>, IdError> {
+        self.draw(count, |pool| self.leftovers.take(pool, count)).await
+    }
+
+    /// The same, unless it would have to wait.
+    pub(super) fn draw_reserved(&self, count: u64) -> Option<Vec<IdRange>> {
+        self.leftovers.take(&self.pool, count).inspect(|_| self.request_block_if_due())
+    }
+
+    /// Whether no IDs are left here although the source may have more. It has none for an exhausted namespace.
+    pub(super) fn lacks_ids(&self) -> bool {
+        self.remaining() == 0 && !self.is_source_empty.load(Ordering::Relaxed)
+    }
+
+    /// Called when the source may have IDs again after a refusal: the next draw requests a block.
+    pub(super) fn reopen(&self) {
+        self.is_source_empty.store(false, Ordering::Relaxed);
+        self.arrivals.send_if_modified(|arrivals| arrivals.ended.take_if(|ended| ended.is_temporary()).is_some());
+        self.reopened.notify_one();
+    }
+
+    /// Calls `draw` until it returns something, and waits for new blocks in between. While the source holds blocks
+    /// back, it waits without a time limit, because the source works and the blocks will come.
+    pub(super) async fn draw<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
+        if let Some(drawn) = draw(&self.pool) {
+            self.request_block_if_due();
+            return Ok(drawn);
+        }
+        self.metrics.stalls.increment(1);
+        let patience = self.options.patience;
+        let may_wait = self.breaker.admits(patience);
+        let mut waiting = pin!(self.wait(wanted, draw));
+        loop {
+            let held_back = self.held_back.load(Ordering::Relaxed);
+            if let Ok(drawn) = timeout(if may_wait { patience } else { Duration::ZERO }, &mut waiting).await {
+                return drawn;
+            }
+            if !may_wait {
+                break;
+            }
+            if self.held_back.load(Ordering::Relaxed) == held_back {
+                self.breaker.trip();
+                break;
+            }
+        }
+        Err(self.arrivals.borrow().refusal.clone().map_or(IdError::Stalled { waited: patience }, IdError::Fence))
+    }
+
+    /// Remembers whether the database refused the last block, so that draws that give up can say so.
+    fn note_refusal(&self, taken: &Result<IdRange, NoBlock>) {
+        let refusal = match taken {
+            Err(NoBlock::Fence(error @ StoreError::Refused { .. })) => Some(error.clone()),
+            _ => None,
+        };
+        // This wakes nobody: the next attempt may still succeed in time.
+        self.arrivals.send_if_modified(|arrivals| {
+            arrivals.refusal = refusal;
+            false
+        });
+    }
+
+    /// Records that the source has answered.
+    fn note_answer(&self, is_source_empty: bool) {
+        self.is_source_empty.store(is_source_empty, Ordering::Relaxed);
+        self.breaker.reset();
+    }
+
+    async fn wait<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
+        let mut arrivals = self.arrivals.subscribe();
+        let mut waiting = self.waiting.add(wanted);
+        loop {
+            let ended = arrivals.borrow_and_update().ended.clone();
+            if let Some(drawn) = waiting.attempt(|| draw(&self.pool)) {
+                return Ok(drawn);
+            }
+            if let Some(ended) = ended {
+                return Err(ended.into());
+            }
+            self.request_block();
+            arrivals.changed().await.expect("the sender lives as long as this pool");
+        }
+    }
+
+    /// Requests the next block while half of the current one remains.
+    fn request_block_if_due(&self) {
+        if self.pool.wants_block() {
+            self.request_block();
+        }
+    }
+
+    fn request_block(&self) {
+        if !self.asked.swap(true, Ordering::AcqRel) {
+            self.refill.notify_one();
+        }
+    }
+}

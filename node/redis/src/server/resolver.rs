@@ -1,0 +1,31 @@
+//! Gives the Redis client the process's lookup of names, which outlasts an attempt to connect.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use redis::io::AsyncDNSResolver;
+use redis::{Client, ConnectionAddr, RedisFuture};
+use stint_allocator::transport::names;
+
+pub(super) struct Resolver;
+
+impl AsyncDNSResolver for Resolver {
+    fn resolve<'a, 'b: 'a>(
+        &'a self,
+        host: &'b str,
+        port: u16,
+    ) -> RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
+        Box::pin(async move { Ok(Box::new(names::resolve(host, port).await?.into_iter()) as _) })
+    }
+}
+
+/// How long the system takes to look up the server of a client, or zero if it is quick.
+pub(super) async fn lookup_time(client: &Client) -> Duration {
+    let (ConnectionAddr::Tcp(host, _) | ConnectionAddr::TcpTls { host, .. }) = client.get_connection_info().addr()
+    else {
+        return Duration::ZERO;
+    };
+    // Connecting reports the error.
+    let _ = names::resolve(host, 0).await;
+    names::slowness(host).unwrap_or_default()
+}
