@@ -420,7 +420,7 @@ impl Allocator for Group {
                 return Err(CoordinationError::unavailable("this member has no data yet"));
             }
             let members = replica.membership.nodes().map(|(_, member)| member.address.clone()).collect();
-            Ok(GroupExport { cluster_id: self.cluster.id.to_string(), members, state })
+            Ok(GroupExport::new(self.cluster.id.to_string(), members, state))
         })
     }
 

@@ -29,16 +29,19 @@ mod message;
 pub mod metrics;
 mod network;
 mod options;
-pub mod ports;
+
 pub mod remote;
 pub mod rpc;
 pub mod server;
 pub mod state_machine;
-mod timeline;
 mod trail;
 pub mod transport;
 mod trial;
 pub mod types;
 
+pub use stint_ports as ports;
+
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod timeline_tests;

@@ -47,6 +47,9 @@ pub(crate) async fn tested_status(
     status.namespaces = before.namespaces;
     status.activity.granted = before.activity.granted;
     status.activity.holders = before.activity.holders;
-    let Condition { paused, shapes, .. } = condition;
-    Ok((status, Condition { paused, shapes, commit_error: commit_error.filter(|_| has_leader), ..now }))
+    let mut tested = now;
+    tested.paused = condition.paused;
+    tested.shapes = condition.shapes;
+    tested.commit_error = commit_error.filter(|_| has_leader);
+    Ok((status, tested))
 }

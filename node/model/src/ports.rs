@@ -20,4 +20,4 @@ pub mod shared_cache;
 pub mod shared_stats;
 pub mod short_domain_store;
 
-pub use stint_allocator::ports::{clock, coordination, entropy, error_chain, file_lock, spawn, timeline, trace};
+pub use stint_ports::{clock, coordination, entropy, error_chain, file_lock, spawn, timeline, trace};

@@ -86,7 +86,9 @@ impl Group {
         let now_ms = self.now_ms();
         self.state.read(|replica| {
             let paused = self.is_paused(&replica.state, name, now_ms);
-            Some(NamespaceReport { paused, ..NamespaceReport::of(&replica.state, name)? })
+            let mut report = NamespaceReport::of(&replica.state, name)?;
+            report.paused = paused;
+            Some(report)
         })
     }
 

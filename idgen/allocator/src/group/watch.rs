@@ -94,7 +94,8 @@ impl Group {
         let now_ms = self.survey.time().map(|time| time.unix_ms);
         let agreed = self.survey.time().filter(|time| time.is_agreed);
         let time_ahead_ms = agreed.map_or(0, |time| group_ms.saturating_sub(time.unix_ms));
-        let mut condition = Condition { time_ahead_ms, ..Condition::default() };
+        let mut condition = Condition::default();
+        condition.time_ahead_ms = time_ahead_ms;
         for member in self.survey.current().into_iter().map(|hello| hello.node_id).chain([own]) {
             let offset_ms = self.survey.clock_ms(member).zip(now_ms).and_then(|(ms, now)| ms.checked_signed_diff(now));
             condition.clock_offsets_ms.extend(offset_ms.map(|offset_ms| (member, offset_ms)));

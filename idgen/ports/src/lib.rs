@@ -1,5 +1,9 @@
 //! The traits that separate the allocators from the rest of the process: the clock, randomness and background tasks
 //! come in through them, and nodes use the allocators through them.
+//!
+//! This is a crate of its own so that its users needn't compile Raft. `stint_allocator::ports` exports it too.
+
+#![warn(missing_docs)]
 
 pub mod clock;
 pub mod coordination;

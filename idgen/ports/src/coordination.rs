@@ -151,7 +151,8 @@ pub enum Listed {
 
 impl Listed {
     /// These namespaces of `state`, sorted by name.
-    pub(crate) fn among(&self, state: &State) -> Vec<NamespaceStatus> {
+    #[doc(hidden)]
+    pub fn among(&self, state: &State) -> Vec<NamespaceStatus> {
         let status = |namespace| NamespaceStatus::of(state, &namespace);
         let may_refuse = |it: &stint_idgen::allocator::NamespaceStatus<'_>| {
             let is_periodic = state.shape(it.name).and_then(Shape::periodic).is_some();
@@ -167,7 +168,8 @@ impl Listed {
 }
 
 /// Finds a namespace in the whole status.
-pub(crate) async fn namespace_in_status(
+#[doc(hidden)]
+pub async fn namespace_in_status(
     allocator: &(impl Allocator + ?Sized),
     name: &NamespaceName,
 ) -> Result<Option<NamespaceReport>, CoordinationError> {
@@ -254,7 +256,8 @@ pub enum CoordinationError {
 
 #[derive(Debug, thiserror::Error)]
 #[error("no allocators are configured (cluster.allocators)")]
-pub(crate) struct NoAllocators;
+#[doc(hidden)]
+pub struct NoAllocators;
 
 impl CoordinationError {
     /// Whether the client has no address of an allocator. That is a setting, and not an outage.
@@ -262,7 +265,8 @@ impl CoordinationError {
         matches!(self, Self::Unavailable { source } if source.source().is_some_and(<dyn std::error::Error>::is::<NoAllocators>))
     }
 
-    pub(crate) fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+    #[doc(hidden)]
+    pub fn unavailable(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::Unavailable { source: why.into() }
     }
 }
@@ -371,6 +375,13 @@ pub struct GroupExport {
     pub state: Export,
 }
 
+impl GroupExport {
+    #[doc(hidden)]
+    pub const fn new(cluster_id: String, members: Vec<String>, state: Export) -> Self {
+        Self { cluster_id, members, state }
+    }
+}
+
 /// The state of the cluster, as one member knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
@@ -446,7 +457,8 @@ pub struct NamespaceStatus {
 }
 
 impl NamespaceStatus {
-    pub(crate) fn of(state: &State, namespace: &stint_idgen::allocator::NamespaceStatus<'_>) -> Self {
+    #[doc(hidden)]
+    pub fn of(state: &State, namespace: &stint_idgen::allocator::NamespaceStatus<'_>) -> Self {
         let stint_idgen::allocator::NamespaceStatus { name, spec, floor, totals } = *namespace;
         Self { name: name.clone(), spec, floor, totals, ordered: state.is_ordered(name) }
     }

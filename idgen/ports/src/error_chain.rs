@@ -26,7 +26,7 @@ impl fmt::Display for Chain<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ports::coordination::CoordinationError;
+    use crate::coordination::CoordinationError;
 
     #[derive(Debug, thiserror::Error)]
     #[error("the driver failed: {0}")]

@@ -1,12 +1,33 @@
-//! Stores the latest timeline of the database in the allocators.
+//! The current timeline of the database. With it, nodes recognise an old primary that has returned, and don't write to
+//! it.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use stint_idgen::allocator::{Command, Reply};
 
-use crate::ports::coordination::{Allocator, CoordinationError};
-use crate::ports::timeline::TimelineRegister;
+use super::coordination::{Allocator, CoordinationError};
+
+/// A register that all nodes share. It holds the highest timeline on which any of them has seen a primary.
+#[async_trait]
+pub trait TimelineRegister: Send + Sync + std::fmt::Debug + 'static {
+    /// Raises the register to `timeline`, unless it is already higher. Returns its new value.
+    ///
+    /// # Errors
+    /// [`CoordinationError`] if the register can't be reached.
+    async fn raise(&self, timeline: u32) -> Result<u32, CoordinationError>;
+
+    /// Waits until the register is above `timeline`, however long it is unreachable. Returns its value.
+    async fn raised_above(&self, _timeline: u32) -> u32 {
+        std::future::pending().await
+    }
+
+    /// Whether nodes may write on a new timeline while the register is unreachable. This is for a register that can
+    /// lose its value anyway, such as one in a cache.
+    fn is_optional(&self) -> bool {
+        false
+    }
+}
 
 /// How often the last announced timeline is looked up. This sends nothing.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,6 +58,3 @@ impl<A: Allocator + ?Sized> TimelineRegister for std::sync::Arc<A> {
 fn narrow(timeline: u64) -> u32 {
     u32::try_from(timeline).unwrap_or(u32::MAX)
 }
-
-#[cfg(test)]
-mod tests;
