@@ -7,7 +7,7 @@
 mod catalogue;
 mod failures;
 mod kinds;
-mod links;
+pub mod links;
 mod mapping;
 mod people;
 mod pools;

@@ -13,7 +13,6 @@ use stint_api::http::error::Problem;
 use stint_api::http::html::format::{day, sentence, time, without_scheme};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{CheckedForm, Session};
-use stint_api::http::routes::reports::dismiss;
 use stint_api::http::state::Api;
 use stint_model::domain::hosts::HostPattern;
 use stint_model::domain::link::{Link, LinkContent};
@@ -83,7 +82,7 @@ async fn act(
 ) -> Result<Response, Problem> {
     let admin = &session.permit()?;
     match (form.action, form.subject.trim().parse::<HostPattern>()) {
-        (Action::Dismiss, _) => dismiss(&api, admin, &form.subject).await?,
+        (Action::Dismiss, _) => api.reports.dismiss(admin, &form.subject).await?,
         (Action::Remove, Ok(pattern)) => api.domains.remove(admin, &pattern).await.map(drop)?,
         (action, Ok(pattern)) => {
             api.domains.put(admin, &DomainEntry { pattern, is_allowed: action == Action::Allow }).await?;

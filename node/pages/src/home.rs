@@ -22,7 +22,7 @@ use stint_api::http::html::session::{
     signed_out,
 };
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::{create, find};
+use stint_api::http::new_links::create;
 use stint_api::http::state::Api;
 use stint_model::domain::access::Scope;
 use stint_model::domain::permit::ReadLinks;
@@ -31,6 +31,7 @@ use stint_model::ports::entropy::random_128;
 use super::link_form::{Editor, LinkForm};
 use super::qr::ShortLink;
 use super::{domain_choice, links};
+use crate::find_link::find;
 
 /// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -17,8 +17,8 @@ use stint_api::http::html::format::{self, day};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::{find, refused};
 use stint_api::http::state::Api;
+use stint_api::problem::links::refused;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::disabled::Disabled;
 use stint_model::domain::link::Link;
@@ -31,6 +31,7 @@ use super::bin;
 use super::qr::{Look, ShortLink, file_name, obstacle};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
+use crate::find_link::find;
 
 /// The routes of both views. A form that was sent after the session had ended leads back to its address.
 pub(super) fn routes() -> Router<Arc<Api>> {

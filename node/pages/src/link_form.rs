@@ -12,7 +12,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::wire::{CreateLinkRequest, SocialBody, UpdateLinkRequest};
+use stint_api::http::wire::links::{CreateLinkRequest, SocialBody, UpdateLinkRequest};
 use stint_model::domain::label::Notes;
 use stint_model::domain::link::{Link, LinkContent};
 use stint_model::domain::redirect::RedirectOptions;

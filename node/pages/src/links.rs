@@ -18,7 +18,6 @@ use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::Session;
 use stint_api::http::html::zone::Zone;
-use stint_api::http::routes::links::find;
 use stint_api::http::state::Api;
 use stint_model::domain::label::caseless;
 use stint_model::domain::link::Link;
@@ -30,6 +29,7 @@ use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
 use super::qr::{Existing, ShortLink, obstacle};
+use crate::find_link::find;
 
 /// How many links a page shows.
 const PAGE: usize = 50;

@@ -3,8 +3,8 @@
 use serde::Deserialize;
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::{day, sentence, without_scheme};
-use stint_api::http::routes::links::qr::{DEFAULT_MARGIN, MAX_MARGIN};
 use stint_api::http::state::Api;
+use stint_api::http::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 use stint_model::domain::color::DarkColor;
 use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::timestamp::UnixMs;

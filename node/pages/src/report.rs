@@ -10,14 +10,14 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use serde::Deserialize;
 use stint_api::http::error::{Problem, ProblemKind};
-use stint_api::http::extract::Query;
+use stint_api::http::extract::{Query, parse_optional};
 use stint_api::http::html::format::sentence;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{SMALL_FORM, parse_fields, read_fields, refuse_other_sites};
 use stint_api::http::limits::Sender;
-use stint_api::http::routes::follow::admit;
-use stint_api::http::routes::reports::{ReportReason, ReportRequest, report};
 use stint_api::http::state::Api;
+use stint_api::http::visitor_limits::{admit, count_report};
+use stint_api::http::wire::report_reason::ReportReason;
 use stint_model::domain::short_domain::NameSet;
 
 /// The routes of this page.
@@ -62,7 +62,14 @@ async fn send(
     let (names, path) = in_url.unwrap_or_else(|| (NameSet::FIRST, form.link.trim().to_owned()));
     let path = path.trim_end_matches('+');
     let comment = Some(form.comment.trim().to_owned()).filter(|comment| !comment.is_empty());
-    let problem = match report(&api, sender, names, path, ReportRequest { reason: form.reason, comment }).await {
+    let reporting = async {
+        let comment = parse_optional("comment", comment)?;
+        count_report(&api, sender).await?;
+        api.reports.add(names, path, form.reason.as_str(), comment).await?;
+        api.link_metrics.reports.increment(1);
+        Ok::<_, Problem>(())
+    };
+    let problem = match reporting.await {
         Err(problem) if problem.kind() == ProblemKind::RateLimited || problem.kind().status().is_server_error() => {
             return Err(problem);
         }

@@ -17,14 +17,14 @@ use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::session::{CheckedForm, Session};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::limits::Sender;
-use stint_api::http::routes::follow::admit;
-use stint_api::http::routes::links::find;
 use stint_api::http::state::Api;
+use stint_api::http::visitor_limits::admit;
 use stint_model::domain::label::Tags;
 use stint_service::shared_stats::Shown;
 use url::form_urlencoded::byte_serialize;
 
 use super::statistics::{Audience, Statistics, StatisticsQuery};
+use crate::find_link::find;
 
 /// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {

@@ -3,15 +3,21 @@
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use stint_idgen::Key;
+
+use stint_model::domain::alias::Alias;
+use stint_model::domain::label::Title;
 use stint_model::domain::link::Link;
 use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::short_domain::NameSet;
+use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::abuse_store::{AbuseStore, Report};
 use stint_model::ports::link_search::PAGE_BYTES;
 use stint_model::ports::link_store::{LinkStore, StoreError};
 use tokio::sync::Mutex;
 
 use super::audit::AuditLog;
+use super::links::LinkError;
+use super::resolve::ResolveLinks;
 
 /// How many links of reports are read at a time.
 const READ_TOGETHER: usize = 50;
@@ -21,21 +27,34 @@ const READ_TOGETHER: usize = 50;
 pub struct ManageReports {
     store: Arc<dyn AbuseStore>,
     links: Arc<dyn LinkStore>,
+    resolve: Arc<ResolveLinks>,
     audit: AuditLog,
     /// Reports need no API key, so they use only one connection to the database.
     turn: Mutex<()>,
 }
 
 impl ManageReports {
-    /// Manages the reports in `store`, which are about `links`.
-    pub fn new(store: Arc<dyn AbuseStore>, links: Arc<dyn LinkStore>, audit: AuditLog) -> Self {
-        Self { store, links, audit, turn: Mutex::default() }
+    pub fn new(
+        store: Arc<dyn AbuseStore>,
+        links: Arc<dyn LinkStore>,
+        resolve: Arc<ResolveLinks>,
+        audit: AuditLog,
+    ) -> Self {
+        Self { store, links, resolve, audit, turn: Mutex::default() }
     }
 
-    /// Stores a report.
-    pub async fn add(&self, report: &Report) -> Result<(), StoreError> {
+    /// Stores a report of the link that `path` leads to, on a host with these `names`.
+    pub async fn add(&self, names: NameSet, path: &str, reason: &str, comment: Option<Title>) -> Result<(), LinkError> {
+        let link = match self.resolve.locate(names, path).await? {
+            Some(located) => located.link,
+            // A generated code needs no domain.
+            None => self.resolve.find(path).await?.ok_or(LinkError::Missing)?.0,
+        };
+        link.content.as_ref().ok_or(LinkError::Deleted)?;
+        let reported_at = UnixMs::from_clock(self.resolve.clock.unix_ms());
+        let report = Report { link: link.key, reason: reason.to_owned(), comment, count: 1, reported_at };
         let _turn = self.turn.lock().await;
-        self.store.add_report(report).await
+        Ok(self.store.add_report(&report).await?)
     }
 
     /// The latest reports with their links, newest first. The list ends early if its links fill a page.
@@ -55,8 +74,11 @@ impl ManageReports {
         Ok(listed)
     }
 
-    /// Removes all reports of the link with this key and code.
-    pub async fn dismiss(&self, by: &Permit<Administer>, link: Key, code: String) -> Result<(), StoreError> {
-        self.audit.record(by, "report.dismiss", code, self.store.remove_reports(link)).await
+    /// Removes all reports of the link with this name. The link may have been deleted.
+    pub async fn dismiss(&self, by: &Permit<Administer>, name: &str) -> Result<(), LinkError> {
+        let (link, _) = self.resolve.find(name).await?.ok_or(LinkError::Missing)?;
+        let code = self.resolve.codec.code(link.key);
+        let shown = link.alias.as_ref().map_or(code.as_str(), Alias::as_str).to_owned();
+        Ok(self.audit.record(by, "report.dismiss", shown, self.store.remove_reports(link.key)).await?)
     }
 }

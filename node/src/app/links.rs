@@ -221,7 +221,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         targets,
         countries: settings.countries,
         entropy: entropy(),
-        reports: ManageReports::new(stores.abuse, store(), audit.clone()),
+        reports: ManageReports::new(stores.abuse, store(), Arc::clone(&resolve), audit.clone()),
         clicks: clicks.collector,
         shared_stats: ShareStats { store: stores.shared_stats, stats: stats.clone(), audit, entropy: entropy() },
         stats,

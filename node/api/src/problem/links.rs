@@ -1,5 +1,6 @@
 //! Turns the errors about existing links into problems.
 
+use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::history::{Action, Entry};
 use stint_service::create::CreateError;
 use stint_service::creator::Interruption;
@@ -94,4 +95,11 @@ fn describe(Entry { version, at: _, by, action, changes }: &Entry) -> String {
         Action::Unrecorded => "made changes that weren't recorded".to_owned(),
     };
     format!("version {version}: {} {what}", by.as_ref().map_or("somebody", |by| &by.name))
+}
+
+/// The error for a link that doesn't exist or belongs to another owner. Such a request may be a guess.
+pub fn refused(error: LinkError, caller: Caller) -> Problem {
+    let is_guess = matches!(error, LinkError::Missing | LinkError::Foreign) && !caller.scopes.allow(Scope::Admin);
+    let problem = Problem::from(error);
+    if is_guess { problem.guessed() } else { problem }
 }

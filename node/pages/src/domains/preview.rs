@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::{number, without_scheme};
-use stint_api::http::routes::short_domains::hosts::{HostPreviewResponse, LinkToHost, PreviewedLink, TakenHostName};
 use stint_api::http::state::Api;
+use stint_api::http::wire::host_preview::{HostPreviewResponse, LinkToHost, PreviewedLink, TakenHostName};
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::short_domain::{DomainName, ShortDomain};

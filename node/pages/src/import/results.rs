@@ -11,7 +11,7 @@ use serde_json::Value;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::format::{number, sentence, without_scheme};
 use stint_api::http::html::layout::Layout;
-use stint_api::http::routes::links::bulk::drafts::{Made, create_rows};
+use stint_api::http::new_links::drafts::{Made, create_rows};
 use stint_api::http::spreadsheet::{safe, safe_url};
 use stint_api::http::state::{Api, RequestId};
 use stint_import::{Change, Forecast, Options, Outcome, Row, Summary};

@@ -2,7 +2,7 @@
 
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::time;
-use stint_api::http::routes::links::rules::{MAX_RULES, RuleBody};
+use stint_api::http::wire::rules::{MAX_RULES, RuleBody};
 use stint_model::domain::redirect::Rule;
 use stint_model::domain::timestamp::UnixMs;
 

@@ -1,7 +1,7 @@
 //! "Save as a table": all rows of a page's lists, added up as on the page.
 
-use stint_api::http::routes::stats::table::Table;
 use stint_api::http::state::Api;
+use stint_api::http::wire::stats_table::Table;
 use stint_model::domain::statistics::values::{Kind, Ranking};
 use stint_service::stats::{Ranked, Report};
 

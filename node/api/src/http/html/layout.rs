@@ -1,4 +1,4 @@
-//! What all pages have in common: the frame around their content (`base.html`), and the headers that protect them.
+//! What all pages have in common: the frame around their content (`head.html` and `header.html`), and the headers that protect them.
 
 use std::sync::Arc;
 
@@ -87,7 +87,29 @@ pub struct MenuItem {
     pub is_current: bool,
 }
 
+#[derive(Template)]
+#[template(path = "head.html")]
+struct Head<'a> {
+    layout: &'a Layout,
+}
+
+#[derive(Template)]
+#[template(path = "header.html")]
+struct Header<'a> {
+    layout: &'a Layout,
+}
+
 impl Layout {
+    /// The icon, styles and script for `<head>`, as HTML.
+    pub fn head(&self) -> askama::Result<String> {
+        Head { layout: self }.render()
+    }
+
+    /// The logo, the navigation and the account's menu, as HTML.
+    pub fn header(&self) -> askama::Result<String> {
+        Header { layout: self }.render()
+    }
+
     /// The frame of a page for the visitor with this session, if any.
     pub fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
         let scopes = session.map_or_else(Scopes::default, |session| session.identity.caller.scopes);

@@ -36,6 +36,7 @@ use crate::http::html::message;
 use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
+use crate::http::visitor_limits::admit;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profile, restore_origin, wants_json};
 
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
@@ -199,15 +200,6 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
         Some(peer),
     );
     Some(redirect)
-}
-
-/// Rejects visitors that exceed a rate limit.
-pub async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
-    if let Some(Extension(Sender(sender))) = sender {
-        api.clients.limits.admit(sender)?;
-        api.clients.limits.take_one(Policy::Follow, sender).await?;
-    }
-    Ok(())
 }
 
 /// Finds a link that a visitor could follow now, or once it has started. Counts nothing.

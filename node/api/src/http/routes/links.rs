@@ -1,16 +1,15 @@
 //! `/api/v1/links`: creates, shows, lists, changes and deletes links.
 
-pub mod bin;
-pub mod bulk;
+pub(crate) mod bin;
+pub(crate) mod bulk;
 pub(crate) mod history;
-pub mod list;
+pub(crate) mod list;
 pub(crate) mod owner;
-pub mod qr;
-pub mod rules;
+pub(crate) mod qr;
+
 pub(crate) mod shorten;
 pub(crate) mod stats;
 mod versions;
-pub mod wire;
 
 use std::sync::Arc;
 
@@ -26,12 +25,14 @@ use stint_service::links::{ChangeRequest, LinkError};
 use stint_telemetry::metrics::LinkMetrics;
 
 use self::versions::{IfMatch, etag, expected};
-use self::wire::{CreateLinkRequest, LinkResponse, UpdateLinkRequest};
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain, SingleLinkCreator, idempotency_key};
 use crate::http::limits::add_allowance_headers;
+use crate::http::new_links::create;
 use crate::http::state::Api;
+use crate::http::wire::links::{CreateLinkRequest, LinkResponse, UpdateLinkRequest};
+use crate::problem::links::refused;
 
 /// Create a link
 ///
@@ -88,48 +89,6 @@ pub(crate) async fn create_link(
         add_allowance_headers(response.headers_mut(), allowance);
     }
     Ok(response)
-}
-
-/// Creates a link and counts the outcome.
-pub async fn create(
-    api: &Api,
-    author: Author,
-    headers: &HeaderMap,
-    body: CreateLinkRequest,
-) -> Result<CreatedLink, Problem> {
-    let creating = async {
-        let request = body.validate(api, author, idempotency_key(headers)?.map(str::to_owned)).await?;
-        Ok(api.create.create(author, request).await?)
-    };
-    let outcome = creating.await;
-    count(&api.link_metrics, outcome.as_ref().map(|link| link.created));
-    outcome
-}
-
-/// The same for a client whose title is only for a new link: it can get an existing link with another one.
-pub(crate) async fn create_or_reuse(
-    api: &Api,
-    author: Author,
-    body: CreateLinkRequest,
-) -> Result<CreatedLink, Problem> {
-    let outcome = match body.validate(api, author, None).await {
-        Ok(request) => {
-            api.create.create(author, CreateRequest { any_title: true, ..request }).await.map_err(Problem::from)
-        }
-        Err(problem) => Err(problem),
-    };
-    count(&api.link_metrics, outcome.as_ref().map(|link| link.created));
-    outcome
-}
-
-fn count(metrics: &LinkMetrics, is_new: Result<bool, &Problem>) {
-    match is_new {
-        Ok(true) => &metrics.created,
-        Ok(false) => &metrics.reused,
-        Err(problem) if problem.kind().status().is_server_error() => &metrics.create_failed,
-        Err(_) => &metrics.refused,
-    }
-    .increment(1);
 }
 
 /// Show a link
@@ -229,13 +188,6 @@ pub(crate) async fn delete_link(
 }
 
 /// The link with this code or alias, if the reader may see it.
-pub async fn find(api: &Api, code: &str, reader: &Permit<ReadLinks>) -> Result<Link, Problem> {
+pub(crate) async fn find(api: &Api, code: &str, reader: &Permit<ReadLinks>) -> Result<Link, Problem> {
     api.links.get(code, reader).await.map_err(|error| refused(error, reader.caller))
-}
-
-/// The error for a link that doesn't exist or belongs to another owner. Such a request may be a guess.
-pub fn refused(error: LinkError, caller: Caller) -> Problem {
-    let is_guess = matches!(error, LinkError::Missing | LinkError::Foreign) && !caller.scopes.allow(Scope::Admin);
-    let problem = Problem::from(error);
-    if is_guess { problem.guessed() } else { problem }
 }

@@ -304,7 +304,7 @@ impl IdApi {
     ///
     /// # Errors
     /// The problem of the use case. The allocators' refusal names no shape, so the existing namespace is read for it.
-    pub async fn create_namespace(
+    pub(crate) async fn create_namespace(
         &self,
         admin: &Permit<Administer>,
         name: &NamespaceName,

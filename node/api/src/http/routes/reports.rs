@@ -13,33 +13,19 @@ use stint_model::ports::abuse_store::Report;
 use stint_service::links::LinkError;
 use utoipa::{IntoParams, ToSchema};
 
-use super::follow::admit;
-use super::links::wire::LinkResponse;
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems, VisitorProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain, Query, page_size, parse_optional};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
-
-/// What is wrong with a link.
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum ReportReason {
-    /// It pretends to be another site.
-    #[default]
-    Phishing,
-    /// It installs harmful software.
-    Malware,
-    /// It was sent to people who didn't ask for it.
-    Spam,
-    /// Something else.
-    Other,
-}
+use crate::http::visitor_limits::{admit, count_report};
+use crate::http::wire::links::LinkResponse;
+use crate::http::wire::report_reason::ReportReason;
 
 /// A report of a link.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct ReportRequest {
+pub(crate) struct ReportRequest {
     pub reason: ReportReason,
     /// What the operator should know, at most 300 characters.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300, example = "It asks for my bank password.")]
@@ -78,18 +64,6 @@ pub(crate) struct ListReportsParams {
     limit: Option<usize>,
 }
 
-impl ReportReason {
-    /// The name in requests.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Phishing => "phishing",
-            Self::Malware => "malware",
-            Self::Spam => "spam",
-            Self::Other => "other",
-        }
-    }
-}
-
 /// Report a link
 ///
 /// Tells the operator about abuse. This needs no API key, and stores nothing about the sender.
@@ -115,33 +89,12 @@ pub(crate) async fn report_link(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     admit(&api, sender).await?;
-    let JsonBody(request) = JsonBody::from_request(request, &api).await?;
-    report(&api, sender, NameSet::FIRST, &code, request).await.map(|()| StatusCode::NO_CONTENT)
-}
-
-/// Stores a report of the link at this path, from a visitor who was admitted. Each one counts as a guess, which limits
-/// how many a client can send.
-pub async fn report(
-    api: &Api,
-    sender: Option<Extension<Sender>>,
-    names: NameSet,
-    path: &str,
-    request: ReportRequest,
-) -> Result<(), Problem> {
-    let comment = parse_optional("comment", request.comment)?;
-    if let Some(Extension(Sender(sender))) = sender {
-        api.clients.limits.note_guess(sender).await?;
-    }
-    let link = match api.resolve.locate(names, path).await? {
-        Some(located) => located.link,
-        // A generated code needs no domain.
-        None => api.resolve.find(path).await?.ok_or(LinkError::Missing)?.0,
-    };
-    link.content.as_ref().ok_or(LinkError::Deleted)?;
-    let (reason, reported_at) = (request.reason.as_str().to_owned(), UnixMs::from_clock(api.clock.unix_ms()));
-    api.reports.add(&Report { link: link.key, reason, comment, count: 1, reported_at }).await?;
+    let JsonBody(ReportRequest { reason, comment }) = JsonBody::from_request(request, &api).await?;
+    let comment = parse_optional("comment", comment)?;
+    count_report(&api, sender).await?;
+    api.reports.add(NameSet::FIRST, &code, reason.as_str(), comment).await?;
     api.link_metrics.reports.increment(1);
-    Ok(())
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// List reports
@@ -196,11 +149,6 @@ pub(crate) async fn dismiss_reports(
     Name(code): Name,
 ) -> Result<StatusCode, Problem> {
     let admin = authenticated.permit()?;
-    dismiss(&api, &admin, &code).await.map(|()| StatusCode::NO_CONTENT)
-}
-
-/// Removes the reports of a link, which may have been deleted.
-pub async fn dismiss(api: &Api, admin: &Permit<Administer>, code: &str) -> Result<(), Problem> {
-    let (link, _) = api.resolve.find(code).await?.ok_or(LinkError::Missing)?;
-    Ok(api.reports.dismiss(admin, link.key, api.code(&link)).await?)
+    api.reports.dismiss(&admin, &code).await?;
+    Ok(StatusCode::NO_CONTENT)
 }

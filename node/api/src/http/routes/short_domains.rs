@@ -1,6 +1,6 @@
 //! `/api/v1/short-domains`: the further domains on which links can be made.
 
-pub mod hosts;
+pub(crate) mod hosts;
 
 use std::sync::Arc;
 
@@ -19,6 +19,7 @@ use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblem
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, JsonBody, parse_field, parse_optional, read_body};
 use crate::http::state::Api;
+use crate::http::wire::parameters::{in_path, parse_logo};
 
 /// What short URLs begin with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
@@ -306,14 +307,4 @@ pub(crate) async fn remove_logo(
 ) -> Result<StatusCode, Problem> {
     api.manage_short_domains.set_logo(&authenticated.permit()?, &in_path(host), None).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// Checks an uploaded logo.
-pub fn parse_logo(image: &[u8]) -> Result<Logo, Problem> {
-    Logo::new(image).map_err(|error| Problem::field(ProblemKind::InvalidField, "logo", error.to_string()))
-}
-
-/// The host in a path. It is empty if it isn't UTF-8, and no domain has that.
-pub fn in_path(host: Result<Path<String>, PathRejection>) -> String {
-    host.map(|host| host.0).unwrap_or_default()
 }

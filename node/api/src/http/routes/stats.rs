@@ -1,7 +1,7 @@
 //! `/api/v1/stats`: statistics of an owner's links, of all links, and of codes that don't exist.
 
 mod live;
-pub mod table;
+
 pub(crate) mod view;
 pub(crate) mod wire;
 

@@ -4,13 +4,14 @@ use indexmap::IndexSet;
 use stint_api::http::error::{Problem, ProblemKind};
 use stint_api::http::html::format::{number, without_scheme};
 use stint_api::http::html::session::Session;
-use stint_api::http::routes::links::{find, refused};
 use stint_api::http::state::Api;
+use stint_api::problem::links::refused;
 use stint_model::domain::permit::Whose;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::links::may_restore;
 
 use super::{Action, ActionForm};
+use crate::find_link::find;
 use crate::links::filter::{Filter, MANY};
 use crate::own_links;
 

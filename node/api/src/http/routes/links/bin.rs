@@ -13,14 +13,15 @@ use stint_model::ports::link_store::ListPosition;
 use stint_service::links::may_restore;
 use utoipa::{IntoParams, ToSchema};
 
-use super::list::whose;
-use super::refused;
 use super::versions::{IfMatch, etag, expected};
-use super::wire::LinkResponse;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, Name, OnDomain, Query, page_size};
 use crate::http::state::Api;
+use crate::http::wire::links::LinkResponse;
+use crate::http::wire::parameters::position;
+use crate::http::wire::parameters::whose;
+use crate::problem::links::refused;
 
 /// A page of the bin.
 #[derive(Debug, Serialize, ToSchema)]
@@ -153,10 +154,4 @@ pub(crate) async fn list_bin(
     };
     let next_cursor = page.next.map(|position| api.cursors.seal(position));
     Ok(Json(BinResponse { entries: page.links.into_iter().map(show).collect(), next_cursor }))
-}
-
-/// The position in a cursor of the bin.
-pub fn position(api: &Api, cursor: Option<&str>) -> Result<Option<ListPosition>, Problem> {
-    let unknown = || Problem::new(ProblemKind::InvalidQuery, "this `cursor` is unknown; begin with the first page");
-    cursor.map(|cursor| api.cursors.open(cursor).ok_or_else(unknown)).transpose()
 }

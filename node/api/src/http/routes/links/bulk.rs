@@ -5,8 +5,7 @@
 //! fails, the others are kept.
 
 mod answer;
-pub mod drafts;
-mod refusals;
+
 mod rows;
 
 use std::collections::VecDeque;
@@ -21,15 +20,15 @@ use stint_service::bulk::Row;
 use stint_tasks::shares::{Party, Share};
 
 use self::answer::{BulkResult, answer};
-use self::drafts::{LinkDraft, Outcome, create_all};
 use self::rows::{RowError, Rows, Shape};
-use super::wire::CreateLinkRequest;
 use crate::http::account;
 use crate::http::capacity::Pace;
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, creator, idempotency_key, wrong_content_type};
+use crate::http::new_links::drafts::{LinkDraft, Outcome, create_all};
 use crate::http::state::{Api, RequestId};
+use crate::http::wire::links::CreateLinkRequest;
 
 /// The maximum number of rows in one request.
 const MAX_ROWS: usize = 100_000;

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use stint_model::domain::history::{Actor, Entry, FieldChange};
 use utoipa::ToSchema;
 
-use super::refused;
 use crate::http::error::Problem;
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
 use crate::http::extract::{Authenticated, Name, OnDomain};
 use crate::http::state::Api;
+use crate::problem::links::refused;
 
 /// The history of a link.
 #[derive(Debug, Serialize, ToSchema)]

@@ -15,11 +15,12 @@ use stint_service::lists::ListRequest;
 use stint_service::short_domains::DomainError;
 use utoipa::{IntoParams, ToSchema};
 
-use super::wire::LinkResponse;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Authenticated, Query, page_size};
 use crate::http::state::Api;
+use crate::http::wire::links::LinkResponse;
+use crate::http::wire::parameters::{on_domain, whose};
 
 /// A page of links.
 #[derive(Debug, Serialize, ToSchema)]
@@ -135,25 +136,6 @@ pub(crate) async fn list_links(
         links: page.links.iter().map(|link| show(link, clicks(link))).collect(),
         next_cursor: page.next.map(|position| api.cursors.seal(position)),
     }))
-}
-
-/// Whose links the parameter `owner` means.
-pub fn whose(owner: Option<&str>) -> Result<Whose, Problem> {
-    let invalid = |_| Problem::new(ProblemKind::InvalidQuery, "`owner` must be an owner's number, or `all`");
-    Ok(match owner {
-        None => Whose::Own,
-        Some("all") => Whose::All,
-        Some(number) => Whose::Owner(OwnerId(number.parse().map_err(invalid)?)),
-    })
-}
-
-/// Which links the parameter `domain` means.
-pub async fn on_domain(api: &Api, host: Option<&str>) -> Result<OnDomain, Problem> {
-    let Some(host) = host.filter(|host| !host.is_empty()) else { return Ok(OnDomain::Any) };
-    match api.short_domains.named(host).await {
-        Err(error @ DomainError::Unknown(_)) => Err(Problem::new(ProblemKind::InvalidQuery, error.to_string())),
-        domain => Ok(OnDomain::only(domain?)),
-    }
 }
 
 impl ListLinksParams {

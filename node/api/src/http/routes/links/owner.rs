@@ -9,11 +9,11 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::versions::etag;
-use super::wire::LinkResponse;
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, Name, OnDomain};
 use crate::http::state::Api;
+use crate::http::wire::links::LinkResponse;
 
 /// A request to hand a link to another team.
 #[derive(Debug, Deserialize, ToSchema)]

@@ -18,16 +18,15 @@ use crate::http::error::documented::{LinkProblems, ServerProblems, VisitorProble
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Name, OnDomain, Query};
 use crate::http::limits::Sender;
-use crate::http::routes::follow::{admit, look_up};
+use crate::http::routes::follow::look_up;
 use crate::http::state::Api;
+use crate::http::visitor_limits::admit;
 use crate::http::visitors::SCAN_MARKER;
+use crate::http::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 
 const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
 const MAX_SIZE: u32 = 2048;
-/// The free space that scanners need on each side, in modules.
-pub const DEFAULT_MARGIN: u32 = 4;
-pub const MAX_MARGIN: u32 = 16;
 /// The image changes when the link is renamed.
 const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 

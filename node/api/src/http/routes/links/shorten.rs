@@ -12,11 +12,11 @@ use stint_service::create::Author;
 use stint_service::creator::Creator;
 use utoipa::IntoParams;
 
-use super::wire::CreateLinkRequest;
 use crate::http::error::documented::{AccessProblems, ServerProblems};
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::{Query, presented_key, unknown_key};
 use crate::http::state::Api;
+use crate::http::wire::links::CreateLinkRequest;
 
 /// What to shorten. Unknown parameters are refused, because they are probably a part of a `url` that wasn't encoded.
 #[derive(Deserialize, IntoParams)]
@@ -70,7 +70,7 @@ pub(crate) async fn shorten(
     creator.take_one(&api.clients.limits).await?;
     let mut request = CreateLinkRequest::of(params.url);
     request.domain = params.domain;
-    let created = super::create(&api, creator.author, &HeaderMap::new(), request).await?;
+    let created = crate::http::new_links::create(&api, creator.author, &HeaderMap::new(), request).await?;
     let headers = [(header::CACHE_CONTROL, "no-store"), (header::REFERRER_POLICY, "no-referrer")];
     Ok((headers, api.short_url(created.link.domain(), &api.code(&created.link))).into_response())
 }

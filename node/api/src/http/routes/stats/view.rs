@@ -12,11 +12,11 @@ use stint_model::domain::time_zone;
 use stint_model::ports::click_store::Depth;
 use stint_service::stats::{Ranked, Report, ReportRequest, Selection, Top};
 
-use super::table::{Table, rfc_3339};
 use super::wire::{IntervalStats, StatsFormat, StatsInterval, StatsParams, StatsResponse, Tagged, ValueStats};
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::routes::links::list::{on_domain, whose};
 use crate::http::state::Api;
+use crate::http::wire::parameters::{on_domain, whose};
+use crate::http::wire::stats_table::{Table, rfc_3339};
 
 const DEFAULT_DAYS: u16 = 30;
 const DEFAULT_LIMIT: usize = 10;

@@ -15,8 +15,8 @@ use url::form_urlencoded;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{content_type, parse_object, parse_optional, read_body};
 use crate::http::routes::compat::fit_title;
-use crate::http::routes::links::wire::{CreateLinkRequest, UpdateLinkRequest};
 use crate::http::state::Api;
+use crate::http::wire::links::{CreateLinkRequest, UpdateLinkRequest};
 
 /// Shlink's fields, and Stint's for the same.
 const FIELDS: [(&str, &str); 8] = [

@@ -12,11 +12,11 @@ use stint_service::limits::{Allowance, Excess};
 use stint_tasks::shares::Share;
 use utoipa::ToSchema;
 
-use super::drafts::Outcome;
 use super::rows::Shape;
 use crate::http::capacity::Pace;
 use crate::http::error::{Problem, ProblemBody};
 use crate::http::limits::add_allowance_headers;
+use crate::http::new_links::drafts::Outcome;
 use crate::http::state::{Api, RequestId};
 
 const NDJSON: HeaderValue = HeaderValue::from_static("application/x-ndjson");

@@ -6,8 +6,8 @@ use stint_model::domain::redirect::{RedirectOptions, RedirectStatus};
 use utoipa::ToSchema;
 
 use super::{DisabledBody, SocialBody};
-use crate::http::routes::links::rules::RuleBody;
 use crate::http::state::Api;
+use crate::http::wire::rules::RuleBody;
 
 /// A link.
 #[derive(Debug, Serialize, ToSchema)]

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use super::{DisabledBody, SocialBody, other_names, parse_number, tags, visits};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{double_option, parse_optional};
-use crate::http::routes::links::rules::{self, RuleBody};
+use crate::http::wire::rules::{self, RuleBody};
 
 /// A change to a link. Fields left out stay as they are.
 #[derive(Debug, Default, Deserialize, ToSchema)]

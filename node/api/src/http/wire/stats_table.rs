@@ -66,6 +66,6 @@ impl IntoResponse for Table {
     }
 }
 
-pub(super) fn rfc_3339(moment: &Zoned) -> String {
+pub(crate) fn rfc_3339(moment: &Zoned) -> String {
     moment.timestamp().display_with_offset(moment.offset()).to_string()
 }

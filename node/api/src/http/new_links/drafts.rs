@@ -20,18 +20,18 @@ use crate::http::account;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_fields, parse_object};
 use crate::http::layers::BULK;
-use crate::http::routes::links::count;
-use crate::http::routes::links::wire::CreateLinkRequest;
-use crate::http::routes::links::wire::mode::ModeRequest;
+use crate::http::new_links::count;
 use crate::http::state::{Api, RequestId};
+use crate::http::wire::links::CreateLinkRequest;
+use crate::http::wire::links::mode::ModeRequest;
 
 /// What a row weighs at least. With this, an owner's share has room for all rows that are created at the same time, and
 /// all shares together fit into the queue for new links.
 const LEAST_WEIGHT: usize = 8 << 10;
 
-pub(super) type Outcome = bulk::Outcome<Arc<Problem>>;
+pub(crate) type Outcome = bulk::Outcome<Arc<Problem>>;
 
-pub(super) struct LinkDraft {
+pub(crate) struct LinkDraft {
     api: Arc<Api>,
     request: Box<Result<CreateLinkRequest, Problem>>,
     mode: RowMode,
@@ -59,7 +59,7 @@ impl LinkDraft {
     }
 
     /// Waits until there is memory for a row, and parses it.
-    pub(super) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
+    pub(crate) async fn parse(api: &Arc<Api>, party: Party, text: &[u8]) -> (Self, Share) {
         let memory = api.capacity.bulk_rows.take(party, account::weight(text).max(LEAST_WEIGHT)).await;
         (Self::new(api, parse_object(text)), memory)
     }
@@ -86,7 +86,7 @@ impl Draft for LinkDraft {
 }
 
 /// Returns the outcomes in the order of the rows, and what is left of the sender's allowance.
-pub(super) async fn create_all(
+pub(crate) async fn create_all(
     api: &Api,
     creator: Creator,
     idempotency_key: Option<String>,

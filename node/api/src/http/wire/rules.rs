@@ -47,7 +47,7 @@ pub struct RuleBody {
 }
 
 /// Checks new rules.
-pub(super) fn validate(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule>, Problem> {
+pub(crate) fn validate(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule>, Problem> {
     let rules = validate_restored(rules)?;
     for (index, rule) in rules.iter().enumerate() {
         let languages = rule.languages.iter().try_for_each(|tag| check_language(tag));
@@ -61,7 +61,7 @@ pub(super) fn validate(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule>, Proble
 }
 
 /// Checks rules from an export. They may name countries and languages that don't exist, because stored links do.
-pub(super) fn validate_restored(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule>, Problem> {
+pub(crate) fn validate_restored(rules: Option<Vec<RuleBody>>) -> Result<Vec<Rule>, Problem> {
     let rules = rules.unwrap_or_default();
     if rules.len() > MAX_RULES {
         return Err(Problem::field(ProblemKind::InvalidField, "rules", format!("use at most {MAX_RULES} rules")));

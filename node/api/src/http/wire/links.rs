@@ -1,6 +1,6 @@
 //! Requests about links as JSON, and their conversion to validated values.
 
-pub(super) mod mode;
+pub(crate) mod mode;
 mod response;
 mod restore;
 mod social;
@@ -116,7 +116,7 @@ pub struct CreateLinkRequest {
     restore: Option<RestoreRequest>,
     /// Only in a bulk request: makes the row an update, or a dry run.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) mode: Option<ModeRequest>,
+    pub(crate) mode: Option<ModeRequest>,
     #[serde(skip)]
     is_by_person: bool,
 }
@@ -188,11 +188,11 @@ impl CreateLinkRequest {
     }
 
     /// The request as bytes. They are equal for requests that ask for the same.
-    pub(super) fn canonical(&self) -> Vec<u8> {
+    pub(crate) fn canonical(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("strings, numbers and lists are always valid JSON")
     }
 
-    pub(super) async fn validate(
+    pub(crate) async fn validate(
         self,
         api: &Api,
         author: Author,
@@ -211,7 +211,7 @@ impl CreateLinkRequest {
     }
 
     /// All names that the link would have, unless it has too many and is refused.
-    pub(super) fn names(&self) -> Vec<&str> {
+    pub(crate) fn names(&self) -> Vec<&str> {
         let further = self.restore.iter().flat_map(|restore| {
             restore.drawn_code.iter().chain(restore.former_codes.iter().flatten().take(max_former_codes(true)))
         });

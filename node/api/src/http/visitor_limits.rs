@@ -1,0 +1,25 @@
+//! Applies the rate limits for requests that need no API key.
+
+use axum::Extension;
+use stint_model::domain::rate::Policy;
+
+use super::error::Problem;
+use super::limits::Sender;
+use super::state::Api;
+
+/// Rejects visitors that exceed a rate limit.
+pub async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
+    if let Some(Extension(Sender(sender))) = sender {
+        api.clients.limits.admit(sender)?;
+        api.clients.limits.take_one(Policy::Follow, sender).await?;
+    }
+    Ok(())
+}
+
+/// Counts a report of abuse as a guess, which limits how many reports a client can send.
+pub async fn count_report(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
+    if let Some(Extension(Sender(sender))) = sender {
+        api.clients.limits.note_guess(sender).await?;
+    }
+    Ok(())
+}
