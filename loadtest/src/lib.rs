@@ -3,7 +3,7 @@
 //! - [`cli`]: the command line
 //! - [`session`]: one run from the first check to the verdict, and the smoke test
 //! - [`report`]: the verdict as JSON, in words and as a page
-//! - `terminal`: progress and the verdict on stderr
+//! - `terminal`: writes to stderr
 //! - `targets`: the servers' addresses, and a check that they work
 //! - `wire`: requests and answers of the API, as bytes and JSON
 //! - `run`: what all users of a run share: links, counts, times

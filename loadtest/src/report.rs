@@ -1,5 +1,6 @@
 //! The verdict as one JSON object: what was done, how long it took, and what was wrong.
 
+pub(crate) mod console;
 mod page;
 mod words;
 

@@ -13,6 +13,7 @@ use reqwest::Url;
 
 use crate::cli::{Options, ScenarioName};
 use crate::measurement::Measurement;
+use crate::report::console;
 use crate::report::{Drift, Summary, number};
 use crate::run::{Run, percentile};
 use crate::scenarios::visitors;
@@ -106,7 +107,7 @@ impl Session {
         if scenario.follows_old_links() && run.links.is_empty() {
             broken.push("no link could be created, so none could be followed".to_owned());
         } else {
-            drift = terminal::showing(|| terminal::progress(&run), Box::pin(self.load(&run))).await?;
+            drift = terminal::showing(|| console::progress(&run), Box::pin(self.load(&run))).await?;
             if is_killswitch_triggered() && !run.is_finished() {
                 broken.push(INTERRUPTED.to_owned());
             }
@@ -128,7 +129,7 @@ impl Session {
             clicks_counted = check.filter(|check| check.unreadable.is_none()).map(|check| check.counted);
         }
         let summary = Summary { clicks_counted, ..Summary::new(&run, broken, compared, drift) };
-        terminal::verdict(&summary);
+        console::verdict(&summary);
         self.write(&summary)?;
         Ok(summary)
     }

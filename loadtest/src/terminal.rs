@@ -1,13 +1,10 @@
-//! What a person sees on stderr. In a terminal, one line shows the progress, and the verdict follows in words.
+//! Writes to stderr: lines that stay, and in a terminal one line of progress that is overwritten.
 
 use std::io::{IsTerminal, Write, stderr};
 use std::pin::pin;
 use std::time::Duration;
 
 use tokio::time::timeout;
-
-use crate::report::{Summary, number};
-use crate::run::Run;
 
 const ERASE_LINE: &str = "\r\x1b[K";
 const SHOWN_EVERY: Duration = Duration::from_millis(500);
@@ -30,30 +27,5 @@ pub(crate) async fn showing<T>(progress: impl Fn() -> String, work: impl Future<
             let _ = write!(stderr(), "{ERASE_LINE}");
             return done;
         }
-    }
-}
-
-/// How far the load is.
-pub(crate) fn progress(run: &Run) -> String {
-    let ((requests, failed, _), times) = (run.totals(), run.times());
-    let [requests, failed] = [requests, failed].map(number);
-    let rate = number(times.seconds.last().map_or(0, |second| second.requests.into()));
-    format!(
-        "{}: {} s, {requests} requests, {rate} a second, {failed} failed",
-        run.scenario.as_str(),
-        times.seconds.len()
-    )
-}
-
-/// Prints the verdict. Outside a terminal, it prints only what is wrong.
-pub(crate) fn verdict(summary: &Summary) {
-    if stderr().is_terminal() {
-        warn(&summary.headline());
-        for (name, value) in summary.facts() {
-            warn(&format!("  {name:<15} {value}"));
-        }
-        summary.problems().for_each(|problem| warn(&format!("  ! {problem}")));
-    } else {
-        summary.problems().for_each(|problem| warn(&format!("{}: {problem}", summary.scenario)));
     }
 }

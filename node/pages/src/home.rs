@@ -14,13 +14,13 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use stint_api::http::error::Problem;
 use stint_api::http::extract::{Query, SingleLinkCreator};
+use stint_api::http::html::form::{
+    LARGEST_FORM, parse_fields, read_fields, refuse_other_session, refuse_other_sites, signed_out,
+};
 use stint_api::http::html::held_form::hold;
 use stint_api::http::html::layout::{Layout, Section, page};
 use stint_api::http::html::message::send_to;
-use stint_api::http::html::session::{
-    LARGEST_FORM, Session, parse_fields, read_fields, refuse_other_session, refuse_other_sites, sign_in_first,
-    signed_out,
-};
+use stint_api::http::html::session::{Session, sign_in_first};
 use stint_api::http::html::zone::Zone;
 use stint_api::http::new_links::create;
 use stint_api::http::state::Api;

@@ -1,6 +1,7 @@
 //! What every answer in HTML is made of: the frame, the visitor's session and forms, and the messages for visitors of
 //! links. The pages use it, and so do redirects and errors when a browser asks.
 
+pub mod form;
 pub mod format;
 pub mod held_form;
 pub mod layout;

@@ -9,7 +9,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 use unicode_security::{GeneralSecurityProfile as _, skeleton};
 
-use super::short_domain::DomainId;
+use super::domain_id::DomainId;
 
 /// The longest alias, in characters.
 pub(crate) const MAX_ALIAS_LENGTH: usize = 64;

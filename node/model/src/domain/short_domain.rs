@@ -9,7 +9,6 @@ mod logo;
 mod name_set;
 mod unknown_url;
 
-use std::fmt;
 use std::str::FromStr;
 
 use url::{Host, Url};
@@ -19,13 +18,10 @@ pub use self::name_set::NameSet;
 pub use self::unknown_url::{REQUESTED_PATH, with_request};
 use super::access::OwnerId;
 use super::alias::OwnWords;
+pub use super::domain_id::DomainId;
 use super::hosts::{MAX_HOST_LENGTH, canonical};
 use super::label::Title;
 use super::target_url::{TargetUrl, UrlHash};
-
-/// The number of a further domain. It is positive, and higher than that of every domain that was registered before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct DomainId(i32);
 
 /// Where the name of a link or pointer answers. It never changes.
 ///
@@ -101,33 +97,15 @@ pub struct DomainSettings {
     pub expired_url: Option<TargetUrl>,
 }
 
-impl DomainId {
-    /// `None` unless the number is positive.
-    pub const fn new(number: i32) -> Option<Self> {
-        if number > 0 { Some(Self(number)) } else { None }
-    }
-
-    /// The number.
-    pub const fn get(self) -> i32 {
-        self.0
-    }
-}
-
-impl fmt::Display for DomainId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 impl Place {
     /// The place of a name on this further domain.
     pub const fn on(domain: DomainId) -> Self {
-        Self(domain.0)
+        Self(domain.get())
     }
 
     /// The place of a name on the first domain, while `newest` is the highest number that a domain has had.
     pub fn first(newest: Option<DomainId>) -> Self {
-        Self(newest.map_or(0, |newest| -newest.0))
+        Self(newest.map_or(0, |newest| -newest.get()))
     }
 
     /// Reads what [`Place::to_stored`] returned.

@@ -32,8 +32,8 @@ use crate::http::error::documented::{BodyProblems, LinkProblems, ServerProblems,
 use crate::http::error::{Problem, ProblemBody, ProblemKind};
 use crate::http::extract::content_type;
 use crate::http::hosts;
+use crate::http::html::form::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::html::message;
-use crate::http::html::session::{SMALL_FORM, parse_fields, read_fields};
 use crate::http::limits::Sender;
 use crate::http::state::Api;
 use crate::http::visitor_limits::admit;

@@ -1,0 +1,118 @@
+//! Reads submitted forms. A handler with the parameter [`CheckedForm`] gets only forms from the visitor's own session.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::body::Body;
+use axum::extract::{FromRequest, FromRequestParts, OptionalFromRequestParts, Request};
+use axum::http::HeaderMap;
+use axum::http::request::Parts;
+use axum::http::uri::PathAndQuery;
+use axum::response::{IntoResponse, Redirect, Response};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use stint_model::domain::identity::{Credential, Identity};
+use stint_model::domain::permit::{Permit, Right};
+use stint_model::domain::person::Person;
+use stint_model::domain::timestamp::UnixMs;
+use stint_service::keys::Checked;
+use subtle::ConstantTimeEq;
+use url::form_urlencoded::byte_serialize;
+
+use super::held_form::hold;
+use super::session::{Session, sign_in_first};
+use crate::http::error::{Problem, ProblemKind};
+use crate::http::extract::{content_type, find_session, read_body, wrong_content_type};
+use crate::http::sessions::{Ticket, is_from_own_page};
+use crate::http::state::Api;
+
+const FORM: &str = "application/x-www-form-urlencoded";
+/// Enough for a link with the longest URL, title and tags, with every byte encoded.
+pub const LARGEST_FORM: usize = 256 << 10;
+/// Enough for a password, an API key or a report, and the address of a page, with every byte encoded.
+pub const SMALL_FORM: usize = 16 << 10;
+
+/// A form of a visitor who has signed in. It was submitted from one of our own pages.
+///
+/// A field that the visitor left empty is sent as `""`, so use `String` instead of `Option`. Fields that can be missing
+/// or repeated, such as checkboxes, are a `Vec` with `#[serde(default)]`.
+#[derive(Debug)]
+pub struct CheckedForm<T> {
+    /// Who submitted it.
+    pub session: Session,
+    /// Its fields.
+    pub form: T,
+}
+
+#[derive(Deserialize)]
+struct Token {
+    #[serde(default)]
+    csrf: String,
+}
+
+impl<T: DeserializeOwned> FromRequest<Arc<Api>> for CheckedForm<T> {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, api: &Arc<Api>) -> Result<Self, Response> {
+        let (mut parts, body) = request.into_parts();
+        refuse_other_sites(api, &parts.headers).map_err(IntoResponse::into_response)?;
+        let found = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(&mut parts, api).await;
+        let Some(session) = found.map_err(IntoResponse::into_response)? else {
+            return Err(signed_out(api, &parts, body).await);
+        };
+        let fields = read_fields(api, &parts.headers, body, LARGEST_FORM).await.map_err(IntoResponse::into_response)?;
+        if let Some(refusal) = refuse_other_session(api, &parts, &fields, &session) {
+            return Err(refusal);
+        }
+        Ok(Self { session, form: parse_fields(&fields).map_err(IntoResponse::into_response)? })
+    }
+}
+
+/// The answer to a form that needs a session, and has none. It keeps what was entered, if it can.
+pub async fn signed_out(api: &Api, request: &Parts, body: Body) -> Response {
+    let fields = read_fields(api, &request.headers, body, LARGEST_FORM).await.unwrap_or_default();
+    hold(api, request, &fields, None).unwrap_or_else(|| sign_in_first(api, request))
+}
+
+/// The same if the form wasn't made for this session.
+pub fn refuse_other_session(api: &Api, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
+    let problem = check_token(fields, session).err()?;
+    Some(hold(api, request, fields, Some(session)).unwrap_or_else(|| problem.into_response()))
+}
+
+/// Refuses a form that another site submits on behalf of its visitors. Programs don't say where a form comes from, and
+/// other sites can't misuse them like this.
+pub fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
+    if is_from_own_page(headers, &api.settings.public_url) == Some(false) {
+        return Err(Problem::new(
+            ProblemKind::ForeignForm,
+            "open this site's own page to do this; programs use the API",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses a form that wasn't made for this session.
+pub fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
+    let Token { csrf } = parse_fields(fields)?;
+    if csrf.as_bytes().ct_eq(session.csrf.as_bytes()).into() {
+        return Ok(());
+    }
+    Err(Problem::new(
+        ProblemKind::ForeignForm,
+        "you have signed in again or switched teams since you opened this form; go back, and reload",
+    ))
+}
+
+/// Reads the body of a form, which has at most `limit` bytes.
+pub async fn read_fields(api: &Api, headers: &HeaderMap, body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
+    let media_type = content_type(headers);
+    if media_type.as_deref() != Some(FORM) {
+        return Err(wrong_content_type(media_type.as_deref(), "the form as application/x-www-form-urlencoded"));
+    }
+    read_body(api, body, limit).await
+}
+
+/// Parses the fields of a form.
+pub fn parse_fields<T: DeserializeOwned>(fields: &[u8]) -> Result<T, Problem> {
+    serde_html_form::from_bytes(fields).map_err(|error| Problem::new(ProblemKind::InvalidField, error.to_string()))
+}
