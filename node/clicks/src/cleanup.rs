@@ -8,7 +8,7 @@ use stint_model::domain::statistics::period::Day;
 use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_store::{ClickStore, Sweep};
 use stint_model::ports::link_store::StoreError;
-use stint_tasks::batch::portion::Portion;
+use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use tokio::time::Instant;
 
@@ -17,7 +17,7 @@ use super::ClickOptions;
 /// A day longer than entries of the stream are counted. See `consumer::STALE_AFTER`.
 const CHUNKS_KEPT: Duration = Duration::from_hours(7 * 24);
 /// How many rows of each table are deleted at a time. A row has between 30 bytes and 5 kB.
-const ROWS: Portion = Portion::new(250, 1000, Duration::from_millis(200)).at_least(250);
+const ROWS: BatchSize = BatchSize::new(250, 1000, Duration::from_millis(200)).at_least(250);
 /// If every commit is slow, fewer rows than this would hardly be faster.
 const MIN_ROWS: usize = 10;
 
@@ -25,7 +25,7 @@ pub(super) struct OldClicks {
     store: Arc<dyn ClickStore>,
     keep_days: u16,
     keep_quarter_hour_days: u16,
-    rows: Portion,
+    rows: BatchSize,
     sweep: Sweep,
 }
 

@@ -101,7 +101,7 @@ pub(super) enum Clicked {
     Missing(Box<str>),
 }
 
-/// A list of visits. All texts are in one piece of memory, so that adding a visit needs no allocation in most cases.
+/// A list of visits. All texts are in one subchunk of memory, so that adding a visit needs no allocation in most cases.
 #[derive(Debug, Default)]
 pub(super) struct Visits {
     list: Vec<StoredVisit>,

@@ -1,7 +1,7 @@
 //! Reads the chunks that any node has sent to the stream, appends them to the database's queue, and removes them from
-//! the stream after the commit. A chunk that costs too much for one transaction is appended in pieces.
+//! the stream after the commit. A chunk that costs too much for one transaction is appended in subchunks.
 //!
-//! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or piece is
+//! **Invariant: an entry is removed only after all of its chunk is committed**, and a repeated chunk or subchunk is
 //! recognized by its number. So a node may die or forget an entry at any moment: it stays in the stream, and a node
 //! takes it over.
 
@@ -15,7 +15,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::click_queue::ClickChunk;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_tasks::batch::portion::Portion;
+use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -23,8 +23,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::ClickOptions;
 use super::entry::{Unreadable, decode};
-use super::pieces::{MAX_COST, cost_of_chunk, mark, pieces};
 use super::redis_stream::{ClickStream, Entry};
+use super::subchunks::{MAX_COST, cost_of_chunk, mark, subchunks};
 use super::writer::{WriteError, Writer};
 
 /// While another node has the turn to count, that node reads the stream too, so that more nodes cause no more
@@ -33,7 +33,7 @@ const STANDBY_PAUSE: Duration = Duration::from_secs(5);
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How many entries are read at a time. Their sizes aren't known before, and Redis must answer within 250 ms.
-const ENTRIES: Portion = Portion::new(8, 64, Duration::from_millis(80)).at_least(8);
+const ENTRIES: BatchSize = BatchSize::new(8, 64, Duration::from_millis(80)).at_least(8);
 /// The stream is behind if there was always more to count for this long.
 const BEHIND_AFTER: Duration = Duration::from_millis(300);
 /// How long entries in an unknown format are left to newer nodes. Upgrading all nodes takes less time.
@@ -56,7 +56,7 @@ pub(super) struct Consumer {
     is_behind: Arc<AtomicBool>,
     metrics: ClickMetrics,
     options: ClickOptions,
-    entries: Portion,
+    entries: BatchSize,
     /// Entries that were read, and are decoded when the writer has room.
     packed: VecDeque<Entry>,
     /// Whether the last read got as many entries as it asked for.
@@ -281,7 +281,7 @@ impl Consumer {
             }
             Verdict::Count(chunk) => {
                 if self.writer.divide(chunk.id, mark(chunk.id)).await? {
-                    self.open_entry(&entry, pieces(chunk));
+                    self.open_entry(&entry, subchunks(chunk));
                     return Ok(());
                 }
                 finished.consumed += 1;

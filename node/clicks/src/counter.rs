@@ -14,18 +14,18 @@ use std::time::Duration;
 use stint_model::ports::click_queue::{Backlog, Batch, ClickQueue, TransactionTime};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_tasks::batch::portion::Portion;
+use stint_tasks::batch::batch_size::BatchSize;
 use stint_telemetry::metrics::ClickMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use self::plan::{Plan, Speed, pause_after};
-use super::pieces::MAX_COST;
+use super::subchunks::MAX_COST;
 use super::writer::{WriteError, in_time};
 
 /// How long a turn lasts unless it is renewed. If the counting node is killed, another one takes over after this time.
-const TURN: Duration = Duration::from_secs(5);
+const LEASE: Duration = Duration::from_secs(5);
 /// How often a turn is renewed, and how often the other nodes ask for it while clicks are waiting.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 /// How often the node that has the turn looks at the queue.
@@ -36,7 +36,7 @@ const IDLE_LOOK_EVERY: Duration = Duration::from_secs(15);
 const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// After this time, a round gives way to the next one, in which all owners get their turn again.
 const LONGEST_ROUND: Duration = Duration::from_secs(10);
-/// How often a round lists the queue again, so that each part is counted up to its newest clicks.
+/// How often a round lists the queue again, so that each partition is counted up to its newest clicks.
 const LIST_EVERY: Duration = Duration::from_secs(1);
 /// How often the work that has piled up is estimated during a pause.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
@@ -67,7 +67,7 @@ pub(super) struct Counter {
     /// When the last round began, and how fast it counted.
     last_round: (Instant, Speed),
     estimated_at: Instant,
-    portion: Portion,
+    batch_size: BatchSize,
     /// The batches of failed transactions. They come last, in halves, so that one that always fails stops no other.
     retries: VecDeque<Vec<i64>>,
     is_failing: bool,
@@ -91,7 +91,7 @@ impl Counter {
             next_round: Instant::now(),
             last_round: (Instant::now(), Speed::default()),
             estimated_at: Instant::now(),
-            portion: Portion::new(4 * MAX_COST, largest, time).at_least(MAX_COST),
+            batch_size: BatchSize::new(4 * MAX_COST, largest, time).at_least(MAX_COST),
             retries: VecDeque::new(),
             is_failing: false,
         }
@@ -125,10 +125,10 @@ impl Counter {
 
     async fn finish(&mut self) -> Result<(), WriteError> {
         self.look().await?;
-        if self.backlog.is_some() && self.has_turn().await? {
+        if self.backlog.is_some() && self.has_lease().await? {
             self.round().await?;
         }
-        self.end_turn().await
+        self.release_lease().await
     }
 
     async fn step(&mut self) -> Result<(), WriteError> {
@@ -137,9 +137,9 @@ impl Counter {
             self.is_standing_by.send_replace(false);
             // Nodes that stand by rely on this one until they ask again.
             if self.changed_at.elapsed() > ASK_EVERY {
-                self.end_turn().await?;
+                self.release_lease().await?;
             }
-        } else if self.has_turn().await? && self.is_round_due().await? {
+        } else if self.has_lease().await? && self.is_round_due().await? {
             self.round().await?;
         }
         Ok(())
@@ -170,18 +170,18 @@ impl Counter {
     }
 
     /// Takes or renews the turn, if that is due.
-    async fn has_turn(&mut self) -> Result<bool, WriteError> {
+    async fn has_lease(&mut self) -> Result<bool, WriteError> {
         if self.turn.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
             let asked = Instant::now();
-            self.turn = in_time(self.queue.take_turn(self.process, TURN)).await?.then_some(asked);
+            self.turn = in_time(self.queue.acquire_lease(self.process, LEASE)).await?.then_some(asked);
             self.is_standing_by.send_replace(self.turn.is_none());
         }
         Ok(self.turn.is_some())
     }
 
-    async fn end_turn(&mut self) -> Result<(), WriteError> {
+    async fn release_lease(&mut self) -> Result<(), WriteError> {
         if self.turn.take().is_some() {
-            in_time(self.queue.take_turn(self.process, Duration::ZERO)).await?;
+            in_time(self.queue.acquire_lease(self.process, Duration::ZERO)).await?;
             // Another node may have appended a batch, and have been refused, since the last look.
             self.appended.notify_one();
         }
@@ -195,16 +195,16 @@ impl Counter {
         let pause = pause_after(&batches);
         let mut plan = Plan::new(batches);
         let mut speed = Speed::default();
-        while !plan.is_done() && began.elapsed() < LONGEST_ROUND && self.has_turn().await? {
-            let (ids, cost) = plan.take(self.portion.size(), self.largest_transaction());
+        while !plan.is_done() && began.elapsed() < LONGEST_ROUND && self.has_lease().await? {
+            let (ids, cost) = plan.take(self.batch_size.size(), self.largest_transaction());
             let started = Instant::now();
             if self.count(&ids).await {
-                self.portion.succeeded(cost, started.elapsed());
+                self.batch_size.succeeded(cost, started.elapsed());
                 speed.add(cost, started.elapsed());
                 // The metric includes the time of the round.
                 self.look().await?;
             } else {
-                self.portion.failed();
+                self.batch_size.failed();
             }
             if !plan.is_done() && Instant::now() >= next_list {
                 let batches;
@@ -231,7 +231,7 @@ impl Counter {
     /// The cost that fits into the longest transaction that the database allows.
     fn largest_transaction(&self) -> usize {
         let TransactionTime { usual, longest } = self.queue.transaction_time();
-        let cost = self.portion.size() as u128 * longest.as_micros() / usual.as_micros().max(1);
+        let cost = self.batch_size.size() as u128 * longest.as_micros() / usual.as_micros().max(1);
         usize::try_from(cost).unwrap_or(usize::MAX)
     }
 
@@ -240,7 +240,7 @@ impl Counter {
         let began = Instant::now();
         for _ in 0..self.retries.len() {
             if began.elapsed() < QUIET_AFTER
-                && self.has_turn().await?
+                && self.has_lease().await?
                 && let Some(ids) = self.retries.pop_front()
             {
                 self.count(&ids).await;

@@ -18,8 +18,8 @@ use super::ClickOptions;
 use super::collector::Collector;
 use super::digest::Digest;
 use super::entry::encode;
-use super::pieces::{MAX_COST, divide};
 use super::redis_stream::ClickStream;
+use super::subchunks::{MAX_COST, divide};
 use super::writer::Writer;
 
 /// How long Redis isn't tried again after it failed.

@@ -10,14 +10,14 @@ use std::time::Duration;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk, ClickQueue};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::retention_clock::RetentionClock;
-use stint_tasks::batch::portion::Portion;
+use stint_tasks::batch::batch_size::BatchSize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-use super::pieces::{MAX_COST, cost_of_chunk};
+use super::subchunks::{MAX_COST, cost_of_chunk};
 
 /// The cost of a transaction. Other clicks wait for it, and in SQLite all other writes do.
-const PORTION: Portion = Portion::new(4 * MAX_COST, 32 * MAX_COST, Duration::from_millis(200));
+const BATCH_SIZE: BatchSize = BatchSize::new(4 * MAX_COST, 32 * MAX_COST, Duration::from_millis(200));
 /// How long a transaction may take before it is given up. Its result is then unknown.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// If this many chunks have failed, the database is probably down. Further clicks wait where they are.
@@ -31,7 +31,7 @@ pub(super) struct Writer<T> {
     queue: Arc<dyn ClickQueue>,
     clock: RetentionClock,
     appended: Arc<Notify>,
-    portion: Portion,
+    batch_size: BatchSize,
     waiting: VecDeque<(T, ClickChunk)>,
     failed: VecDeque<(T, ClickChunk)>,
     retry_at: Instant,
@@ -50,7 +50,7 @@ impl<T: Send + Sync> Writer<T> {
     /// A writer that notifies `appended` after each transaction.
     pub(super) fn new(queue: Arc<dyn ClickQueue>, clock: RetentionClock, appended: Arc<Notify>) -> Self {
         let (waiting, failed) = (VecDeque::new(), VecDeque::new());
-        Self { queue, clock, appended, portion: PORTION, waiting, failed, retry_at: Instant::now() }
+        Self { queue, clock, appended, batch_size: BATCH_SIZE, waiting, failed, retry_at: Instant::now() }
     }
 
     /// The cost of the chunks that the caller should add before the next transaction.
@@ -61,7 +61,7 @@ impl<T: Send + Sync> Writer<T> {
 
     /// Never less than a full chunk: if every commit is slow, smaller transactions would only count fewer clicks.
     fn batch_size(&self) -> usize {
-        self.portion.size().max(MAX_COST)
+        self.batch_size.size().max(MAX_COST)
     }
 
     pub(super) fn push(&mut self, label: T, chunk: ClickChunk) {
@@ -101,7 +101,7 @@ impl<T: Send + Sync> Writer<T> {
         match in_time(self.queue.enqueue(&chunks, self.clock.stamp())).await {
             Ok(()) => {
                 self.appended.notify_one();
-                self.portion.succeeded(chunks.iter().map(cost_of_chunk).sum(), started.elapsed());
+                self.batch_size.succeeded(chunks.iter().map(cost_of_chunk).sum(), started.elapsed());
                 Ok(labels)
             }
             Err(error) => {
@@ -109,7 +109,7 @@ impl<T: Send + Sync> Writer<T> {
                     // With this, chunks that fail slowly get less than half of the time.
                     self.retry_at = Instant::now() + started.elapsed() + RETRY_AFTER;
                 } else {
-                    self.portion.failed();
+                    self.batch_size.failed();
                 }
                 self.failed.extend(labels.into_iter().zip(chunks));
                 Err(error)
@@ -117,9 +117,9 @@ impl<T: Send + Sync> Writer<T> {
         }
     }
 
-    /// See [`ClickQueue::divide_chunk`].
+    /// See [`ClickQueue::split_chunk`].
     pub(super) async fn divide(&self, whole: ChunkId, mark: ChunkId) -> Result<bool, WriteError> {
-        in_time(self.queue.divide_chunk(whole, mark, self.clock.stamp())).await
+        in_time(self.queue.split_chunk(whole, mark, self.clock.stamp())).await
     }
 
     fn next_batch(&mut self) -> Vec<(T, ClickChunk)> {

@@ -84,7 +84,7 @@ struct Shared {
 #[derive(Debug)]
 enum LeaseState {
     Held(Maker),
-    Missing(Obstacle),
+    Missing(Unavailability),
 }
 
 /// What IDs are generated for.
@@ -98,7 +98,7 @@ enum Purpose {
 
 /// Why no ID can be generated.
 #[derive(Clone, Debug)]
-enum Obstacle {
+enum Unavailability {
     Unavailable(SnowflakeError),
     Refused(Refusal),
 }
@@ -109,11 +109,11 @@ impl Default for SnowflakeOptions {
     }
 }
 
-impl From<Obstacle> for IdError {
-    fn from(obstacle: Obstacle) -> Self {
-        match obstacle {
-            Obstacle::Unavailable(why) => Self::Snowflake(why),
-            Obstacle::Refused(refusal) => Self::Refused(refusal),
+impl From<Unavailability> for IdError {
+    fn from(unavailability: Unavailability) -> Self {
+        match unavailability {
+            Unavailability::Unavailable(why) => Self::Snowflake(why),
+            Unavailability::Refused(refusal) => Self::Refused(refusal),
         }
     }
 }
@@ -129,7 +129,7 @@ impl SnowflakeIds {
         entropy: Arc<dyn Entropy>,
         spawn: &dyn Spawn,
     ) -> Self {
-        let lease = Mutex::new(LeaseState::Missing(Obstacle::Unavailable(SnowflakeError::NotLeased)));
+        let lease = Mutex::new(LeaseState::Missing(Unavailability::Unavailable(SnowflakeError::NotLeased)));
         let (changes, wake, breaker) = (watch::Sender::default(), Notify::new(), Breaker::default());
         let shared = Arc::new(Shared {
             allocator,
@@ -156,17 +156,17 @@ impl SnowflakeIds {
     async fn make(&self, purpose: Purpose, count: u64) -> Result<Vec<u64>, IdError> {
         let count = usize::try_from(count).map_err(|_| IdError::Exhausted)?;
         let mut drawn = Vec::with_capacity(count.min(MAX_PER_MS as usize));
-        if let Err(obstacle) = self.shared.take(purpose, count, &mut drawn) {
+        if let Err(unavailability) = self.shared.take(purpose, count, &mut drawn) {
             let breaker = &self.shared.breaker;
-            if obstacle.is_about_lease() && !breaker.admits(self.shared.options.patience) {
+            if unavailability.is_about_lease() && !breaker.admits(self.shared.options.patience) {
                 self.shared.metrics.ids.stalls.increment(1);
-                return Err(obstacle.into());
+                return Err(unavailability.into());
             }
-            if let Err(obstacle) = self.shared.take_in_time(purpose, count, &mut drawn).await {
-                if obstacle.is_about_lease() {
+            if let Err(unavailability) = self.shared.take_in_time(purpose, count, &mut drawn).await {
+                if unavailability.is_about_lease() {
                     breaker.trip();
                 }
-                return Err(obstacle.into());
+                return Err(unavailability.into());
             }
             // If the lease changed in between, later IDs can be lower.
             drawn.sort_unstable();
@@ -189,7 +189,7 @@ impl SnowflakeIds {
                 maker.check(&*self.shared.clock)?;
                 Ok(*maker.window())
             }
-            LeaseState::Missing(obstacle) => Err(obstacle.clone().into()),
+            LeaseState::Missing(unavailability) => Err(unavailability.clone().into()),
         }
     }
 }
@@ -205,18 +205,18 @@ impl Shared {
     }
 
     /// Generates IDs until `drawn` has `count` of them, or no more can be generated for now.
-    fn take(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
+    fn take(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Unavailability> {
         while drawn.len() < count {
             let mut lease = self.lease.lock();
             let maker = match &mut *lease {
                 LeaseState::Held(maker) => maker,
-                LeaseState::Missing(obstacle) => return Err(obstacle.clone()),
+                LeaseState::Missing(unavailability) => return Err(unavailability.clone()),
             };
             let offset = if purpose == Purpose::Links { 0 } else { maker.epoch().offset() };
             for _ in 0..CHUNK.min(count - drawn.len()) {
                 match maker.make(&*self.clock, &*self.generators) {
                     Ok(id) => drawn.push(id + offset),
-                    Err(why) => return Err(self.record_obstacle(why)),
+                    Err(why) => return Err(self.record_unavailability(why)),
                 }
             }
         }
@@ -225,32 +225,32 @@ impl Shared {
 
     /// Counts a number that was discarded, or wakes the lease task if the lease has expired. Returns the reason for
     /// callers.
-    fn record_obstacle(&self, why: NotMade) -> Obstacle {
+    fn record_unavailability(&self, why: NotMade) -> Unavailability {
         match why {
             NotMade::Discarded(what) => self.metrics.count_discarded(what),
             NotMade::Unavailable(SnowflakeError::LeaseOver) => self.wake.notify_one(),
             NotMade::Unavailable(_) => {}
         }
-        Obstacle::Unavailable(why.into())
+        Unavailability::Unavailable(why.into())
     }
 
     /// Generates IDs, and waits as long as waiting can help. The time limit starts again with each ID.
-    async fn take_in_time(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Obstacle> {
+    async fn take_in_time(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Unavailability> {
         // Subscribes before it reads the lease, so that it doesn't miss a lease that arrives later.
         let mut lease = self.changes.subscribe();
         let mut deadline = Instant::now() + self.options.patience;
         let mut stalled = false;
         loop {
             let before = drawn.len();
-            let Err(obstacle) = self.take(purpose, count, drawn) else { return Ok(()) };
+            let Err(unavailability) = self.take(purpose, count, drawn) else { return Ok(()) };
             let now = Instant::now();
             if drawn.len() > before {
                 deadline = now + self.options.patience;
             }
-            let Some(pause) = obstacle.pause(deadline.saturating_duration_since(now)) else {
-                return Err(obstacle);
+            let Some(pause) = unavailability.pause(deadline.saturating_duration_since(now)) else {
+                return Err(unavailability);
             };
-            if !stalled && obstacle.is_stall() {
+            if !stalled && unavailability.is_stall() {
                 self.metrics.ids.stalls.increment(1);
                 stalled = true;
             }
@@ -262,7 +262,7 @@ impl Shared {
     }
 }
 
-impl Obstacle {
+impl Unavailability {
     /// How long to wait before the next attempt, if `patience` is left. `None` if waiting can't help.
     fn pause(&self, patience: Duration) -> Option<Duration> {
         let Self::Unavailable(why) = self else { return None };

@@ -21,7 +21,7 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::abuse_store::{DomainEntry, Report};
 use stint_model::ports::audit_store::AuditEntry;
 
-use super::qr::obstacle;
+use super::qr::inactive_reason;
 
 /// How many reports and entries of the audit log the page shows.
 const SHOWN: usize = 50;
@@ -53,7 +53,7 @@ struct ReportRow {
     /// The short URL as people write it.
     short: String,
     targets: Vec<String>,
-    obstacle: Option<&'static str>,
+    inactive_reason: Option<&'static str>,
 }
 
 #[derive(Deserialize)]
@@ -120,7 +120,7 @@ impl ReportRow {
             page: api.path_name(link),
             short: without_scheme(&api.short_url(link.domain(), &api.code(link))).to_owned(),
             targets: targets.map(|url| url.as_str().chars().take(URL_CHARACTERS).collect()).collect(),
-            obstacle: obstacle(api, link, UnixMs::from_clock(api.clock.unix_ms())),
+            inactive_reason: inactive_reason(api, link, UnixMs::from_clock(api.clock.unix_ms())),
         }
     }
 }

@@ -33,7 +33,7 @@ use stint_model::domain::timestamp::UnixMs;
 
 use self::form::{MAX_INPUT, Upload};
 use self::preview::PreviewPage;
-use self::reading::{MAX_ROWS, Obstacle, Reading};
+use self::reading::{MAX_ROWS, ReadFailure, Reading};
 use super::domain_choice::open_hosts;
 
 /// The routes of this page.
@@ -112,8 +112,10 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
     let domains = domains(api, session.identity.caller);
     let (known, now) = (domains.clone(), UnixMs::from_clock(api.clock.unix_ms()));
     let reading = match api.capacity.read_file(move || Reading::of(&input, &choices, known, now)).await? {
-        Err(Obstacle::TooLarge) => return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large()),
-        Err(Obstacle::Unreadable { cause, names_setting: false })
+        Err(ReadFailure::TooLarge) => {
+            return begin_again(StatusCode::PAYLOAD_TOO_LARGE, upload.list, Start::too_large());
+        }
+        Err(ReadFailure::Unreadable { cause, names_setting: false })
             if upload.choices.fields().iter().all(|(name, _)| *name == "update") =>
         {
             return begin_again(StatusCode::UNPROCESSABLE_ENTITY, upload.list, cause);

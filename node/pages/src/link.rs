@@ -29,7 +29,7 @@ use stint_service::shared_stats::Shown;
 use stint_service::stats::Selection;
 
 use super::bin;
-use super::qr::{Look, ShortLink, file_name, obstacle};
+use super::qr::{Look, ShortLink, file_name, inactive_reason};
 use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::find_link::find;
@@ -68,7 +68,7 @@ struct Head {
     created: String,
     clicks: String,
     /// Why visitors can't follow the link, and what they read if it is disabled.
-    obstacle: Option<&'static str>,
+    inactive_reason: Option<&'static str>,
     disabled: Option<Disabled>,
 }
 
@@ -145,7 +145,7 @@ impl Head {
             other_names: link.naming.former_codes.iter().map(other_name).collect(),
             created: day(link.created_at),
             clicks: format::clicks(clicks.get(&link.key).copied().unwrap_or(0)),
-            obstacle: obstacle(api, link, UnixMs::from_clock(api.clock.unix_ms())),
+            inactive_reason: inactive_reason(api, link, UnixMs::from_clock(api.clock.unix_ms())),
             disabled: content.disabled.clone(),
         })
     }

@@ -28,7 +28,7 @@ use stint_service::lists::MAX_TAGS_IN_USE;
 use self::filter::{Filter, Found, MANY};
 use super::bin::team_names;
 use super::domain_choice::{self, Choice};
-use super::qr::{Existing, ShortLink, obstacle};
+use super::qr::{Existing, ShortLink, inactive_reason};
 use crate::find_link::find;
 
 /// How many links a page shows.
@@ -94,7 +94,7 @@ struct Row {
     created: String,
     /// The same as `2026-11-03`.
     date: String,
-    obstacle: Option<&'static str>,
+    inactive_reason: Option<&'static str>,
     has_password: bool,
     /// The day on which it will expire.
     last_day: Option<String>,
@@ -201,7 +201,7 @@ impl Row {
             clicks: number(clicks),
             created: day(link.created_at),
             date: zone.at(link.created_at).date().to_string(),
-            obstacle: obstacle(api, link, now),
+            inactive_reason: inactive_reason(api, link, now),
             has_password: content.options.password_hash.is_some(),
             last_day: content.expires_at.filter(|end| *end > now).map(day),
         })

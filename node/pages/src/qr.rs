@@ -75,7 +75,7 @@ impl ShortLink {
         let now = UnixMs::from_clock(api.clock.unix_ms());
         let is_scheduled = matches!(link.state_at(now), LinkState::Scheduled(_)) && !api.targets.blocks(link);
         let qr = QrCode {
-            is_ready: is_scheduled || obstacle(api, link, now).is_none(),
+            is_ready: is_scheduled || inactive_reason(api, link, now).is_none(),
             image: format!(
                 "{}/api/v1/links/{code}/qr?color={color}&margin={margin}&count_scans=true",
                 api.settings.base_path()
@@ -100,7 +100,7 @@ pub(super) fn file_name(link_name: &str) -> String {
 }
 
 /// Why visitors can't follow a link now, in a word or two.
-pub(super) fn obstacle(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
+pub(super) fn inactive_reason(api: &Api, link: &Link, now: UnixMs) -> Option<&'static str> {
     match link.state_at(now) {
         _ if api.targets.blocks(link) => Some("Domain blocked"),
         LinkState::Scheduled(_) => Some("Scheduled"),

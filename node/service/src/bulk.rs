@@ -3,7 +3,7 @@
 //! Of two rows with the same name, the first gets it. Once the rate limit is reached or a dependency is down, all
 //! further rows are refused, so that the sender knows where to continue.
 
-mod turns;
+mod name_locks;
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use stint_model::domain::short_domain::DomainId;
 use stint_tasks::shares::Share;
 use tokio::sync::Semaphore;
 
-use self::turns::Turns;
+use self::name_locks::NameLocks;
 use crate::create::{Author, CreateError, CreateRequest, CreatedLink};
 use crate::creator::{Creator, Interruption};
 use crate::keys::IdentifyCallers;
@@ -89,7 +89,7 @@ pub struct Bulk {
     allowance: Mutex<Option<Allowance>>,
     /// Rows with passwords take turns, because a thousand hashes take longer than a request may wait for one.
     hashing: tokio::sync::Mutex<()>,
-    names: Turns,
+    names: NameLocks,
     updating: Semaphore,
 }
 
@@ -110,7 +110,7 @@ impl Bulk {
             gave_up: AtomicBool::new(false),
             allowance: Mutex::default(),
             hashing: tokio::sync::Mutex::default(),
-            names: Turns::default(),
+            names: NameLocks::default(),
             updating: Semaphore::new(UPDATED_TOGETHER),
         }
     }

@@ -140,7 +140,7 @@ pub enum PeopleError {
     NoTeam,
     /// A team can't be renamed or removed.
     #[error(transparent)]
-    Team(#[from] teams::Obstacle),
+    Team(#[from] teams::TeamRefusal),
     /// What the sender wants to change isn't as they saw it.
     #[error("not saved, because this was changed since you opened the page; it now shows the current state")]
     Stale,

@@ -30,7 +30,7 @@ pub struct ManageReports {
     resolve: Arc<ResolveLinks>,
     audit: AuditLog,
     /// Reports need no API key, so they use only one connection to the database.
-    turn: Mutex<()>,
+    one_at_a_time: Mutex<()>,
 }
 
 impl ManageReports {
@@ -40,7 +40,7 @@ impl ManageReports {
         resolve: Arc<ResolveLinks>,
         audit: AuditLog,
     ) -> Self {
-        Self { store, links, resolve, audit, turn: Mutex::default() }
+        Self { store, links, resolve, audit, one_at_a_time: Mutex::default() }
     }
 
     /// Stores a report of the link that `path` leads to, on a host with these `names`.
@@ -53,7 +53,7 @@ impl ManageReports {
         link.content.as_ref().ok_or(LinkError::Deleted)?;
         let reported_at = UnixMs::from_clock(self.resolve.clock.unix_ms());
         let report = Report { link: link.key, reason: reason.to_owned(), comment, count: 1, reported_at };
-        let _turn = self.turn.lock().await;
+        let _guard = self.one_at_a_time.lock().await;
         Ok(self.store.add_report(&report).await?)
     }
 

@@ -12,7 +12,7 @@ use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_search::{IndexBatch, Indexed};
 use stint_model::ports::link_store::{LinkStore, StoreError};
 use stint_model::ports::record_store::RecordStore;
-use stint_tasks::batch::portion::Portion;
+use stint_tasks::batch::batch_size::BatchSize;
 use stint_tasks::cleanup::Cleanup;
 use stint_telemetry::failing::TaskMonitor;
 use stint_telemetry::metrics::Registry;
@@ -81,13 +81,13 @@ impl Cleanup for OldChanges {
 /// Adds new and changed links to the search index. A batch that fails is made smaller. If even one link fails, it is
 /// left out until the others are done.
 pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: CancellationToken) {
-    let mut portion = Portion::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
-    portion = portion.at_least(SMALL_INDEX_BATCH);
+    let mut batch_size = BatchSize::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
+    batch_size = batch_size.at_least(SMALL_INDEX_BATCH);
     let (mut waiting, mut skipped, mut is_failing) = (0, 0, false);
     let mut last_work = Instant::now();
     loop {
         let started = Instant::now();
-        let outcome = lists.index(IndexBatch { cost: portion.size(), skipped }).await;
+        let outcome = lists.index(IndexBatch { cost: batch_size.size(), skipped }).await;
         monitor.note(&outcome);
         let rest = match outcome {
             Ok(Indexed { cost: 0, .. }) => {
@@ -97,7 +97,7 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
             }
             Ok(Indexed { cost, waiting: left }) => {
                 last_work = started;
-                portion.succeeded(cost, started.elapsed());
+                batch_size.succeeded(cost, started.elapsed());
                 match std::mem::replace(&mut waiting, left) {
                     _ if left == 0 => INDEX_LINKS_EVERY,
                     // Links arrive faster than they can be indexed, for example during an import. It needs the database
@@ -111,8 +111,8 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
                     tracing::warn!(error = %Chain(&error), "can't add new links to the search index; trying again");
                 }
                 // A batch that is smaller than any link has only one.
-                skipped += u32::from(portion.size() < LEAST_WEIGHT);
-                portion.failed();
+                skipped += u32::from(batch_size.size() < LEAST_WEIGHT);
+                batch_size.failed();
                 INDEX_LINKS_EVERY
             }
         };

@@ -42,7 +42,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
 use super::brand::brand;
-use super::known_servers::Parts;
+use super::known_servers::NodeComponents;
 use super::own_worker::OwnWorker;
 
 /// How long a request for IDs waits for a new block before it is answered with 503.
@@ -65,7 +65,7 @@ pub(super) struct IdParts<'a> {
     /// The source of Snowflake IDs, if they are enabled.
     pub(super) snowflakes: Option<Arc<SnowflakeIds>>,
     pub(super) health: Health,
-    pub(super) known: Parts,
+    pub(super) known: NodeComponents,
     pub(super) clients: LimitedClients,
     pub(super) keys: ConfiguredKeys,
     /// The namespaces of which to reserve IDs at once.
@@ -110,7 +110,7 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
     if let Some(worker) = parts.snowflakes.clone().map(OwnWorker) {
         health = if codec.is_some() { health.with(Optional(worker)) } else { health.with(worker) };
     }
-    let known = Arc::new(Parts { snowflakes: parts.snowflakes.clone(), ..parts.known });
+    let known = Arc::new(NodeComponents { snowflakes: parts.snowflakes.clone(), ..parts.known });
     IdApi {
         cluster: Arc::new(InspectCluster::new(
             known,

@@ -31,7 +31,7 @@ use stint_telemetry::metrics::{IdMetrics, Registry, condition_metrics, member_me
 use self::health::watch_health;
 use super::api::{IdParts, configured_keys, http_settings, id_options};
 use super::frontend::{Frontend, Ports};
-use super::known_servers::Parts;
+use super::known_servers::NodeComponents;
 use super::limits::rate_limits;
 use super::link_settings::LinkSettings;
 use super::links::{LinkParts, check_public_host, link_api, local_cache};
@@ -86,13 +86,13 @@ pub async fn start_dev(config: &Config, repair_ids: bool, runtime: Runtime) -> a
 
     let ids = Arc::new(start_ids(config, &group, &store, &registry, &background, &runtime));
     let (health, storage) = watch_health(&store, &group, &ids, &background).await;
-    let known = Parts::new("dev".to_owned(), &registry, Some(group.clone()));
+    let known = NodeComponents::new("dev".to_owned(), &registry, Some(group.clone()));
     let id_parts = IdParts {
         allocator: Arc::clone(&group) as _,
         namespaces: Arc::clone(&ids),
         snowflakes: None,
         health,
-        known: Parts { is_embedded: true, storage: Some(storage), ..known },
+        known: NodeComponents { is_embedded: true, storage: Some(storage), ..known },
         clients: rate_limits(config, None, &registry, &runtime),
         keys: ConfiguredKeys { admin: Some(ApiKeyHash::of(&admin_key.text)), ..keys },
         warm: &config.ids.warm,

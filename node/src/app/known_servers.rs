@@ -29,7 +29,7 @@ pub(super) trait LinkStorage: Debug + Send + Sync {
 
 /// The parts that a node has.
 #[derive(Debug)]
-pub(super) struct Parts {
+pub(super) struct NodeComponents {
     /// Its name in the allocators' records.
     pub(super) node: String,
     pub(super) is_embedded: bool,
@@ -42,7 +42,7 @@ pub(super) struct Parts {
     pub(super) clicks: Option<ClickMetrics>,
 }
 
-impl Parts {
+impl NodeComponents {
     /// A node that has at most the allocators.
     pub(super) fn new(node: String, registry: &Registry, allocators: Option<Arc<dyn Availability>>) -> Self {
         Self {
@@ -59,7 +59,7 @@ impl Parts {
     }
 }
 
-impl KnownServers for Parts {
+impl KnownServers for NodeComponents {
     fn overview(&self) -> Overview {
         let reserved = self.registry.id_headroom().into_iter().map(|((namespace, source), headroom)| ReservedIds {
             namespace,
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn the_public_report_is_cached_for_a_second() {
         let (group, clock) = (Arc::<Group>::default(), Arc::<ManualClock>::default());
-        let known = Parts::new(String::new(), &Registry::new().unwrap(), Some(group.clone()));
+        let known = NodeComponents::new(String::new(), &Registry::new().unwrap(), Some(group.clone()));
         let options = RemoteOptions { addresses: Vec::new(), secret: None, cluster_id: None, patience: Duration::ZERO };
         let unused = RemoteAllocator::new(options, &dialer(None), &Connections::default());
         let cluster = InspectCluster::new(Arc::new(known), Arc::new(unused), Health::new(Vec::new()), clock.clone());

@@ -37,7 +37,7 @@ use super::Runtime;
 use super::api::{IdParts, configured_keys, http_settings, id_api};
 use super::coordination::{certificates, client_with, report_certificate_expiry};
 use super::frontend::{Frontend, Ports};
-use super::known_servers::Parts;
+use super::known_servers::NodeComponents;
 use super::limits::rate_limits;
 
 /// A running `serve` node.
@@ -119,7 +119,7 @@ pub(super) fn start_ids_only(
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
     let snowflakes = start_snowflakes(config, &label, &allocator, &registry, &background, runtime);
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
-    let known = Parts::new(label, &registry, Some(Arc::clone(&availability)));
+    let known = NodeComponents::new(label, &registry, Some(Arc::clone(&availability)));
     let allocators = Allocators::with_reserved_ids(availability, Arc::new(reserved));
     let health = Health::new(std::iter::once(Arc::new(allocators) as Arc<dyn Component>).chain(member).collect());
     let id_parts = IdParts {

@@ -4,7 +4,7 @@
 //! of the cost of a commit, and a bulk request still keeps several of the database's cores busy. The queue is bounded.
 //! If it is full, a request is refused at once.
 
-pub mod portion;
+pub mod batch_size;
 
 use std::future::Future;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stint_idgen::allocator::NamespaceName;
-use stint_model::domain::database::{Cause, Obstacle};
+use stint_model::domain::database::{Cause, WriteBlocker};
 use stint_service::cluster::{Bound, Finding};
 use stint_telemetry::failing::Failing;
 use utoipa::ToSchema;
@@ -42,7 +42,7 @@ impl Advice {
     #[expect(clippy::too_many_lines, reason = "a table with an entry for each finding")]
     pub(super) fn about(finding: &Finding) -> Self {
         match finding {
-            Finding::Database(obstacle) => Self::about_database(obstacle),
+            Finding::Database(write_blocker) => Self::about_database(write_blocker),
             Finding::GrantedTwice => Self::new(
                 "granted-twice",
                 "stintauditviolation",
@@ -289,7 +289,7 @@ impl Advice {
     }
 
     /// Only a primary that doesn't answer is a reason to promote a replica. Next to a running one, that loses data.
-    fn about_database(Obstacle { cause, detail }: &Obstacle) -> Self {
+    fn about_database(WriteBlocker { cause, detail }: &WriteBlocker) -> Self {
         let (fact, action) = match cause {
             Cause::NoPrimary => (
                 "no primary of the database answers",

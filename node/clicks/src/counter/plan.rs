@@ -46,11 +46,11 @@ pub(super) fn pause_after(batches: &[Batch]) -> Duration {
     Duration::from_millis(cost_of(batches) * 1000 / COST_PER_SECOND).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }
 
-/// A part's batches stay together. The part that has waited longest comes first, as a round may be cut short.
+/// A partition's batches stay together. The partition that has waited longest comes first, as a round may be cut short.
 fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch>> {
     batches.sort_unstable_by_key(|batch| batch.id);
-    let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.part), batch.id)).collect();
-    batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.part)]);
+    let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.partition), batch.id)).collect();
+    batches.sort_by_cached_key(|batch| oldest[&(batch.owner, batch.partition)]);
     let mut owners = BTreeMap::<_, VecDeque<Batch>>::new();
     for batch in batches {
         owners.entry(batch.owner).or_default().push_back(batch);
@@ -71,10 +71,10 @@ impl Plan {
         Self { owners: owners.into() }
     }
 
-    /// Gives the parts that are left the batches that they have now. Other parts wait for the next round.
+    /// Gives the partitions that are left the batches that they have now. Other partitions wait for the next round.
     pub(super) fn update(&mut self, mut waiting: Vec<Batch>) {
-        let left: HashSet<_> = self.owners.iter().flatten().map(|batch| (batch.owner, batch.part)).collect();
-        waiting.retain(|batch| left.contains(&(batch.owner, batch.part)));
+        let left: HashSet<_> = self.owners.iter().flatten().map(|batch| (batch.owner, batch.partition)).collect();
+        waiting.retain(|batch| left.contains(&(batch.owner, batch.partition)));
         let mut waiting = by_owner(waiting);
         self.owners = self.owners.iter().filter_map(|batches| waiting.remove(&batches.front()?.owner)).collect();
     }
@@ -85,20 +85,22 @@ impl Plan {
 
     /// Takes batches that cost about `room`. Returns their numbers and their cost.
     ///
-    /// The rows of a divided part are written twice, which slows counting down just when it is behind. So this takes
-    /// half more or less if a part ends there, and up to `most` rather than divide a part.
+    /// The rows of a divided partition are written twice, which slows counting down just when it is behind. So this takes
+    /// half more or less if a partition ends there, and up to `most` rather than divide a partition.
     pub(super) fn take(&mut self, room: usize, most: usize) -> (Vec<i64>, usize) {
         let (mut ids, mut cost) = (Vec::new(), 0);
         while cost < room
             && let Some(batches) = self.owners.front_mut()
-            && let Some(part) = batches.front().map(|batch| batch.part)
+            && let Some(partition) = batches.front().map(|batch| batch.partition)
         {
-            let of_part: usize = batches.iter().take_while(|batch| batch.part == part).map(|batch| batch.cost).sum();
-            if cost > room / 2 && cost + of_part > room + room / 2 {
+            let of_partition: usize =
+                batches.iter().take_while(|batch| batch.partition == partition).map(|batch| batch.cost).sum();
+            if cost > room / 2 && cost + of_partition > room + room / 2 {
                 break;
             }
-            let fits = cost + of_part <= most;
-            while let Some(batch) = batches.pop_front_if(|batch| batch.part == part && (fits || cost < room)) {
+            let fits = cost + of_partition <= most;
+            while let Some(batch) = batches.pop_front_if(|batch| batch.partition == partition && (fits || cost < room))
+            {
                 ids.push(batch.id);
                 cost += batch.cost;
             }
@@ -116,22 +118,23 @@ impl Plan {
 mod tests {
     use super::*;
 
-    fn batch(id: i64, owner: i64, part: i32) -> Batch {
-        Batch { id, owner: Some(OwnerId(owner)), part, cost: 800 }
+    fn batch(id: i64, owner: i64, partition: i32) -> Batch {
+        Batch { id, owner: Some(OwnerId(owner)), partition, cost: 800 }
     }
 
     #[test]
-    fn small_owners_come_first_large_ones_take_turns_and_parts_stay_together() {
+    fn small_owners_come_first_large_ones_take_turns_and_partitions_stay_together() {
         let waiting = [(1, 9), (1, 2), (1, 9), (1, 2), (2, 0), (2, 0), (2, 0), (3, 0)];
-        let mut plan = Plan::new((1..).zip(waiting).map(|(id, (owner, part))| batch(id, owner, part)).collect());
+        let mut plan =
+            Plan::new((1..).zip(waiting).map(|(id, (owner, partition))| batch(id, owner, partition)).collect());
         assert_eq!([(); 4].map(|()| plan.take(1600, 2400).0), [[8, 5], [1, 3], [6, 7], [2, 4]]);
         assert!(plan.is_done());
     }
 
     #[test]
-    fn only_a_part_that_is_much_too_large_for_a_transaction_is_divided() {
-        let sizes = |batches_of_part: i32| {
-            let mut plan = Plan::new((0..2 * batches_of_part).map(|id| batch(id.into(), 1, id % 2)).collect());
+    fn only_a_partition_that_is_much_too_large_for_a_transaction_is_divided() {
+        let sizes = |batches_of_partition: i32| {
+            let mut plan = Plan::new((0..2 * batches_of_partition).map(|id| batch(id.into(), 1, id % 2)).collect());
             std::iter::from_fn(|| (!plan.is_done()).then(|| plan.take(8000, 24_000).0.len())).collect::<Vec<_>>()
         };
         assert_eq!(sizes(7), [14]);
@@ -141,12 +144,12 @@ mod tests {
     }
 
     #[test]
-    fn an_update_adds_new_batches_only_to_the_parts_that_are_left_and_keeps_the_order_of_owners() {
+    fn an_update_adds_new_batches_only_to_the_partitions_that_are_left_and_keeps_the_order_of_owners() {
         let mut plan = Plan::new(vec![batch(1, 1, 0), batch(2, 1, 1), batch(3, 2, 0), batch(4, 2, 0), batch(5, 2, 1)]);
         assert_eq!(plan.take(800, 1200).0, [1]);
         // Another node has counted batch 5.
         let waiting = [(2, 1, 1), (3, 2, 0), (4, 2, 0), (6, 1, 0), (7, 1, 1), (8, 2, 0), (9, 3, 0)];
-        plan.update(waiting.map(|(id, owner, part)| batch(id, owner, part)).into());
+        plan.update(waiting.map(|(id, owner, partition)| batch(id, owner, partition)).into());
         assert_eq!([(); 2].map(|()| plan.take(1600, 2400).0), [vec![3, 4, 8], vec![2, 7]]);
         assert!(plan.is_done());
     }

@@ -12,7 +12,7 @@ use stint_telemetry::metrics::Registry;
 
 use super::*;
 
-const PARTS: i32 = 16;
+const PARTITIONS: i32 = 16;
 const BATCH_EVERY: Duration = Duration::from_millis(500);
 
 /// The queue of one busy owner. As with real visitors, four times the clicks have only twice the links, and so take
@@ -39,7 +39,7 @@ impl ClickQueue for SimulatedQueue {
         Ok(newest.map(|newest| Backlog { since: UnixMs::from_clock(SystemClock.unix_ms()), newest }))
     }
 
-    async fn take_turn(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
+    async fn acquire_lease(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
         Ok(true)
     }
 
@@ -48,11 +48,11 @@ impl ClickQueue for SimulatedQueue {
     }
 
     async fn count_batches(&self, ids: &[i64]) -> Result<u64, StoreError> {
-        let mut by_part = BTreeMap::<i32, f64>::new();
+        let mut by_partition = BTreeMap::<i32, f64>::new();
         for id in ids {
-            *by_part.entry(self.seen.lock().waiting[id].0.part).or_default() += 1.0;
+            *by_partition.entry(self.seen.lock().waiting[id].0.partition).or_default() += 1.0;
         }
-        let time = self.time_of_one_batch.mul_f64(by_part.into_values().map(f64::sqrt).sum());
+        let time = self.time_of_one_batch.mul_f64(by_partition.into_values().map(f64::sqrt).sum());
         sleep(time).await;
         let mut seen = self.seen.lock();
         let delay = ids.iter().map(|id| seen.waiting.remove(id).unwrap().1.elapsed()).max().unwrap();
@@ -70,7 +70,7 @@ impl ClickQueue for SimulatedQueue {
         unreachable!()
     }
 
-    async fn divide_chunk(&self, _: ChunkId, _: ChunkId, _: UnixMs) -> Result<bool, StoreError> {
+    async fn split_chunk(&self, _: ChunkId, _: ChunkId, _: UnixMs) -> Result<bool, StoreError> {
         unreachable!()
     }
 
@@ -79,7 +79,7 @@ impl ClickQueue for SimulatedQueue {
     }
 }
 
-/// Gives each part two batches a second for five minutes, and waits until all are counted.
+/// Gives each partition two batches a second for five minutes, and waits until all are counted.
 async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
     let queue = Arc::new(SimulatedQueue {
         time_of_one_batch: Duration::from_millis(ms_of_one_batch),
@@ -95,8 +95,9 @@ async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
     let (appended, stop) = (counter.appended.clone(), CancellationToken::new());
     let visiting = async {
         for step in 0..600 {
-            for part in 0..PARTS {
-                let batch = Batch { id: (step * PARTS + part).into(), owner: None, part, cost: MAX_COST };
+            for partition in 0..PARTITIONS {
+                let batch =
+                    Batch { id: (step * PARTITIONS + partition).into(), owner: None, partition, cost: MAX_COST };
                 queue.seen.lock().waiting.insert(batch.id, (batch, Instant::now()));
             }
             appended.notify_one();
@@ -112,7 +113,7 @@ async fn five_minutes(ms_of_one_batch: u64, longest: Duration) -> Seen {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clicks_are_at_most_30_s_late_even_if_counting_all_parts_once_takes_25_s() {
+async fn clicks_are_at_most_30_s_late_even_if_counting_all_partitions_once_takes_25_s() {
     for ms_of_one_batch in [10, 50, 100, 150, 200, 220] {
         let seen = five_minutes(ms_of_one_batch, Duration::from_secs(3)).await;
         assert!(seen.longest_delay <= Duration::from_secs(30), "{ms_of_one_batch} ms: {seen:?}");

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::maker::Maker;
-use super::{LeaseState, Obstacle, Shared};
+use super::{LeaseState, Shared, Unavailability};
 
 /// How often the lease is checked. Timers stop while the machine sleeps, but leases don't.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ pub(super) async fn run(shared: Arc<Shared>, stop: CancellationToken) {
     }
     let window = shared.window();
     // Before the release, so that no more IDs are generated after it.
-    shared.drop_lease(Obstacle::Unavailable(SnowflakeError::Stopping));
+    shared.drop_lease(Unavailability::Unavailable(SnowflakeError::Stopping));
     if let Some(window) = window {
         release(&shared, holder.id, &window).await;
     }
@@ -71,7 +71,7 @@ async fn keep_lease(shared: &Shared, holder: &mut Holder) {
         keep_renewing(shared, holder.id).await;
         let (worker, lease) = (window.worker(), window.lease().0);
         tracing::warn!(%worker, lease, "the worker lease has ended; requesting another one");
-        shared.drop_lease(Obstacle::Unavailable(SnowflakeError::LeaseOver));
+        shared.drop_lease(Unavailability::Unavailable(SnowflakeError::LeaseOver));
     }
 }
 
@@ -103,8 +103,10 @@ async fn lease(shared: &Shared, holder: &mut Holder) -> (WorkerWindow, Epoch) {
         };
         tracing::error!(%refusal, "the allocators refused to lease a worker ID; trying again");
         shared.set_lease(LeaseState::Missing(match refusal {
-            Refusal::NoWorkerFree { free_at_ms } => Obstacle::Unavailable(SnowflakeError::NoWorkerFree { free_at_ms }),
-            refusal => Obstacle::Refused(refusal),
+            Refusal::NoWorkerFree { free_at_ms } => {
+                Unavailability::Unavailable(SnowflakeError::NoWorkerFree { free_at_ms })
+            }
+            refusal => Unavailability::Refused(refusal),
         }));
         pauses.pause().await;
     }
@@ -232,7 +234,7 @@ impl Shared {
         self.changes.send_replace(());
     }
 
-    fn drop_lease(&self, why: Obstacle) {
+    fn drop_lease(&self, why: Unavailability) {
         self.set_lease(LeaseState::Missing(why));
         self.metrics.set_lease_remaining(Duration::ZERO);
     }

@@ -9,7 +9,7 @@ pub struct Database {
     /// Whether any server can be asked for links.
     pub can_read: bool,
     /// Why links can't be created or changed. `None` if they can.
-    pub obstacle: Option<Obstacle>,
+    pub write_blocker: Option<WriteBlocker>,
     /// The address of the primary in use. An embedded database has none.
     pub primary: Option<String>,
     /// All other servers.
@@ -47,13 +47,13 @@ pub struct Replica {
 
 /// Why a node can't write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct WriteBlocker {
     pub cause: Cause,
     /// What the servers said. It names hosts, so only operators may see it.
     pub detail: String,
 }
 
-/// The kinds of obstacles, which each have another cure. If servers give several, the one listed first counts.
+/// The kinds of write_blockers, which each have another cure. If servers give several, the one listed first counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
     /// Commits wait for a synchronous replica.

@@ -41,8 +41,8 @@ pub struct Batch {
     /// Later batches have higher numbers.
     pub id: i64,
     pub owner: Option<OwnerId>,
-    /// A link always belongs to the same part. Counting a part's batches together writes each of its links once.
-    pub part: i32,
+    /// A link always belongs to the same partition. Counting a partition's batches together writes each of its links once.
+    pub partition: i32,
     /// What it costs to count this batch alone, in the unit of [`Count::cost`].
     pub cost: usize,
 }
@@ -60,7 +60,7 @@ pub struct Backlog {
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionTime {
     pub usual: Duration,
-    /// If that saves dividing a part. At least 1.5 times the usual time.
+    /// If that saves dividing a partition. At least 1.5 times the usual time.
     pub longest: Duration,
 }
 
@@ -70,17 +70,17 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// Appends chunks in one transaction, except those that were appended before.
     async fn enqueue(&self, chunks: &[ClickChunk], now: UnixMs) -> Result<(), StoreError>;
 
-    /// Makes sure that a chunk is counted either whole or in pieces, which have numbers of their own. Returns false if
+    /// Makes sure that a chunk is counted either whole or in subchunks, which have numbers of their own. Returns false if
     /// it was added whole. Otherwise, it records both `whole` and `mark`, so that the chunk is never added whole, and
     /// later calls return true as well.
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError>;
+    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError>;
 
     /// `None` if the queue is empty.
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError>;
 
     /// Makes `process` the one that counts, for this time from now. Returns false if it is another process's turn. Turns
     /// only save work: the counts are right without them.
-    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError>;
+    async fn acquire_lease(&self, process: u128, time: Duration) -> Result<bool, StoreError>;
 
     /// The oldest batches of each owner.
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError>;

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use stint_idgen::Key;
 
 pub use self::day_sum::{DaySum, DaySumBuilder, FirstDays, SumsOf};
-pub use self::history::{Depth, HistoryBuilder, HistoryQuery, HistoryRow, Part};
+pub use self::history::{Depth, HistoryBuilder, HistoryQuery, HistoryRow, QuarterRange};
 use super::click_queue::ClickQueue;
 use super::link_store::StoreError;
 use crate::domain::access::OwnerId;

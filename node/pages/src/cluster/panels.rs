@@ -124,7 +124,7 @@ fn reserved(overview: &Overview) -> Vec<Row> {
 fn databases(overview: &Overview) -> Vec<Row> {
     let Some(database) = &overview.database else { return Vec::new() };
     let (level, state) =
-        if database.obstacle.is_none() { (Level::Good, "Primary") } else { (Level::Warn, "Primary, no writes") };
+        if database.write_blocker.is_none() { (Level::Good, "Primary") } else { (Level::Warn, "Primary, no writes") };
     let primary = database.primary.iter().map(|server| Row::new(server, level, state, "–"));
     let replica = |replica: &Replica| {
         let (level, state) = match (replica.is_reachable, replica.exclusion.is_none()) {

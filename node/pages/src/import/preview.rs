@@ -8,7 +8,7 @@ use stint_import::{Domains, Field, Outcome, Record, Remedy, Row, Stop, Summary};
 use stint_model::domain::timestamp::UnixMs;
 
 use super::form::Upload;
-use super::reading::{Obstacle, Reading, advice, in_own_words, notes, reason, shown, with_quotation_marks};
+use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, shown, with_quotation_marks};
 
 /// How many links are shown as examples.
 const EXAMPLES: usize = 5;
@@ -71,7 +71,7 @@ struct Column {
 }
 
 impl PreviewPage {
-    pub(super) fn new(layout: Layout, upload: Upload, domains: Domains, reading: Result<Reading, Obstacle>) -> Self {
+    pub(super) fn new(layout: Layout, upload: Upload, domains: Domains, reading: Result<Reading, ReadFailure>) -> Self {
         let is_about_column = |remedy: &Remedy| {
             matches!(remedy, Remedy::Column(..) | Remedy::Drop(_)) || reading.is_ok() && !remedy.suggestion().is_empty()
         };
@@ -87,9 +87,9 @@ impl PreviewPage {
         };
         let doubts = match &reading {
             Ok(reading) => reading.doubts.iter().map(explain).collect(),
-            Err(Obstacle::Unclear(stop)) => vec![explain(stop)],
-            Err(Obstacle::Unreadable { cause, .. }) => vec![cause.clone()],
-            Err(Obstacle::TooLarge) => vec![super::Start::too_large()],
+            Err(ReadFailure::Unclear(stop)) => vec![explain(stop)],
+            Err(ReadFailure::Unreadable { cause, .. }) => vec![cause.clone()],
+            Err(ReadFailure::TooLarge) => vec![super::Start::too_large()],
         };
         let needs_setting = !reading.as_ref().is_ok_and(|reading| {
             reading.doubts.iter().filter_map(|doubt| doubt.refusal.remedy.as_ref()).all(is_about_column)

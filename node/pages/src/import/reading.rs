@@ -34,7 +34,7 @@ pub(super) struct Reading {
 }
 
 /// Why an input wasn't read.
-pub(super) enum Obstacle {
+pub(super) enum ReadFailure {
     TooLarge,
     Unreadable {
         /// A sentence.
@@ -46,14 +46,15 @@ pub(super) enum Obstacle {
 }
 
 impl Reading {
-    pub(super) fn of(input: &Bytes, choices: &Choices, domains: Domains, now: UnixMs) -> Result<Self, Obstacle> {
+    pub(super) fn of(input: &Bytes, choices: &Choices, domains: Domains, now: UnixMs) -> Result<Self, ReadFailure> {
         let open = || Cursor::new(input.clone());
-        let options = choices.options(domains).map_err(|cause| Obstacle::Unreadable { cause, names_setting: true })?;
+        let options =
+            choices.options(domains).map_err(|cause| ReadFailure::Unreadable { cause, names_setting: true })?;
         let options = Options { now: Some(now), ..options };
         // Only this has limits, so it comes first.
         match rows(input, &options) {
-            Ok(_) | Err(Obstacle::Unclear(_)) => {}
-            Err(obstacle) => return Err(obstacle),
+            Ok(_) | Err(ReadFailure::Unclear(_)) => {}
+            Err(failure) => return Err(failure),
         }
         let Preview { options, layout, doubts, suggested, .. } = preview(|| Ok(open()), &options)?;
         let (rows, mut forecast) = (rows(input, &options)?, Forecast::new(&options));
@@ -74,20 +75,20 @@ impl Reading {
     }
 }
 
-fn rows(input: &Bytes, options: &Options) -> Result<Vec<Row>, Obstacle> {
+fn rows(input: &Bytes, options: &Options) -> Result<Vec<Row>, ReadFailure> {
     let (mut rows, mut size) = (Vec::new(), 0);
     for row in Reader::open(Cursor::new(input.clone()), options)? {
         let row = row?;
         size += row.size;
         if rows.len() == MAX_ROWS || size > MAX_SIZE {
-            return Err(Obstacle::TooLarge);
+            return Err(ReadFailure::TooLarge);
         }
         rows.push(row);
     }
     Ok(rows)
 }
 
-impl From<ReadError> for Obstacle {
+impl From<ReadError> for ReadFailure {
     fn from(error: ReadError) -> Self {
         let cause = match error {
             ReadError::Unclear(stop) => return Self::Unclear(stop),

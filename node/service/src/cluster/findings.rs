@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
-use stint_model::domain::database::{Cause, ConnectionBudget, Database, Obstacle};
+use stint_model::domain::database::{Cause, ConnectionBudget, Database, WriteBlocker};
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
 use stint_telemetry::failing::{Failing, Purpose};
 
@@ -32,7 +32,7 @@ pub enum Finding {
     /// A node with these settings exits, and its message.
     CannotStart(String),
     /// Links can't be created or changed.
-    Database(Obstacle),
+    Database(WriteBlocker),
     /// The allocators don't accept the node, and their message.
     Rejected(String),
     /// The allocators grant no IDs, because a majority of them is missing.
@@ -245,11 +245,11 @@ impl Overview {
         let Some(database) = self.database.as_ref().filter(|_| self.refusals.is_empty()) else {
             return Vec::from_iter(ids);
         };
-        match (database.obstacle.clone(), ids) {
+        match (database.write_blocker.clone(), ids) {
             // Only the allocators can confirm the primary.
-            (Some(Obstacle { cause: Cause::Unconfirmed, .. }), Some(ids)) => vec![ids],
+            (Some(WriteBlocker { cause: Cause::Unconfirmed, .. }), Some(ids)) => vec![ids],
             (None, None) if !self.has_link_keys() => vec![Finding::NoLinkKeys],
-            (obstacle, ids) => obstacle.map(Finding::Database).into_iter().chain(ids).collect(),
+            (write_blocker, ids) => write_blocker.map(Finding::Database).into_iter().chain(ids).collect(),
         }
     }
 
@@ -327,13 +327,13 @@ fn by_cause(failing: Vec<Failing>) -> Vec<Vec<Failing>> {
     groups
 }
 
-/// What is wrong with the database besides its obstacle.
+/// What is wrong with the database besides its write_blocker.
 fn weak_spots(database: &Database) -> Vec<Finding> {
     let mut findings = Vec::from_iter(database.new_connections.clone().map(Finding::CannotStart));
     for replica in &database.replicas {
         let server = replica.server.clone();
         match replica.exclusion.clone() {
-            // Without a primary, any of these servers may be the missing one. The obstacle has their errors.
+            // Without a primary, any of these servers may be the missing one. The write_blocker has their errors.
             Some(_) if database.primary.is_none() => {}
             Some(_) if replica.takes_writes => findings.push(Finding::SecondPrimary(server)),
             Some(error) if replica.was_primary => findings.push(Finding::FormerPrimary { server, error }),
@@ -342,7 +342,7 @@ fn weak_spots(database: &Database) -> Vec<Finding> {
         }
     }
     let lacks_replica =
-        database.obstacle.is_none() && database.replicas.iter().any(|replica| replica.exclusion.is_some());
+        database.write_blocker.is_none() && database.replicas.iter().any(|replica| replica.exclusion.is_some());
     if lacks_replica && database.standbys.is_some_and(|standbys| standbys.connected == standbys.needed) {
         findings.push(Finding::NoSpareStandby);
     }

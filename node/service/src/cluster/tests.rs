@@ -3,7 +3,7 @@
 use stint_idgen::allocator::{
     Command, NamespaceSpec, NamespaceTotals, PatternAction, PeriodUnit, Periodic, Shape, Stamped,
 };
-use stint_model::domain::database::{Cause, Obstacle, Replica, Standbys};
+use stint_model::domain::database::{Cause, Replica, Standbys, WriteBlocker};
 use stint_model::ports::coordination::{Activity, NamespaceStatus};
 
 use super::*;
@@ -53,8 +53,8 @@ fn database(overview: &mut Overview) -> &mut Database {
     overview.database.as_mut().unwrap()
 }
 
-fn obstacle(cause: Cause) -> Obstacle {
-    Obstacle { cause, detail: String::new() }
+fn write_blocker(cause: Cause) -> WriteBlocker {
+    WriteBlocker { cause, detail: String::new() }
 }
 
 fn healthy() -> Overview {
@@ -99,7 +99,10 @@ fn each_fault_is_found() {
     let few = |namespace: &str, lasts| Finding::FewIds { namespace: namespace.parse().unwrap(), lasts };
     let faults: [(Fault, Finding); 13] = [
         (|it| it.allocators.as_mut().unwrap().audit_violations = 1, Finding::GrantedTwice),
-        (|it| database(it).obstacle = Some(obstacle(Cause::ReadOnly)), Finding::Database(obstacle(Cause::ReadOnly))),
+        (
+            |it| database(it).write_blocker = Some(write_blocker(Cause::ReadOnly)),
+            Finding::Database(write_blocker(Cause::ReadOnly)),
+        ),
         (|it| it.contact = Some(Contact::Lost(String::new())), Finding::NoNewIds { links_last, error: String::new() }),
         (|it| it.worker = Some(Err(String::new())), Finding::NoWorkerId(String::new())),
         (|it| it.awaits_link_keys = true, Finding::NoLinkKeys),

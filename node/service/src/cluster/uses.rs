@@ -37,7 +37,7 @@ impl Overview {
     /// The uses that this node offers.
     pub fn uses(&self) -> Vec<(Use, Works)> {
         let links = self.database.iter().flat_map(|database| {
-            let can_create = database.obstacle.is_none() && self.has_link_keys();
+            let can_create = database.write_blocker.is_none() && self.has_link_keys();
             [(Use::Redirects, redirects(database)), (Use::NewLinks, if can_create { Works::Yes } else { Works::No })]
         });
         let all = links.chain(self.contact.as_ref().map(|contact| (Use::Ids, self.ids(contact))));
@@ -103,7 +103,7 @@ impl Overview {
 
 /// Without any server, a node still redirects what it has cached. That is too little to count.
 const fn redirects(database: &Database) -> Works {
-    match database.obstacle {
+    match database.write_blocker {
         _ if !database.can_read => Works::No,
         Some(_) => Works::Partly("links with a visit limit fail"),
         None => Works::Yes,

@@ -39,18 +39,18 @@ pub struct TeamsByName {
     store: Arc<dyn PeopleStore>,
     found: Cache<(String, u64), OwnerId>,
     /// The rows of one request can name a thousand teams at once. They must not take all connections.
-    turn: tokio::sync::Mutex<()>,
+    one_at_a_time: tokio::sync::Mutex<()>,
 }
 
 impl TeamsByName {
     pub fn new(store: Arc<dyn PeopleStore>) -> Self {
-        Self { store, found: Cache::new(4096), turn: tokio::sync::Mutex::default() }
+        Self { store, found: Cache::new(4096), one_at_a_time: tokio::sync::Mutex::default() }
     }
 
     /// The team with this name. If there is none, it is created.
     pub(super) async fn put(&self, name: &Title, now: Duration) -> Result<OwnerId, StoreError> {
         let put = async {
-            let _turn = self.turn.lock().await;
+            let _guard = self.one_at_a_time.lock().await;
             Ok(self.store.put_team(name).await?.id)
         };
         self.found.get_or_insert_async(&(name.to_string(), now.as_secs()), put).await

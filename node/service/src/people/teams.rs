@@ -20,14 +20,14 @@ pub struct TeamState {
     /// The team.
     pub team: Team,
     /// Why it can't be renamed.
-    pub against_renaming: Option<Obstacle>,
+    pub against_renaming: Option<TeamRefusal>,
     /// Why it can't be removed.
-    pub against_removal: Option<Obstacle>,
+    pub against_removal: Option<TeamRefusal>,
 }
 
 /// Why a team can't be renamed or removed.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum Obstacle {
+pub enum TeamRefusal {
     /// It is the team `admin`.
     #[error("the admin key works for this team, so it stays as it is")]
     BuiltIn,
@@ -76,12 +76,12 @@ impl ManagePeople {
         let in_settings = &self.known.sso.teams;
         let is_named = in_settings.contains(&team.name);
         let (against_renaming, against_removal) = if id == OwnerId::ADMIN {
-            (Some(Obstacle::BuiltIn), Some(Obstacle::BuiltIn))
+            (Some(TeamRefusal::BuiltIn), Some(TeamRefusal::BuiltIn))
         } else if is_named || in_settings.iter().any(|name| team_number(name) == Some(id)) {
-            (is_named.then_some(Obstacle::NamedBySso(id.0)), Some(Obstacle::UsedBySso))
+            (is_named.then_some(TeamRefusal::NamedBySso(id.0)), Some(TeamRefusal::UsedBySso))
         } else {
             let holdings = self.store.holdings(id, self.now()).await?;
-            (None, (!holdings.is_empty()).then_some(Obstacle::NotEmpty(holdings)))
+            (None, (!holdings.is_empty()).then_some(TeamRefusal::NotEmpty(holdings)))
         };
         Ok(TeamState { team, against_renaming, against_removal })
     }

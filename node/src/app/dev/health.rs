@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use stint_allocator::group::Group;
 use stint_id_sources::raft::RaftIds;
-use stint_model::domain::database::{self, Cause, Obstacle};
+use stint_model::domain::database::{self, Cause, WriteBlocker};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
 use stint_service::health::{Allocators, Component, Condition, Health, Optional};
@@ -69,8 +69,8 @@ impl LinkStorage for Database {
             Condition::Degraded(lines) => (true, Some(lines.concat())),
             Condition::Failed(reason) => (false, Some(reason)),
         };
-        let obstacle = error.map(|detail| Obstacle { cause: Cause::Embedded, detail });
-        database::Database { can_read, obstacle, ..database::Database::default() }
+        let write_blocker = error.map(|detail| WriteBlocker { cause: Cause::Embedded, detail });
+        database::Database { can_read, write_blocker, ..database::Database::default() }
     }
 }
 

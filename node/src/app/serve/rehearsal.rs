@@ -8,7 +8,7 @@ use std::time::Duration;
 use stint_allocator::disk::free_bytes;
 use stint_config::{Config, IdSourceKind, Role};
 use stint_idgen::Lane;
-use stint_model::domain::database::{Cause, Database, Obstacle};
+use stint_model::domain::database::{Cause, Database, WriteBlocker};
 use stint_model::ports::click_queue::ClickQueue as _;
 use stint_model::ports::clock::{Clock as _, SystemClock};
 use stint_model::ports::coordination::{Allocator, Availability as _};
@@ -111,7 +111,7 @@ impl Rehearsal<'_> {
         match &self.found.contact {
             Some(Contact::Works) => self.compare_lanes(&*allocator, servers).await?,
             Some(_) => {
-                database.obstacle.get_or_insert(Obstacle { cause: Cause::Unconfirmed, detail: String::new() });
+                database.write_blocker.get_or_insert(WriteBlocker { cause: Cause::Unconfirmed, detail: String::new() });
             }
             None => {}
         }

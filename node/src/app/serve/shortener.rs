@@ -43,7 +43,7 @@ use super::{Reserved, ServeNode, label};
 use crate::app::Runtime;
 use crate::app::api::{IdParts, configured_keys, http_settings};
 use crate::app::frontend::Ports;
-use crate::app::known_servers::Parts;
+use crate::app::known_servers::NodeComponents;
 use crate::app::limits::rate_limits;
 use crate::app::link_settings::LinkSettings;
 use crate::app::links::{LinkParts, check_public_host, link_api, local_cache};
@@ -105,14 +105,14 @@ pub(super) async fn start_shortener(
     let click_store: Arc<dyn ClickStore> = Arc::new(PgClickStore::new(Arc::clone(&servers)));
     let namespaces = start_namespaces(config, &label, &allocator, &registry, &background, runtime);
     let reserved = Reserved { namespaces: Arc::clone(&namespaces), snowflakes: snowflakes.clone() };
-    let known = Parts {
+    let known = NodeComponents {
         storage: Some(Arc::new(SharedStorage {
             servers: Arc::clone(&servers),
             keys: Arc::clone(&keys),
             clock: Arc::clone(&runtime.clock),
         })),
         redis: redis.clone(),
-        ..Parts::new(label, &registry, has_allocators.then(|| Arc::clone(&availability)))
+        ..NodeComponents::new(label, &registry, has_allocators.then(|| Arc::clone(&availability)))
     };
     let allocators = has_allocators.then(|| Allocators::with_reserved_ids(availability, Arc::new(reserved)));
     let id_parts = IdParts {

@@ -24,7 +24,7 @@ pub(crate) fn spans(ids: impl IntoIterator<Item = ChunkId>) -> Spans {
     spans
 }
 
-/// Whether a chunk was added whole: its number was recorded before, but not the mark that it is counted in pieces.
+/// Whether a chunk was added whole: its number was recorded before, but not the mark that it is counted in subchunks.
 pub(crate) fn was_added_whole(whole: ChunkId, mark: ChunkId, mut fresh: Spans) -> bool {
     !take(&mut fresh, whole) && take(&mut fresh, mark)
 }

@@ -11,8 +11,8 @@ use stint_model::ports::click_queue::{Backlog, Batch, ClickChunk};
 
 use super::rows::stored;
 
-/// An owner's links are divided into 2^4 parts. More parts allow shorter transactions, but take more rows.
-const PART_BITS: u32 = 4;
+/// An owner's links are divided into 2^4 partitions. More partitions allow shorter transactions, but take more rows.
+const PARTITION_BITS: u32 = 4;
 /// A batch is closed when it costs this much. It then has about 230 subjects at most.
 const FULL_BATCH: usize = 32 << 10;
 /// The first byte of a batch's counts says whether they are added to the statistics, or subtracted after a reset.
@@ -48,20 +48,20 @@ pub(crate) const FORGET_RESETS: &str =
 pub(crate) struct NewBatch {
     pub(crate) clicks: i64,
     pub(crate) owner: Option<i64>,
-    pub(crate) part: i32,
+    pub(crate) partition: i32,
     pub(crate) cost: i32,
     pub(crate) counts: Vec<u8>,
 }
 
-/// Adds up the counts of these chunks, and divides them by owner and part.
+/// Adds up the counts of these chunks, and divides them by owner and partition.
 pub(crate) fn new_batches<'a>(chunks: impl Iterator<Item = &'a ClickChunk>) -> Vec<NewBatch> {
-    let mut parts = BTreeMap::<_, BTreeMap<_, Tally>>::new();
+    let mut partitions = BTreeMap::<_, BTreeMap<_, Tally>>::new();
     for Count { subject, period, tally, groups } in chunks.flat_map(|chunk| &chunk.counts) {
-        let tallies = parts.entry((groups.owner, part_of(*subject))).or_default();
+        let tallies = partitions.entry((groups.owner, partition_of(*subject))).or_default();
         tallies.entry((*subject, *period, groups)).and_modify(|sum| sum.merge(tally)).or_insert_with(|| tally.clone());
     }
     let mut batches = Vec::new();
-    for ((owner, part), tallies) in parts {
+    for ((owner, partition), tallies) in partitions {
         let mut counts = tallies.into_iter().map(|((subject, period, groups), tally)| Count {
             subject,
             period,
@@ -69,13 +69,13 @@ pub(crate) fn new_batches<'a>(chunks: impl Iterator<Item = &'a ClickChunk>) -> V
             groups: groups.clone(),
         });
         while counts.len() > 0 {
-            batches.push(fill_batch(owner, part, &mut counts));
+            batches.push(fill_batch(owner, partition, &mut counts));
         }
     }
     batches
 }
 
-fn fill_batch(owner: Option<OwnerId>, part: i32, waiting: &mut impl Iterator<Item = Count>) -> NewBatch {
+fn fill_batch(owner: Option<OwnerId>, partition: i32, waiting: &mut impl Iterator<Item = Count>) -> NewBatch {
     let (mut counts, mut groups, mut cost) = (Vec::new(), HashSet::new(), 0);
     while cost < FULL_BATCH
         && let Some(count) = waiting.next()
@@ -87,28 +87,28 @@ fn fill_batch(owner: Option<OwnerId>, part: i32, waiting: &mut impl Iterator<Ite
     NewBatch {
         clicks: stored(counts.iter().map(Count::clicks).sum()),
         owner: owner.map(|owner| owner.0),
-        part,
+        partition,
         cost: cost.try_into().unwrap_or(i32::MAX),
         counts: Count::write_all(&counts, vec![ADDITION]),
     }
 }
 
-/// A batch that subtracts each count from its groups. Its part is -1, so that it is never dropped as excess.
+/// A batch that subtracts each count from its groups. Its partition is -1, so that it is never dropped as excess.
 pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
     let cost: usize = counts.iter().map(|count| count.cost() * count.groups.others.len()).sum();
     NewBatch {
         clicks: 0,
         owner: Some(owner.0),
-        part: -1,
+        partition: -1,
         cost: cost.try_into().unwrap_or(i32::MAX),
         counts: Count::write_all(counts, vec![SUBTRACTION]),
     }
 }
 
 /// Fibonacci hashing, so that keys with a common step are spread too.
-fn part_of(subject: Subject) -> i32 {
+fn partition_of(subject: Subject) -> i32 {
     let hash = subject.number().cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (hash.to_be_bytes()[0] >> (u8::BITS - PART_BITS)).into()
+    (hash.to_be_bytes()[0] >> (u8::BITS - PARTITION_BITS)).into()
 }
 
 /// The counts of a batch.
@@ -122,6 +122,6 @@ pub(crate) fn backlog((_, at, newest): (i64, i64, i64)) -> Backlog {
     Backlog { since: UnixMs::from_clock(at.unsigned_abs()), newest }
 }
 
-pub(crate) fn batch((id, owner, part, cost): (i64, Option<i64>, i32, i32)) -> Batch {
-    Batch { id, owner: owner.map(OwnerId), part, cost: cost.unsigned_abs() as usize }
+pub(crate) fn batch((id, owner, partition, cost): (i64, Option<i64>, i32, i32)) -> Batch {
+    Batch { id, owner: owner.map(OwnerId), partition, cost: cost.unsigned_abs() as usize }
 }

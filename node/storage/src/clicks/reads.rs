@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use stint_model::domain::statistics::period::{Day, Window};
 use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::History;
-use stint_model::ports::click_store::{HistoryQuery, HistoryRow, Part};
+use stint_model::ports::click_store::{HistoryQuery, HistoryRow, QuarterRange};
 use stint_model::ports::link_store::StoreError;
 
 use super::rows::numbers;
@@ -56,7 +56,7 @@ pub(crate) async fn clicks_of_each(
     }
     let edges = window.edges().into_iter().filter(|quarters| !quarters.is_empty());
     let query = HistoryQuery {
-        parts: edges.map(|quarters| Part { quarters, has_visitors: false, has_values: true }).collect(),
+        parts: edges.map(|quarters| QuarterRange { quarters, has_visitors: false, has_values: true }).collect(),
         campaign: campaign.map(str::to_owned),
         by_subject: Some(window),
         ..HistoryQuery::of_days(subjects.to_vec(), window.first, window.last)

@@ -73,7 +73,7 @@ impl Request {
             Self::Search => assert!(found(store, None, None, "nowhere", 2).await.is_empty()),
             Self::Index => index_all(store).await,
             Self::QueueClicks => enqueue(clicks, number, 1, [link.get()]).await,
-            Self::DivideChunk => assert!(clicks.divide_chunk(chunk(2), chunk(3), at(0)).await.unwrap()),
+            Self::DivideChunk => assert!(clicks.split_chunk(chunk(2), chunk(3), at(0)).await.unwrap()),
             Self::CountClicks => assert!(count_all(clicks).await > 0),
             Self::DiscardQueuedClicks | Self::ResetClicks => reset(clicks, link.get()).await,
         }

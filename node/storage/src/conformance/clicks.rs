@@ -8,7 +8,7 @@ use stint_model::domain::statistics::subject::Subject;
 use stint_model::domain::statistics::tally::{History, Tally};
 use stint_model::domain::statistics::values::Kind;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
-use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, Part};
+use stint_model::ports::click_store::{ClickStore, ClickTotals, HistoryQuery, QuarterRange};
 use stint_model::ports::click_store::{Reset, Sweep};
 
 use super::{at, key};
@@ -23,8 +23,8 @@ fn chunk(process: u128, seq: u64, clicks: &[(i64, Day, u64)]) -> ClickChunk {
     ClickChunk { id: ChunkId { process, seq }, counts: clicks.iter().map(count).collect() }
 }
 
-fn whole(day: Day) -> Part {
-    Part { quarters: day.start().0..day.end().0, has_visitors: true, has_values: true }
+fn whole(day: Day) -> QuarterRange {
+    QuarterRange { quarters: day.start().0..day.end().0, has_visitors: true, has_values: true }
 }
 
 pub(crate) fn link(number: i64) -> Subject {
@@ -185,11 +185,11 @@ pub(crate) async fn visitors_and_details_are_merged_by_day_and_quarter_hour(stor
     assert_eq!(store.clicks(link(5), Day(0)).await.unwrap(), ClickTotals { total: 4, days: vec![(TODAY, 4)] });
     let all = HistoryQuery { subjects: vec![Subject::ALL], parts: Vec::new(), ..query.clone() };
     assert_eq!(store.history(&all).await.unwrap().days, [(TODAY, clicks[6].tally.clone())]);
-    let of_both = Part { quarters: early.0..late.0, has_visitors: false, has_values: false };
+    let of_both = QuarterRange { quarters: early.0..late.0, has_visitors: false, has_values: false };
     let of_both = HistoryQuery { subjects: vec![link(5), link(6)], parts: vec![of_both], ..query.clone() };
     let sum = Tally::of_people(counted(&[early]).people + 1);
     assert_eq!(store.history(&of_both).await.unwrap().quarters, [(early, sum)]);
-    let middle = HistoryQuery { parts: vec![Part { has_values: false, ..whole(TODAY) }], ..query };
+    let middle = HistoryQuery { parts: vec![QuarterRange { has_values: false, ..whole(TODAY) }], ..query };
     let quarters = store.history(&middle).await.unwrap().quarters;
     assert!(quarters.iter().all(|(_, tally)| tally.values == Tally::default().values));
     assert_eq!(quarters.iter().map(|(_, tally)| tally.visitors.count()).collect::<Vec<_>>(), [2, 1]);
@@ -230,13 +230,13 @@ pub(crate) async fn old_rows_are_deleted_in_batches_of_the_given_size(store: &dy
     }
 }
 
-pub(crate) async fn a_chunk_counts_either_whole_or_in_pieces(store: &dyn ClickStore) {
+pub(crate) async fn a_chunk_counts_either_whole_or_in_subchunks(store: &dyn ClickStore) {
     let [whole, divided] = [1, 2].map(|seq| chunk(1, seq, &[(5, TODAY, 1)]));
     let mark = |process| ChunkId { process, seq: 0 };
     assert_eq!(add(store, std::slice::from_ref(&whole)).await, 1);
     for _ in 0..2 {
-        assert!(!store.divide_chunk(whole.id, mark(7), at(0)).await.unwrap());
-        assert!(store.divide_chunk(divided.id, mark(8), at(0)).await.unwrap());
+        assert!(!store.split_chunk(whole.id, mark(7), at(0)).await.unwrap());
+        assert!(store.split_chunk(divided.id, mark(8), at(0)).await.unwrap());
         assert_eq!(add(store, std::slice::from_ref(&divided)).await, 0);
     }
 }

@@ -87,7 +87,7 @@ async fn clicks_on_links_with_many_tags_are_counted_with_and_without_redis_and_i
 }
 
 #[tokio::test]
-async fn a_huge_chunk_counts_once_in_pieces_and_one_that_always_fails_holds_up_no_other() {
+async fn a_huge_chunk_counts_once_in_subchunks_and_one_that_always_fails_holds_up_no_other() {
     let refused = format!("IF EXISTS (SELECT FROM added WHERE key = {FIRST_KEY}) THEN RAISE 'refused'; END IF;");
     let fleet = servers(&format!("{TOO_LARGE} {refused}")).await;
     // Chunk 3 was counted whole, by a node that died before it removed the entry.

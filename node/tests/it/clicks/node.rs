@@ -124,16 +124,16 @@ impl ClickQueue for Database {
         Ok(())
     }
 
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
-        self.store.divide_chunk(whole, mark, now).await
+    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
+        self.store.split_chunk(whole, mark, now).await
     }
 
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError> {
         self.store.backlog().await
     }
 
-    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
-        self.store.take_turn(process, time).await
+    async fn acquire_lease(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
+        self.store.acquire_lease(process, time).await
     }
 
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use foldhash::fast::RandomState;
 
-use super::history::{HistoryBuilder, HistoryQuery, HistoryRow, Part};
+use super::history::{HistoryBuilder, HistoryQuery, HistoryRow, QuarterRange};
 use super::number;
 use crate::domain::access::OwnerId;
 use crate::domain::statistics::period::Day;
@@ -85,7 +85,7 @@ impl FirstDays {
     pub fn add_up(&self, day: Day) -> (HistoryQuery, DaySumBuilder) {
         let links: BTreeMap<i64, i64> = self.begun_by(day).map(|key| (key, 0)).collect();
         let subjects = links.keys().copied().filter_map(Subject::from_number).collect();
-        let parts = vec![Part { quarters: day.start().0..day.end().0, has_visitors: true, has_values: false }];
+        let parts = vec![QuarterRange { quarters: day.start().0..day.end().0, has_visitors: true, has_values: false }];
         let query = HistoryQuery { parts, ..HistoryQuery::of_days(subjects, day, day) };
         (query, DaySumBuilder { day, links, periods: BTreeMap::new(), values: Sum::default() })
     }

@@ -22,7 +22,7 @@ pub struct HistoryQuery {
     /// The last day.
     pub last: Day,
     /// The quarter hours that are needed as well, in order.
-    pub parts: Vec<Part>,
+    pub parts: Vec<QuarterRange>,
     /// Only the values of this kind are needed.
     pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number and their sources is known.
@@ -37,7 +37,7 @@ pub struct HistoryQuery {
 
 /// Consecutive quarter hours, and what is needed of them besides their numbers of clicks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct QuarterRange {
     /// Their numbers.
     pub quarters: Range<i32>,
     /// Whether their visitors are needed.
@@ -103,15 +103,15 @@ impl HistoryQuery {
         let needed: Vec<Day> = (self.first.0..=self.last.0).map(Day).filter(|day| !known.contains(day)).collect();
         let of_run = |days: &[Day]| {
             let (first, last) = (days[0], days[days.len() - 1]);
-            let within = |it: &Part| it.quarters.start.max(first.start().0)..it.quarters.end.min(last.end().0);
-            let parts = self.parts.iter().map(|part| Part { quarters: within(part), ..*part });
+            let within = |it: &QuarterRange| it.quarters.start.max(first.start().0)..it.quarters.end.min(last.end().0);
+            let parts = self.parts.iter().map(|part| QuarterRange { quarters: within(part), ..*part });
             Self { first, last, parts: parts.filter(|part| !part.quarters.is_empty()).collect(), ..self.clone() }
         };
         needed.chunk_by(|day, next| day.0 + 1 == next.0).map(of_run).collect()
     }
 
     /// The part that has this quarter hour, if it is needed.
-    pub(super) fn part_with(&self, quarter: i32) -> Option<&Part> {
+    pub(super) fn part_with(&self, quarter: i32) -> Option<&QuarterRange> {
         let at = self.parts.partition_point(|part| part.quarters.end <= quarter);
         self.parts.get(at).filter(|part| part.quarters.contains(&quarter))
     }
@@ -124,8 +124,8 @@ impl HistoryQuery {
 
 /// The quarter hours of the days that don't belong to a single interval. A report counts the rest of a day at noon, so
 /// those of that interval are only needed for their details.
-fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
-    let mut parts: Vec<Part> = Vec::new();
+fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<QuarterRange> {
+    let mut parts: Vec<QuarterRange> = Vec::new();
     for day in calendar.days().filter(|day| calendar.position_of_day(*day).is_none()) {
         let (quarters, noon) = (day.start().0..day.end().0, calendar.position_of_date(day));
         let is_cut = [quarters.start, quarters.end - 1].iter().any(|at| calendar.position(Quarter(*at)).is_none());
@@ -137,7 +137,7 @@ fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<Part> {
             let last = parts.last_mut().filter(|_| has_visitors || has_values || quarter != day.start().0);
             match last.filter(|last| (last.quarters.end, last.has_visitors, last.has_values) == needs) {
                 Some(last) => last.quarters.end += 1,
-                None => parts.push(Part { quarters: quarter..quarter + 1, has_visitors, has_values }),
+                None => parts.push(QuarterRange { quarters: quarter..quarter + 1, has_visitors, has_values }),
             }
         }
     }
@@ -278,7 +278,7 @@ mod tests {
             for campaign in [None, Some("c1")] {
                 let query = |depth| HistoryQuery::new(Vec::new(), &calendar, campaign, depth);
                 let full = query(Depth::Full);
-                let every = Part { quarters: 0..i32::MAX, has_visitors: true, has_values: true };
+                let every = QuarterRange { quarters: 0..i32::MAX, has_visitors: true, has_values: true };
                 let expected = figures(&calendar, &HistoryQuery { parts: vec![every], ..full.clone() });
                 assert_eq!(figures(&calendar, &full), expected, "{zone} {interval:?} {campaign:?}");
                 for (depth, kind) in [(Depth::Overview, Kind::Country), (Depth::Comparison, Kind::UtmCampaign)] {
@@ -286,7 +286,7 @@ mod tests {
                         let bars: Vec<u64> = it.intervals.iter().map(|counts| counts.people).collect();
                         (it.total, bars, it.values.ranking(kind, 9))
                     };
-                    let is_of_one_day = |part: &Part| part.quarters.start / 96 == (part.quarters.end - 1) / 96;
+                    let is_of_one_day = |part: &QuarterRange| part.quarters.start / 96 == (part.quarters.end - 1) / 96;
                     assert!(query(depth).parts.iter().all(|it| it.has_visitors || it.has_values || is_of_one_day(it)));
                     let found = numbers(&figures(&calendar, &query(depth)));
                     assert_eq!(found, numbers(&expected), "{zone} {interval:?} {campaign:?} {depth:?}");

@@ -40,7 +40,7 @@ impl ClickQueue for PgClickStore {
         self.write("queue clicks", enqueue).await
     }
 
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
+    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
         let divide = |pool: PgPool| async move {
             let mut transaction = pool.begin().await?;
             let fresh = record_chunks(&mut transaction, &spans([whole, mark]), now).await?;
@@ -66,7 +66,7 @@ impl ClickQueue for PgClickStore {
         Ok(found.map(queue::backlog))
     }
 
-    async fn take_turn(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
+    async fn acquire_lease(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
         // A turn that ends far ahead was taken while the server's clock was wrong.
         let take = "UPDATE click_turn SET process = $1, until = now() + make_interval(secs => $2)
                     WHERE process = $1 OR until NOT BETWEEN now() AND now() + interval '1 minute'";
@@ -130,7 +130,7 @@ pub(super) async fn append(
     .bind(now.get())
     .bind(batches.iter().map(|batch| batch.clicks).collect::<Vec<_>>())
     .bind(batches.iter().map(|batch| batch.owner).collect::<Vec<_>>())
-    .bind(batches.iter().map(|batch| batch.part).collect::<Vec<_>>())
+    .bind(batches.iter().map(|batch| batch.partition).collect::<Vec<_>>())
     .bind(batches.iter().map(|batch| batch.cost).collect::<Vec<_>>())
     .bind(batches.iter().map(|batch| &batch.counts[..]).collect::<Vec<_>>())
     .fetch_all(&mut **transaction)

@@ -49,11 +49,11 @@ fn chunk(seq: u64, from: i64, links: i64) -> ClickChunk {
 }
 
 #[tokio::test]
-async fn one_process_has_the_turn_until_it_ends() {
+async fn one_process_has_the_lease_until_it_ends() {
     let (store, ()) = fresh().await;
     // The turn of an hour stands for a clock that was set back.
     for (process, seconds, expected) in [(1, 50, true), (2, 50, false), (1, 0, true), (2, 3600, true), (3, 50, true)] {
-        assert_eq!(store.take_turn(process, Duration::from_secs(seconds)).await.unwrap(), expected, "{process}");
+        assert_eq!(store.acquire_lease(process, Duration::from_secs(seconds)).await.unwrap(), expected, "{process}");
     }
 }
 

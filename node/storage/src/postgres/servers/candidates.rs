@@ -1,6 +1,6 @@
 //! Which servers may become the primary, according to their last checks.
 
-use stint_model::domain::database::{Cause, Obstacle};
+use stint_model::domain::database::{Cause, WriteBlocker};
 
 use super::check::{Lineage, Role};
 use super::succession::Outdated;
@@ -8,7 +8,7 @@ use super::tracker::{Candidate, State, Tracker};
 
 impl Tracker {
     /// Records why a server is not used as the primary. Logs the reason if it is a new one.
-    pub(super) fn refuse(&self, state: &mut State, index: usize, why: Obstacle) {
+    pub(super) fn refuse(&self, state: &mut State, index: usize, why: WriteBlocker) {
         let refused = &mut state.seen[index].refused;
         if refused.as_ref() != Some(&why) {
             tracing::warn!(server = %self.servers[index].name, why = %why.detail, "a database server is not used as the primary");
@@ -55,16 +55,16 @@ impl State {
 }
 
 /// Why a server can't be the primary, according to its last check.
-fn objection(claim: Lineage, writable: bool, system: i64, highest: u32) -> Option<Obstacle> {
+fn objection(claim: Lineage, writable: bool, system: i64, highest: u32) -> Option<WriteBlocker> {
     if claim.system != system {
         let why = "it belongs to another database cluster: its system identifier differs; if it replaces the old \
                    server, start one node once with --adopt-database or --repair-ids";
-        return Some(Obstacle { cause: Cause::Rejected, detail: why.to_owned() });
+        return Some(WriteBlocker { cause: Cause::Rejected, detail: why.to_owned() });
     }
     if claim.timeline < highest {
         let detail = Outdated::Old { timeline: claim.timeline, newest: highest }.to_string();
-        return Some(Obstacle { cause: Cause::Replaced, detail });
+        return Some(WriteBlocker { cause: Cause::Replaced, detail });
     }
     let detail = "it is read-only (default_transaction_read_only)";
-    (!writable).then(|| Obstacle { cause: Cause::ReadOnly, detail: detail.to_owned() })
+    (!writable).then(|| WriteBlocker { cause: Cause::ReadOnly, detail: detail.to_owned() })
 }

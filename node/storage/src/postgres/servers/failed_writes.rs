@@ -1,9 +1,9 @@
-//! Remembers the obstacles that only a write can find: a full disk, and locks or a load that make new links time out.
+//! Remembers the write_blockers that only a write can find: a full disk, and locks or a load that make new links time out.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stint_model::domain::database::{Cause, Obstacle};
+use stint_model::domain::database::{Cause, WriteBlocker};
 use tokio::time::Instant;
 
 use crate::postgres::connection::code;
@@ -14,7 +14,7 @@ const FULL_FOR: Duration = Duration::from_mins(5);
 /// Short links still fit into the pages of a full disk, so a success within this time proves nothing.
 const FULL_AT_LEAST: Duration = Duration::from_secs(30);
 
-/// The last such obstacle.
+/// The last such write_blocker.
 #[derive(Debug, Default)]
 pub(in crate::postgres) struct FailedWrites(Mutex<Option<Failure>>);
 
@@ -23,7 +23,7 @@ struct Failure {
     at: Instant,
     /// The primary of another timeline has its own disk and locks.
     timeline: u32,
-    obstacle: Obstacle,
+    write_blocker: WriteBlocker,
 }
 
 impl FailedWrites {
@@ -43,18 +43,19 @@ impl FailedWrites {
     }
 
     pub(in crate::postgres) fn note_new_links(&self) {
-        self.0.lock().take_if(|last| last.obstacle.cause != Cause::DiskFull || last.at.elapsed() >= FULL_AT_LEAST);
+        self.0.lock().take_if(|last| last.write_blocker.cause != Cause::DiskFull || last.at.elapsed() >= FULL_AT_LEAST);
     }
 
     /// What is in the way on the primary of this timeline.
-    pub(super) fn obstacle(&self, timeline: u32) -> Option<Obstacle> {
-        let Failure { at, obstacle, .. } = self.0.lock().clone().filter(|last| last.timeline == timeline)?;
-        (at.elapsed() < if obstacle.cause == Cause::DiskFull { FULL_FOR } else { TIMED_OUT_FOR }).then_some(obstacle)
+    pub(super) fn write_blocker(&self, timeline: u32) -> Option<WriteBlocker> {
+        let Failure { at, write_blocker, .. } = self.0.lock().clone().filter(|last| last.timeline == timeline)?;
+        (at.elapsed() < if write_blocker.cause == Cause::DiskFull { FULL_FOR } else { TIMED_OUT_FOR })
+            .then_some(write_blocker)
     }
 
     fn note(&self, timeline: u32, cause: Cause, error: &sqlx::Error) {
-        let obstacle = Obstacle { cause, detail: error.to_string() };
-        *self.0.lock() = Some(Failure { at: Instant::now(), timeline, obstacle });
+        let write_blocker = WriteBlocker { cause, detail: error.to_string() };
+        *self.0.lock() = Some(Failure { at: Instant::now(), timeline, write_blocker });
     }
 }
 
@@ -68,16 +69,16 @@ mod tests {
         failed.note(1, Cause::DiskFull, &sqlx::Error::RowNotFound);
         failed.note_new_links();
         tokio::time::advance(FULL_AT_LEAST).await;
-        assert!(failed.obstacle(1).is_some());
+        assert!(failed.write_blocker(1).is_some());
         failed.note_new_links();
-        assert_eq!(failed.obstacle(1), None);
+        assert_eq!(failed.write_blocker(1), None);
     }
 
     #[tokio::test]
     async fn the_full_disk_of_one_primary_says_nothing_about_the_next() {
         let failed = FailedWrites::default();
         failed.note(1, Cause::DiskFull, &sqlx::Error::RowNotFound);
-        assert!(failed.obstacle(1).is_some());
-        assert_eq!(failed.obstacle(2), None);
+        assert!(failed.write_blocker(1).is_some());
+        assert_eq!(failed.write_blocker(2), None);
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::{Connection, PgConnection};
-use stint_model::domain::database::{Cause, Obstacle};
+use stint_model::domain::database::{Cause, WriteBlocker};
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::timeline::TimelineRegister;
 use tokio::time::{sleep, timeout};
@@ -336,7 +336,7 @@ impl Chooser<'_> {
         self.tracker.refuse(
             &mut state,
             candidate.0,
-            Obstacle { cause: refusal.cause(), detail: Chain(refusal).to_string() },
+            WriteBlocker { cause: refusal.cause(), detail: Chain(refusal).to_string() },
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use stint_model::domain::database::{Cause, Database, Obstacle, Replica, Standbys};
+use stint_model::domain::database::{Cause, Database, Replica, Standbys, WriteBlocker};
 use stint_model::ports::clock::Clock;
 
 use super::check::{Check, Commits, Role, StuckCommits};
@@ -68,9 +68,9 @@ impl Servers {
             state.last.is_some_and(|(index, _)| self.tracker.servers[index].is_pooled.load(Ordering::Relaxed));
         Database {
             can_read: self.is_admitted() && (primary.is_some() || !self.tracker.rotation().is_empty()),
-            obstacle: problem
-                .map(|detail| Obstacle { cause, detail })
-                .or_else(|| self.obstacle_on_primary(check?, state.timeline)),
+            write_blocker: problem
+                .map(|detail| WriteBlocker { cause, detail })
+                .or_else(|| self.write_blocker_on_primary(check?, state.timeline)),
             standbys: check.and_then(|check| check.standbys),
             clock_offset_ms: check.and(state.database_ms()).and_then(|ms| clock.unix_ms().checked_signed_diff(ms)),
             pooler_warning: check.and_then(|check| check.pooler_warning.clone()),
@@ -85,7 +85,7 @@ impl Servers {
         }
     }
 
-    fn obstacle_on_primary(&self, check: &Check, timeline: u32) -> Option<Obstacle> {
+    fn write_blocker_on_primary(&self, check: &Check, timeline: u32) -> Option<WriteBlocker> {
         let (cause, detail) = match check.standbys {
             Some(Standbys { needed, connected }) if connected < needed => (
                 Cause::NoStandby,
@@ -96,9 +96,9 @@ impl Servers {
                 (Cause::Rejected, "the nodes' role lacks the privilege INSERT on the table `links`".to_owned())
             }
             _ if !self.is_admitted() => (Cause::Starting, String::new()),
-            _ => return self.failed_writes.obstacle(timeline),
+            _ => return self.failed_writes.write_blocker(timeline),
         };
-        Some(Obstacle { cause, detail })
+        Some(WriteBlocker { cause, detail })
     }
 
     pub(super) fn no_primary(&self) -> NoPrimary {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use sqlx::postgres::PgPool;
-use stint_model::domain::database::Obstacle;
+use stint_model::domain::database::WriteBlocker;
 use stint_telemetry::metrics::DatabaseMetrics;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -76,7 +76,7 @@ pub(super) struct State {
 pub(super) struct Seen {
     pub(super) check: Option<Result<Check, ProbeError>>,
     /// Why it isn't used as the primary, although it says that it is one.
-    pub(super) refused: Option<Obstacle>,
+    pub(super) refused: Option<WriteBlocker>,
     slow_checks: u32,
     /// Whether it was the primary in use, and hasn't been a replica since.
     pub(super) was_primary: bool,

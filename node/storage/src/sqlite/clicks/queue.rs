@@ -31,7 +31,7 @@ impl ClickQueue for SqliteStore {
         Ok(())
     }
 
-    async fn divide_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
+    async fn split_chunk(&self, whole: ChunkId, mark: ChunkId, now: UnixMs) -> Result<bool, StoreError> {
         let mut writer = self.writer().await?;
         let mut transaction = begin!(writer, "begin dividing a chunk of clicks");
         let fresh = record_chunks(&mut transaction, spans([whole, mark]), now).await?;
@@ -48,7 +48,7 @@ impl ClickQueue for SqliteStore {
     }
 
     /// Only one process can open the file.
-    async fn take_turn(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
+    async fn acquire_lease(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
         Ok(true)
     }
 
@@ -88,9 +88,10 @@ pub(super) async fn append(
     now: UnixMs,
 ) -> sqlx::Result<Vec<i64>> {
     let mut ids = Vec::new();
-    for queue::NewBatch { clicks, owner, part, cost, counts } in batches {
+    for queue::NewBatch { clicks, owner, partition, cost, counts } in batches {
         let insert = "INSERT INTO click_queue (at, clicks, owner_id, part, cost, counts) VALUES (?, ?, ?, ?, ?, ?)";
-        let insert = sqlx::query(insert).bind(now.get()).bind(clicks).bind(owner).bind(part).bind(cost).bind(counts);
+        let insert =
+            sqlx::query(insert).bind(now.get()).bind(clicks).bind(owner).bind(partition).bind(cost).bind(counts);
         ids.push(insert.execute(&mut **transaction).await?.last_insert_rowid());
     }
     Ok(ids)

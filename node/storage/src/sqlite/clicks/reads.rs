@@ -5,7 +5,7 @@ use futures_util::TryStreamExt as _;
 use serde_json::json;
 use sqlx::{FromRow, SqliteConnection};
 use stint_model::domain::statistics::period::{Day, Window};
-use stint_model::ports::click_store::{HistoryQuery, Part};
+use stint_model::ports::click_store::{HistoryQuery, QuarterRange};
 
 use crate::clicks::reads::{ClickStatements, Rows};
 use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
@@ -13,7 +13,7 @@ use crate::clicks::sums::{FIND, STAMP, SumRows, Wanted};
 #[async_trait]
 impl ClickStatements for SqliteConnection {
     async fn rows(&mut self, query: &HistoryQuery, take: &mut Rows<'_>) -> sqlx::Result<()> {
-        let part = |it: &Part| json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
+        let part = |it: &QuarterRange| json!([it.quarters.start, it.quarters.end, it.has_visitors, it.has_values]);
         let parts: serde_json::Value = query.parts.iter().map(part).collect();
         let mut rows = sqlx::query(
             "SELECT key, NULL AS quarter, day, clicks, bots, visitors, details

@@ -11,7 +11,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 const REMEMBERED: usize = 4096;
 
 #[derive(Default)]
-pub(super) struct Turns(parking_lot::Mutex<Names>);
+pub(super) struct NameLocks(parking_lot::Mutex<Names>);
 
 #[derive(Default)]
 struct Names {
@@ -20,7 +20,7 @@ struct Names {
     kept: usize,
 }
 
-impl Turns {
+impl NameLocks {
     /// Waits until the earlier rows with any of these names, in any letter case, have dropped their guards.
     ///
     /// A row queues for all its names at once. So it only ever waits for earlier rows, and there is no deadlock.

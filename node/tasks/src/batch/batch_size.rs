@@ -10,14 +10,14 @@ const SHRINK: usize = 4;
 
 /// The size of the next batch. It is never 0, and a batch takes at least one item even if that costs more.
 #[derive(Clone, Copy, Debug)]
-pub struct Portion {
+pub struct BatchSize {
     size: usize,
     largest: usize,
     least: usize,
     aim: Duration,
 }
 
-impl Portion {
+impl BatchSize {
     /// Batches that should take about `aim`. The first has the size `first`, and none has more than `largest`.
     pub const fn new(first: usize, largest: usize, aim: Duration) -> Self {
         Self { size: first, largest, least: 1, aim }
@@ -59,30 +59,30 @@ mod tests {
 
     #[test]
     fn failures_shrink_a_batch_to_one_item_and_quick_batches_grow_it_again() {
-        let mut portion = Portion::new(1000, 1000, AIM);
-        let sizes: Vec<usize> = (0..6).map(|_| (portion.failed(), portion.size()).1).collect();
+        let mut batch_size = BatchSize::new(1000, 1000, AIM);
+        let sizes: Vec<usize> = (0..6).map(|_| (batch_size.failed(), batch_size.size()).1).collect();
         assert_eq!(sizes, [250, 62, 15, 3, 1, 1]);
         for _ in 0..10 {
-            portion.succeeded(portion.size(), AIM / 10);
+            batch_size.succeeded(batch_size.size(), AIM / 10);
         }
-        assert_eq!(portion.size(), 1000);
+        assert_eq!(batch_size.size(), 1000);
     }
 
     #[test]
     fn the_size_follows_the_time_of_a_slow_batch_and_ignores_a_small_quick_one() {
-        let mut portion = Portion::new(1000, 4000, AIM);
-        portion.succeeded(1000, AIM * 5);
-        assert_eq!(portion.size(), 200);
-        portion.succeeded(3, AIM / 100);
-        assert_eq!(portion.size(), 200);
+        let mut batch_size = BatchSize::new(1000, 4000, AIM);
+        batch_size.succeeded(1000, AIM * 5);
+        assert_eq!(batch_size.size(), 200);
+        batch_size.succeeded(3, AIM / 100);
+        assert_eq!(batch_size.size(), 200);
     }
 
     #[test]
     fn a_database_that_is_always_slow_gets_batches_of_the_least_size() {
-        let mut portion = Portion::new(1, 4000, AIM).at_least(100);
+        let mut batch_size = BatchSize::new(1, 4000, AIM).at_least(100);
         for _ in 0..10 {
-            portion.succeeded(portion.size(), AIM * 2);
+            batch_size.succeeded(batch_size.size(), AIM * 2);
         }
-        assert_eq!(portion.size(), 100);
+        assert_eq!(batch_size.size(), 100);
     }
 }
