@@ -162,7 +162,7 @@ pub struct UsageError(clap::Error);
 
 #[derive(Debug, Parser)]
 #[command(name = "stint", bin_name = "stint", version, after_help = EXAMPLES)]
-#[command(about = "A URL shortener and distributed ID generator")]
+#[command(about = "A distributed ID-generation cluster, and a horizontally scaled URL shortener that is built on it")]
 struct Cli {
     /// Read settings from this TOML file
     #[arg(long, value_name = "FILE", global = true)]
