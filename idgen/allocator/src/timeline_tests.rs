@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::super::group::Group;
-use super::super::testing::{TestClock, options};
-use super::*;
+use crate::group::Group;
+use crate::ports::coordination::Allocator;
+use crate::ports::timeline::TimelineRegister;
+use crate::testing::{TestClock, options};
 
 #[tokio::test]
 async fn the_register_answers_the_highest_timeline_and_keeps_it() {

@@ -64,7 +64,7 @@ fn measure(metrics: &AdminMetrics, overview: &Overview) {
         metrics.set_works(usage.name(), share);
     }
     if let Some(database) = &overview.database {
-        metrics.set_obstacle(database.obstacle.as_ref().map(|obstacle| obstacle.cause));
+        metrics.set_write_blocker(database.write_blocker.as_ref().map(|write_blocker| write_blocker.cause));
     }
 }
 

@@ -38,7 +38,7 @@ pub struct TraceConfig {
     standard_url: Option<String>,
     /// Why the collector that these variables name can't be used.
     #[serde(skip)]
-    obstacle: Option<&'static str>,
+    why_disabled: Option<&'static str>,
     /// `OTEL_SERVICE_NAME`, or `service.name` in `OTEL_RESOURCE_ATTRIBUTES`.
     #[serde(skip)]
     pub service_name: Option<String>,
@@ -55,8 +55,8 @@ impl TraceConfig {
 
     /// Says so if OpenTelemetry's variables ask for traces that aren't sent.
     pub(super) fn warning(&self) -> Option<String> {
-        let obstacle = self.obstacle.filter(|_| self.endpoint.is_none())?;
-        Some(format!("no traces are sent, because {obstacle}; set trace.endpoint to an OTLP/HTTP collector"))
+        let why_disabled = self.why_disabled.filter(|_| self.endpoint.is_none())?;
+        Some(format!("no traces are sent, because {why_disabled}; set trace.endpoint to an OTLP/HTTP collector"))
     }
 
     /// Reads OpenTelemetry's variables. Platforms set them for all programs, so a collector that Stint can't use is no
@@ -80,9 +80,9 @@ impl TraceConfig {
         let url = whole.or_else(|| get("EXPORTER_OTLP_ENDPOINT").map(with_path));
         let Some(url) = url.filter(|_| is_wanted) else { return };
         if protocol.is_some_and(|protocol| protocol != "http/protobuf") {
-            self.obstacle = Some("OTEL_EXPORTER_OTLP_PROTOCOL isn't http/protobuf");
+            self.why_disabled = Some("OTEL_EXPORTER_OTLP_PROTOCOL isn't http/protobuf");
         } else if url.parse::<WebUrl>().is_err() {
-            self.obstacle = Some("OTEL_EXPORTER_OTLP_ENDPOINT isn't a URL with http:// or https://");
+            self.why_disabled = Some("OTEL_EXPORTER_OTLP_ENDPOINT isn't a URL with http:// or https://");
         } else {
             self.standard_url = Some(url);
         }

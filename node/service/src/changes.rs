@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::link_cache::MemoryLinkCache;
 use stint_idgen::Key;
+use stint_link_cache::MemoryLinkCache;
 use stint_model::ports::change_feed::{Change, ChangeFeed, ChangePage, FeedPosition};
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::shared_cache::SharedCache;

@@ -18,7 +18,6 @@ pub mod keys;
 pub mod keys_file;
 pub mod known_people;
 pub mod limits;
-pub mod link_cache;
 pub mod links;
 pub mod lists;
 pub mod long_reads;

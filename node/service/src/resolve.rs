@@ -91,7 +91,7 @@ struct Named {
 pub struct ResolveLinks {
     store: Arc<dyn LinkStore>,
     tiers: Tiers,
-    codec: Arc<KeyCodec>,
+    pub(crate) codec: Arc<KeyCodec>,
     /// The keys of popular codes. Looking one up is much cheaper than decrypting it again.
     decrypted: Cache<Box<str>, Key>,
     /// The names that the host with this number hasn't inherited. That never changes.
@@ -100,7 +100,7 @@ pub struct ResolveLinks {
     flights: SingleFlight,
     /// Whether an alias is also found in another case.
     pub(super) ignore_case: bool,
-    clock: Arc<dyn Clock>,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl ResolveLinks {

@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::link_cache::MemoryLinkCache;
 use futures_util::future::join_all;
 use stint_idgen::Key;
+use stint_link_cache::MemoryLinkCache;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::alias::Alias;
 use stint_model::domain::label::Tags;

@@ -8,12 +8,12 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::link_cache::MemoryLinkCache;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use futures_util::poll;
 use parking_lot::Mutex;
 use stint_idgen::CodeKey;
+use stint_link_cache::MemoryLinkCache;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::{LinkContent, VisitLimit};
 use stint_model::domain::short_domain::Place;

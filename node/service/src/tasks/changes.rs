@@ -75,8 +75,8 @@ async fn measure(metrics: &CacheMetrics, clock: &dyn Clock, last_read: Duration)
 
 #[cfg(test)]
 mod tests {
-    use crate::link_cache::MemoryLinkCache;
     use async_trait::async_trait;
+    use stint_link_cache::MemoryLinkCache;
     use stint_model::ports::change_feed::{ChangeFeed, ChangePage, FeedPosition};
     use stint_model::ports::clock::ManualClock;
     use stint_model::ports::link_store::StoreError;

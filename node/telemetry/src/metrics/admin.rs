@@ -48,7 +48,7 @@ impl AdminMetrics {
     }
 
     /// `stint_db_writes_blocked{cause}`
-    pub fn set_obstacle(&self, current: Option<Cause>) {
+    pub fn set_write_blocker(&self, current: Option<Cause>) {
         for cause in Cause::ALL {
             let gauge = self.registry.gauge("stint_db_writes_blocked", &[("cause", cause.name())]);
             gauge.set(u8::from(current == Some(cause)));

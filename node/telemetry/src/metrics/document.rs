@@ -58,7 +58,7 @@ fn register_all(registry: &Registry) {
     let admin = AdminMetrics::new(registry);
     admin.set_component("database", true);
     admin.set_works("redirects", 1.0);
-    admin.set_obstacle(None);
+    admin.set_write_blocker(None);
     let _ = SignInMetrics::new(registry);
     let _ = (LinkMetrics::new(registry), LimitMetrics::new(registry), ClickMetrics::new(registry));
     let _ = (CacheMetrics::new(registry), SnowflakeMetrics::new(registry), RespMetrics::new(registry));

@@ -5,6 +5,7 @@ mod loss;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use std::time::Duration;
+use stint_link_cache::MemoryLinkCache;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::LinkContent;
 use stint_model::domain::short_domain::Place;
@@ -13,7 +14,6 @@ use stint_model::domain::timestamp::UnixMs;
 use stint_model::ports::clock::ManualClock;
 use stint_model::ports::entropy::OsEntropy;
 use stint_model::ports::spawn::Spawn as _;
-use stint_service::link_cache::MemoryLinkCache;
 use stint_tasks::lifecycle::Tasks;
 use stint_telemetry::metrics::Registry;
 use stint_testbed::redis::Redis;
