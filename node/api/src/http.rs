@@ -15,6 +15,7 @@ mod layers;
 pub mod limits;
 pub mod manual;
 pub mod new_links;
+mod new_namespaces;
 mod openapi;
 mod router;
 mod routes;

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use maxminddb::{LookupResult, Reader, WithinOptions, path};
 use parking_lot::RwLock;
+use stint_model::domain::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 
 /// How often the file is checked for changes.
@@ -68,10 +69,13 @@ impl Countries {
     }
 
     /// A warning if the file has the right format, but other data, such as the owners of networks.
-    pub fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<Warning> {
         let file = self.path.display();
         (!self.networks.read().has_countries).then(|| {
-            format!("the file {file} yields no countries: set clicks.country_database to one such as GeoLite2-Country")
+            Warning::new(
+                format!("the file {file} yields no countries"),
+                "set clicks.country_database to one such as GeoLite2-Country",
+            )
         })
     }
 

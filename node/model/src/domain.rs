@@ -32,3 +32,4 @@ pub mod statistics;
 pub mod target_url;
 pub mod time_zone;
 pub mod timestamp;
+pub mod warning;

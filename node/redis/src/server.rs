@@ -8,11 +8,11 @@ mod address;
 mod certified_names;
 mod connection;
 mod key_space;
+#[cfg(test)]
+mod redis_tests;
 mod refusals;
 mod resolver;
 mod startup_check;
-#[cfg(test)]
-mod tests;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -27,6 +27,7 @@ pub use refusals::{PAUSE_AFTER_REFUSAL, Refusal};
 pub use startup_check::{RedisRefused, StartupCheck};
 use stint_config::RedisUrl;
 use stint_model::domain::deployment::DeploymentId;
+use stint_model::domain::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -47,7 +48,7 @@ const LATE_UNBLOCKING: Duration = Duration::from_secs(2);
 
 /// The channel on which nodes announce changes of links and new timelines. All databases and deployments on a Redis
 /// server share it. An announcement from another deployment only causes one more read.
-pub(crate) const CHANNEL: &str = "stint:changes";
+pub const CHANNEL: &str = "stint:changes";
 
 /// A Redis server or cluster. Clones share the connection.
 #[derive(Clone, Debug)]
@@ -200,7 +201,7 @@ impl RedisServer {
     }
 
     /// What Redis has refused lately, each with its cure.
-    pub fn refusals(&self) -> Vec<String> {
+    pub fn refusals(&self) -> Vec<Warning> {
         self.shared.refusals.recent()
     }
 
@@ -208,7 +209,7 @@ impl RedisServer {
     ///
     /// # Errors
     /// [`RedisError`], if Redis can't be reached.
-    pub(crate) async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
+    pub async fn open_pubsub(&self) -> Result<PubSub, RedisError> {
         let Shared { address, timeouts, .. } = &*self.shared;
         let opening = async {
             let client = within(timeouts.connect, address.client()).await?;

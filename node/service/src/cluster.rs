@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::Database;
 use stint_model::domain::permit::{Administer, Permit};
+use stint_model::domain::warning::Warning;
 use stint_model::ports::clock::Clock;
 use stint_model::ports::coordination::{Allocator, ClusterStatus, Condition, Listed, MemberStatus};
 use stint_telemetry::failing::Failing;
@@ -82,7 +83,7 @@ pub struct Overview {
     /// Why a node that starts now would exit.
     pub refusals: Vec<String>,
     /// What else is wrong with settings, files or servers, each with its cure.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     /// The requests and background tasks that keep failing.
     pub failing: Vec<Failing>,
     /// How long the oldest clicks have waited to be counted.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use stint_api::http::cursor::Cursors;
 use stint_api::http::sessions::Sessions;
 use stint_api::http::state::{Api, IdApi};
-use stint_clicks::{self, ClickOptions, Clicks};
+use stint_clicks::{ClickOptions, Clicks};
 use stint_config::{ClicksConfig, Config, Span};
 use stint_idgen::{CodeKey, KeyCodec};
 use stint_link_cache::MemoryLinkCache;
@@ -81,7 +81,7 @@ fn start_clicks(links: &LinkParts<'_>, registry: &Registry, background: &Tasks, 
         countries: links.settings.countries.clone(),
         ..ClickOptions::new(links.clicks.queue_size)
     };
-    clicks::start(
+    stint_clicks::start(
         options,
         links.click_stream.clone(),
         Arc::clone(&links.click_store),
@@ -205,7 +205,7 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
         ),
         common: Arc::new(common),
         links: manage,
-        resolve,
+        resolve: Arc::clone(&resolve),
         passwords,
         lists: ReadLists { lists: lists.clone(), reads: reads.clone() },
         manage_short_domains: ManageShortDomains::new(

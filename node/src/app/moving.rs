@@ -96,7 +96,7 @@ impl Move<'_> {
         let needs_allocators = |source: &IdSourceKind| matches!(source, IdSourceKind::Raft | IdSourceKind::Snowflake);
         let allocators: Option<Arc<dyn Allocator>> = if cluster.allocators.is_empty() {
             ensure!(
-                !needs_allocators(&ids.source) && !ids.fallback.iter().any(needs_allocators),
+                !ids.sources().any(|source| needs_allocators(&source)),
                 "there are no allocators to move to: name them with --allocators, or use --ids postgres for a fleet \
                  without them"
             );

@@ -27,7 +27,6 @@ mod snapshot;
 mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -196,8 +195,8 @@ impl State {
 
     /// The namespaces whose names come after `after`, sorted by name. With `None`, these are all.
     pub fn namespaces_after(&self, after: Option<NamespaceName>) -> impl Iterator<Item = NamespaceStatus<'_>> {
-        let names = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        self.namespaces.range::<NamespaceName, _>(names).map(|(name, namespace)| namespace.status(name))
+        let from = self.namespaces_from(after.as_ref().map_or("", NamespaceName::as_str));
+        from.skip_while(move |namespace| Some(namespace.name) == after.as_ref())
     }
 
     /// The namespaces whose names aren't sorted before the text `from`, sorted by name.

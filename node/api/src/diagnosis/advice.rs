@@ -268,10 +268,7 @@ impl Advice {
                 format!("{} of {} worker IDs in the pool {} are blocked", pool.blocked, pool.workers.size(), pool.name),
                 "Look for services that restart again and again.",
             ),
-            Finding::Warning(warning) => {
-                let (fact, cure) = warning.rsplit_once(": ").unwrap_or((warning, "see the node’s log"));
-                Self::new("warning", DOCTOR, fact, sentence(cure))
-            }
+            Finding::Warning(warning) => Self::new("warning", DOCTOR, &warning.problem, sentence(&warning.remedy)),
         }
     }
 

@@ -103,7 +103,7 @@ problems! {
     PeriodFull: "period-full", CONFLICT, "The period has too few numbers left";
     /// A wrong clock has made the namespace issue numbers of a later period. It issues no more until that period.
     PeriodIsPast: "period-is-past", CONFLICT, "The namespace is in a later period";
-    /// A number of a periodic namespace must not be used after its period, so request each one when you need it.
+    /// A periodic or compact namespace gives out no ranges, so request each number when you need it.
     IdsNotReservable: "ids-not-reservable", CONFLICT, "These IDs can't be reserved";
     /// The pattern already exists with other settings, or overlaps another one.
     PatternDiffers: "pattern-differs", CONFLICT, "Another pattern is in the way";

@@ -1,5 +1,6 @@
 //! The state of the database, as one node sees it: what works, and what is in the way.
 
+use super::warning::Warning;
 use std::fmt;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub struct Database {
     /// Who holds the oldest snapshot on the primary, and for how long, if that is too long.
     pub old_snapshot: Option<String>,
     /// Which settings the role lacks behind a pooler, with the cure.
-    pub pooler_warning: Option<String>,
+    pub pooler_warning: Option<Warning>,
 }
 
 /// A server that isn't the primary in use.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use redis::RedisError;
+use stint_model::domain::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 use tokio::time::Instant;
 
@@ -67,35 +68,37 @@ impl Refusal {
         }
     }
 
-    const fn advice(self) -> &'static str {
-        match self {
-            Self::Permission => {
-                "the Redis user lacks a permission, so the node works without what needs it: apply the ACL in \
-                 docs/running/caching.md"
-            }
-            Self::Full => {
-                "Redis is full, so the node writes nothing to it: raise maxmemory, or set maxmemory-policy to \
-                 volatile-lru"
-            }
-            Self::Cluster => {
+    fn advice(self) -> Warning {
+        let (problem, remedy) = match self {
+            Self::Permission => (
+                "the Redis user lacks a permission, so the node works without what needs it",
+                "apply the ACL in docs/running/caching.md",
+            ),
+            Self::Full => (
+                "Redis is full, so the node writes nothing to it",
+                "raise maxmemory, or set maxmemory-policy to volatile-lru",
+            ),
+            Self::Cluster => (
                 "Redis sends the node to a server of its cluster that the node can't find, so it works without what \
-                 needs that server: allow CLUSTER SLOTS, as the ACL in docs/running/caching.md does"
-            }
-            Self::Database => {
-                "Redis refuses the database number in cache.redis_url, so the node works without Redis: remove the \
-                 number from the URL"
-            }
-            Self::Other => "Redis refuses a command, so the node works without what needs it",
-        }
+                 needs that server",
+                "allow CLUSTER SLOTS, as the ACL in docs/running/caching.md does",
+            ),
+            Self::Database => (
+                "Redis refuses the database number in cache.redis_url, so the node works without Redis",
+                "remove the number from the URL",
+            ),
+            Self::Other => ("Redis refuses a command, so the node works without what needs it", "see the node’s log"),
+        };
+        Warning::new(problem, remedy)
     }
 }
 
 impl RefusalLog {
     /// The advice for the causes that still seem to last.
-    pub(super) fn recent(&self) -> Vec<String> {
+    pub(super) fn recent(&self) -> Vec<Warning> {
         let causes = self.0.lock();
         let recent = causes.iter().filter(|(_, occurrence)| occurrence.last.elapsed() < 3 * PAUSE_AFTER_REFUSAL);
-        recent.map(|(refusal, _)| refusal.advice().to_owned()).collect()
+        recent.map(|(refusal, _)| refusal.advice()).collect()
     }
 
     /// Logs the cause of a refusal, unless it was logged recently. Returns whether the error is a refusal.

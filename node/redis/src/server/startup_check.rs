@@ -2,6 +2,7 @@
 //! Stint needs.
 
 use redis::{ErrorKind, RedisError, Value};
+use stint_model::domain::warning::Warning;
 use stint_model::ports::error_chain::Chain;
 
 use super::RedisServer;
@@ -55,10 +56,11 @@ impl RedisServer {
 
 impl StartupCheck {
     /// What is wrong with a Redis that answers.
-    pub fn warning(&self) -> Option<String> {
+    pub fn warning(&self) -> Option<Warning> {
         let Self::Answers { evicts_everything: Some(policy) } = self else { return None };
-        Some(format!(
-            "with {policy}, Redis may evict the click stream and the counters: set maxmemory-policy to volatile-lru"
+        Some(Warning::new(
+            format!("with {policy}, Redis may evict the click stream and the counters"),
+            "set maxmemory-policy to volatile-lru",
         ))
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use stint_idgen::allocator::{NamespaceName, PoolStatus};
 use stint_model::domain::database::{Cause, ConnectionBudget, Database, WriteBlocker};
+use stint_model::domain::warning::Warning;
 use stint_model::ports::coordination::{Condition, NamespaceStatus};
 use stint_telemetry::failing::{Failing, Purpose};
 
@@ -113,7 +114,7 @@ pub enum Finding {
     /// Redis can't be used, and why.
     RedisDown(String),
     /// A problem with a setting, a file or a server, and its cure.
-    Warning(String),
+    Warning(Warning),
     /// Most worker IDs of a pool are blocked.
     FewWorkerIds(PoolStatus),
 }

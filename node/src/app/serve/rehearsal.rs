@@ -23,7 +23,6 @@ use stint_tasks::lifecycle::Tasks;
 use tokio::time::timeout;
 
 use super::shortener::{configured_code_key, database_servers, redis_server, timeline_register};
-use crate::app::link_settings::LinkSettings;
 use crate::app::{allocators_client, check_start};
 
 /// How long to wait for the newest timeline. If no node has stored one yet, none arrives.
@@ -49,7 +48,7 @@ struct Rehearsal<'a> {
 impl Rehearsal<'_> {
     async fn run(&mut self) -> anyhow::Result<()> {
         let config = self.config;
-        check_start(config, Role::Serve)?;
+        let warnings = check_start(config, Role::Serve)?;
         let allocators = allocators_client(&config.cluster)?;
         if !config.cluster.allocators.is_empty() {
             self.found.contact = Some(Contact::new(allocators.ask_for_leader().await, allocators.is_rejected()));
@@ -61,8 +60,7 @@ impl Rehearsal<'_> {
         if config.ids.only {
             return Ok(());
         }
-        let countries = LinkSettings::read(config, config.http.listen.get())?.countries;
-        self.found.warnings.extend(countries.and_then(|countries| countries.warning()));
+        self.found.warnings.extend(warnings);
         let redis = redis_server(config)?;
         if let Some(redis) = &redis {
             let outcome = self.try_redis(redis).await;

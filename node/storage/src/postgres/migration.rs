@@ -48,7 +48,7 @@ pub async fn migrate_primary(urls: &[&str], say: &(dyn Fn(&str) + Sync)) -> Resu
         connect_writable(urls).await.map_err(MigrateError::NoPrimary)?;
     let before = fitting(&mut connection, &server).await?;
     match narrow_encoding(&mut connection, &server).await {
-        Some(problem) if before.is_empty() => return Err(problem.into()),
+        Some(problem) if before.is_empty() => return Err(SchemaError::Encoding(problem).into()),
         problem => warnings.extend(problem.map(|problem| problem.to_string())),
     }
     if let Some(schema) = tables_elsewhere(&mut connection).await.map_err(explain(&server, READING))? {
@@ -63,7 +63,7 @@ pub async fn migrate_primary(urls: &[&str], say: &(dyn Fn(&str) + Sync)) -> Resu
         }
     }
     let now = fitting(&mut connection, &server).await?;
-    warnings.extend(exposure(&mut connection).await);
+    warnings.extend(exposure(&mut connection).await.map(|warning| warning.to_string()));
     // An error while closing doesn't matter, because everything is done.
     drop(connection.close().await);
     Ok(MigrateReport { server, before: newest(&before), now: newest(&now).unwrap_or_default(), warnings })

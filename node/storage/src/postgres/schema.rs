@@ -8,6 +8,7 @@ mod access;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgPool};
 use sqlx::{Executor as _, FromRow as _};
+use stint_model::domain::warning::Warning;
 
 pub(super) use self::access::{about_tables, exposure, lacking, tables_elsewhere};
 use super::connection::code;
@@ -48,11 +49,8 @@ pub enum SchemaError {
         #[source]
         source: sqlx::Error,
     },
-    #[error(
-        "the database {server} has the encoding {encoding}, so it refuses titles and names in other alphabets: use one \
-         that was created with `ENCODING 'UTF8' TEMPLATE template0`"
-    )]
-    Encoding { server: String, encoding: String },
+    #[error("{0}")]
+    Encoding(Warning),
     /// There is no schema yet.
     #[error("the database {server} has no schema yet: run `stint migrate`")]
     Missing {
@@ -191,11 +189,17 @@ pub(super) async fn fitting(connection: &mut PgConnection, server: &str) -> Resu
 }
 
 /// The problem of a database that can't store all text. `SQL_ASCII` stores any bytes.
-pub(super) async fn narrow_encoding(connection: &mut PgConnection, server: &str) -> Option<SchemaError> {
+pub(super) async fn narrow_encoding(connection: &mut PgConnection, server: &str) -> Option<Warning> {
     let row = connection.fetch_one(sqlx::raw_sql("SHOW server_encoding")).await.ok()?;
     let (encoding,) = <(String,)>::from_row(&row).ok()?;
-    (encoding != "UTF8" && encoding != "SQL_ASCII")
-        .then(|| SchemaError::Encoding { server: server.to_owned(), encoding })
+    (encoding != "UTF8" && encoding != "SQL_ASCII").then(|| {
+        Warning::new(
+            format!(
+                "the database {server} has the encoding {encoding}, so it refuses titles and names in other alphabets"
+            ),
+            "use one that was created with `ENCODING 'UTF8' TEMPLATE template0`",
+        )
+    })
 }
 
 /// The oldest schema version whose nodes can work with this database.

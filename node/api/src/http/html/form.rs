@@ -1,28 +1,21 @@
 //! Reads submitted forms. A handler with the parameter [`CheckedForm`] gets only forms from the visitor's own session.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{FromRequest, FromRequestParts, OptionalFromRequestParts, Request};
+use axum::extract::{FromRequest, OptionalFromRequestParts, Request};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
-use axum::http::uri::PathAndQuery;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use stint_model::domain::identity::{Credential, Identity};
-use stint_model::domain::permit::{Permit, Right};
-use stint_model::domain::person::Person;
-use stint_model::domain::timestamp::UnixMs;
-use stint_service::keys::Checked;
 use subtle::ConstantTimeEq;
-use url::form_urlencoded::byte_serialize;
 
 use super::held_form::hold;
 use super::session::{Session, sign_in_first};
 use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{content_type, find_session, read_body, wrong_content_type};
-use crate::http::sessions::{Ticket, is_from_own_page};
+use crate::http::extract::{content_type, read_body, wrong_content_type};
+use crate::http::sessions::is_from_own_page;
 use crate::http::state::Api;
 
 const FORM: &str = "application/x-www-form-urlencoded";

@@ -3,26 +3,20 @@
 
 use std::sync::{Arc, OnceLock};
 
-use axum::body::Body;
-use axum::extract::{FromRequest, FromRequestParts, OptionalFromRequestParts, Request};
-use axum::http::HeaderMap;
+use axum::extract::{FromRequestParts, OptionalFromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::response::{IntoResponse, Redirect, Response};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use stint_model::domain::identity::{Credential, Identity};
 use stint_model::domain::permit::{Permit, Right};
 use stint_model::domain::person::Person;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::keys::Checked;
-use subtle::ConstantTimeEq;
 use url::form_urlencoded::byte_serialize;
 
-use super::held_form::hold;
-use crate::http::error::{Problem, ProblemKind};
-use crate::http::extract::{content_type, find_session, read_body, wrong_content_type};
-use crate::http::sessions::{Ticket, is_from_own_page};
+use crate::http::error::Problem;
+use crate::http::extract::find_session;
+use crate::http::sessions::Ticket;
 use crate::http::state::Api;
 
 /// A visitor who has signed in. `Option<Session>` is for pages that are open to everybody.

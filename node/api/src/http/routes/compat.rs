@@ -30,6 +30,7 @@ use crate::http::account;
 use crate::http::error::{Problem, ProblemKind, Wording};
 use crate::http::limits::{Sender, add_allowance_headers};
 use crate::http::state::Api;
+use crate::problem::links::refused;
 
 /// The routes of both APIs.
 pub(crate) fn routes() -> Router<Arc<Api>> {
@@ -66,7 +67,7 @@ async fn unique_name(api: &Api, holder: &Holder, names: NameSet, name: &str) -> 
         return Ok(name.to_owned());
     }
     let key = api.resolve.key_in(names, name).await?;
-    key.map(|key| api.code_of(key, None)).ok_or_else(|| links::refused(LinkError::Missing, holder.caller()))
+    key.map(|key| api.code_of(key, None)).ok_or_else(|| refused(LinkError::Missing, holder.caller()))
 }
 
 /// Both APIs have only one error for a link that is unknown, deleted, or another owner's.

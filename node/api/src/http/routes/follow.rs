@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use stint_clicks::{AgentKind, Target, Visit};
 use stint_model::domain::alias::{Alias, trim_punctuation};
 use stint_model::domain::link::Link;
-use stint_model::domain::rate::{Client, Policy};
+use stint_model::domain::rate::Client;
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::resolve::{Follow, Located, retry_if_changed};

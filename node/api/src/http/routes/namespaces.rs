@@ -12,7 +12,7 @@ use kinds::{KindBody, NamespaceKind, PeriodLength};
 use serde::{Deserialize, Serialize};
 use stint_idgen::allocator::{NamespaceName, NamespaceSpec, Shape};
 use stint_idgen::scramble;
-use stint_model::domain::permit::{Administer, Permit, UseIds};
+use stint_model::domain::permit::{Administer, UseIds};
 use stint_model::ports::coordination::{NamespaceReport, NamespaceStatus};
 use stint_service::namespaces::{Created, INT53_LIMIT, NamespaceChange, NamespaceSettings, Rest};
 use utoipa::{IntoParams, ToSchema};
@@ -297,37 +297,6 @@ pub(crate) async fn create_namespace(
     let Created { spec, shape, ordered, is_new } = api.create_namespace(&admin, &name, settings).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(NamespaceSettingsBody::new(name, spec, ordered, request.compact, shape))))
-}
-
-impl IdApi {
-    /// Creates a namespace, unless it exists with these settings.
-    ///
-    /// # Errors
-    /// The problem of the use case. The allocators' refusal names no shape, so the existing namespace is read for it.
-    pub(crate) async fn create_namespace(
-        &self,
-        admin: &Permit<Administer>,
-        name: &NamespaceName,
-        settings: NamespaceSettings,
-    ) -> Result<Created, Problem> {
-        let wants_compact = settings.compact;
-        let problem = match self.namespaces.create(admin, name.clone(), settings).await {
-            Ok(created) => return Ok(created),
-            Err(error) => Problem::from(error),
-        };
-        if problem.kind() == ProblemKind::NamespaceDiffers
-            && let Ok(existing) = self.namespaces.get(admin, name).await
-        {
-            if existing.compact != wants_compact {
-                let is = if existing.compact { "is" } else { "isn't" };
-                let detail =
-                    format!("`{name}` already exists and {is} compact, which can't be changed; use another name");
-                return Err(Problem::field(ProblemKind::NamespaceDiffers, "compact", detail));
-            }
-            return Err(problem.showing_shape_of(&existing));
-        }
-        Err(problem)
-    }
 }
 
 /// List namespaces

@@ -6,11 +6,7 @@ use axum::extract::{FromRequest as _, Request, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use stint_model::domain::permit::{Administer, Permit};
 use stint_model::domain::short_domain::NameSet;
-use stint_model::domain::timestamp::UnixMs;
-use stint_model::ports::abuse_store::Report;
-use stint_service::links::LinkError;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, LinkProblems, ServerProblems, VisitorProblems};

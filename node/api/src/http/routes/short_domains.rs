@@ -11,12 +11,12 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use stint_model::domain::access::{OwnerId, Scope};
-use stint_model::domain::short_domain::{DomainName, DomainSettings, Logo, MAX_LOGO_BYTES, OtherHost, ShortDomain};
+use stint_model::domain::short_domain::{DomainName, DomainSettings, MAX_LOGO_BYTES, OtherHost, ShortDomain};
 use stint_service::manage_short_domains::{PutDomain, SavedDomain};
 use utoipa::ToSchema;
 
 use crate::http::error::documented::{AccessProblems, BodyProblems, ServerProblems};
-use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, parse_field, parse_optional, read_body};
 use crate::http::state::Api;
 use crate::http::wire::parameters::{in_path, parse_logo};

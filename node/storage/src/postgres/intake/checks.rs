@@ -53,7 +53,7 @@ impl Intake {
                 problem = Some(format!("it can't set the sequence {sequence}"));
             }
         }
-        match problem.or(lacking(&mut self.connection).await) {
+        match problem.or(lacking(&mut self.connection).await.map(|warning| warning.to_string())) {
             Some(problem) => {
                 Err(self.refusal(format!("can't be filled by this role ({problem}): use the owner of the tables")))
             }

@@ -4,6 +4,7 @@
 
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Executor as _, FromRow, PgConnection, Row as _};
+use stint_model::domain::warning::Warning;
 
 use crate::migrations;
 
@@ -29,24 +30,25 @@ const ELSEWHERE: &str = "
     GROUP BY relnamespace HAVING count(*) = 3 ORDER BY 1 LIMIT 1";
 
 /// A warning with the cure, if strangers can read or change the tables through a service's data API.
-pub(in crate::postgres) async fn exposure(connection: &mut PgConnection) -> Option<String> {
+pub(in crate::postgres) async fn exposure(connection: &mut PgConnection) -> Option<Warning> {
     let warning = |(roles, tables): (Option<String>, Option<String>)| {
         let (roles, tables) = roles.zip(tables)?;
-        Some(format!(
+        Some(Warning::new(
             "a data API such as Supabase's can let anybody read links and add API keys, because its roles can reach \
-             Stint's tables: run `REVOKE ALL ON {tables} FROM {roles}` as their owner"
+             Stint's tables",
+            format!("run `REVOKE ALL ON {tables} FROM {roles}` as their owner"),
         ))
     };
     check(connection, EXPOSED, warning).await
 }
 
 /// A warning with the cure, if the connection's role lacks a privilege that nodes need.
-pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Option<String> {
+pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Option<Warning> {
     let warning = |(privileges, tables, role): (Option<String>, Option<String>, String)| {
         let (privileges, tables) = privileges.zip(tables)?;
-        Some(format!(
-            "the database role lacks privileges, so some requests will fail: run `GRANT {privileges} ON {tables} TO \
-             {role}` as the owner of the tables"
+        Some(Warning::new(
+            "the database role lacks privileges, so some requests will fail",
+            format!("run `GRANT {privileges} ON {tables} TO {role}` as the owner of the tables"),
         ))
     };
     check(connection, LACKING, warning).await
@@ -56,11 +58,14 @@ pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Optio
 async fn check<R: for<'r> FromRow<'r, PgRow>>(
     connection: &mut PgConnection,
     query: &str,
-    warning: impl FnOnce(R) -> Option<String>,
-) -> Option<String> {
+    warning: impl FnOnce(R) -> Option<Warning>,
+) -> Option<Warning> {
     match connection.fetch_one(sqlx::raw_sql(about_tables(query))).await.and_then(|row| R::from_row(&row)) {
         Ok(row) => warning(row),
-        Err(error) => Some(format!("the privileges on the database's tables can't be checked: {error}")),
+        Err(error) => Some(Warning::new(
+            format!("the privileges on the database's tables can't be checked: {error}"),
+            "check them yourself",
+        )),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use sqlx::ConnectOptions as _;
 use sqlx::postgres::PgConnectOptions;
+use stint_model::domain::warning::Warning;
 use url::Url;
 
 use super::parameters::{Parameters, Tls};
@@ -26,7 +27,7 @@ pub(super) struct Notes {
     /// Why more is checked than `sslmode` says.
     pub(super) why_stronger: Option<&'static str>,
     /// What doesn't work as the URL's author may expect, one line each.
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Warning>,
 }
 
 impl Address {
@@ -111,23 +112,28 @@ fn is_pem(value: &str) -> bool {
     value.contains("-----BEGIN")
 }
 
-fn warnings(parameters: &Parameters) -> Vec<String> {
+fn warnings(parameters: &Parameters) -> Vec<Warning> {
     let mut warnings = Vec::new();
     if !parameters.ignored.is_empty() {
         let names = parameters.ignored.join(", ");
-        warnings.push(format!("these parameters of the database's URL have no effect: {names}"));
+        warnings.push(Warning::new(
+            format!("these parameters of the database's URL have no effect: {names}"),
+            "remove them",
+        ));
     }
     let about_roots = match parameters.tls() {
         // The driver always trusts the system's authorities, and anybody can get a certificate from them.
-        Tls::VerifyCa => Some(
+        Tls::VerifyCa => Some(Warning::new(
             "the database's host name isn't checked, so any certificate from one of the system's authorities is \
-             accepted too: use sslmode=verify-full, or set SSL_CERT_FILE to the file of sslrootcert",
-        ),
-        Tls::Prefer | Tls::Require if parameters.roots.is_some() => {
-            Some("the database's certificate isn't checked against sslrootcert: add sslmode=verify-full")
-        }
+             accepted too",
+            "use sslmode=verify-full, or set SSL_CERT_FILE to the file of sslrootcert",
+        )),
+        Tls::Prefer | Tls::Require if parameters.roots.is_some() => Some(Warning::new(
+            "the database's certificate isn't checked against sslrootcert",
+            "add sslmode=verify-full",
+        )),
         _ => None,
     };
-    warnings.extend(about_roots.map(str::to_owned));
+    warnings.extend(about_roots);
     warnings
 }

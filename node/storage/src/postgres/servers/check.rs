@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use sqlx::{Executor, PgConnection, Row};
 use stint_model::domain::database::Standbys;
+use stint_model::domain::warning::Warning;
 use tokio::time::Instant;
 
 use super::allowance::Allowance;
@@ -46,7 +47,7 @@ pub(super) struct Check {
     pub(super) unix_ms: u64,
     /// Who has held a snapshot for too long, if it is a primary.
     pub(super) old_snapshot: Option<String>,
-    pub(super) pooler_warning: Option<String>,
+    pub(super) pooler_warning: Option<Warning>,
     /// The identity that a cluster shares with its replicas.
     pub(super) system: i64,
     /// What the server is.

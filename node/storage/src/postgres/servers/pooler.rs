@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 
 use sqlx::{Connection as _, Executor as _, FromRow, PgConnection, Row as _};
+use stint_model::domain::warning::Warning;
 use tokio::time::timeout;
 
 use super::probe_error::ProbeError;
@@ -46,7 +47,7 @@ async fn session(connection: &mut PgConnection) -> sqlx::Result<i32> {
 ///
 /// # Errors
 /// If commits wouldn't wait for the disk.
-pub(super) async fn check_role(server: &Server, connection: &mut PgConnection) -> Result<Option<String>, ProbeError> {
+pub(super) async fn check_role(server: &Server, connection: &mut PgConnection) -> Result<Option<Warning>, ProbeError> {
     let rows = connection.fetch_all(sqlx::raw_sql(DEFAULTS)).await;
     let defaults = rows.and_then(|rows| rows.iter().map(FromRow::from_row).collect());
     let defaults: HashMap<String, String> = defaults.map_err(|error| ProbeError::of(&server.name, &error))?;
@@ -61,17 +62,22 @@ pub(super) async fn check_role(server: &Server, connection: &mut PgConnection) -
     let cure: Vec<_> =
         lacking.map(|(name, value)| format!("ALTER ROLE {} SET {name} = {value};", value_of("role"))).collect();
     Ok((!cure.is_empty()).then(|| {
-        format!(
-            "a pooler in transaction mode drops the nodes' settings: run `{}`, then RECONNECT in the pooler",
-            cure.join(" ")
+        Warning::new(
+            "a pooler in transaction mode drops the nodes' settings",
+            format!("run `{}`, then RECONNECT in the pooler", cure.join(" ")),
         )
     }))
 }
 
 /// What [`check_role`] would tell a node that starts now.
-pub(super) async fn check_again(server: &Server, connection: &mut PgConnection) -> Option<String> {
+pub(super) async fn check_again(server: &Server, connection: &mut PgConnection) -> Option<Warning> {
     if !server.is_pooled.load(Ordering::Relaxed) {
         return None;
     }
-    check_role(server, connection).await.unwrap_or_else(|error| error.is_refusal().then(|| error.to_string()))
+    check_role(server, connection).await.unwrap_or_else(|error| match error {
+        ProbeError::Refused { server, reason, remedy } => {
+            Some(Warning::new(format!("database server {server}: {reason}"), remedy))
+        }
+        _ => None,
+    })
 }

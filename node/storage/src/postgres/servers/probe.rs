@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sqlx::{Connection as _, PgConnection};
+use stint_model::domain::warning::Warning;
 use tokio::time::{Instant, timeout};
 
 use super::allowance::Allowance;
@@ -29,7 +30,7 @@ pub(super) struct Probe<'a> {
     allowance: Option<Allowance>,
     allowance_read: Option<Instant>,
     snapshot: Option<OldestSnapshot>,
-    pooler_warning: Option<String>,
+    pooler_warning: Option<Warning>,
     /// Why the server has rejected the last new connection.
     refusal: Option<String>,
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use stint_model::domain::warning::Warning;
 
 use super::probe::Probe;
 use super::startup_check::startup_check;
@@ -19,7 +20,7 @@ impl Servers {
         options: &ServerOptions,
         code_key: String,
         newest: u32,
-    ) -> Result<(Self, Vec<String>), ProbeError> {
+    ) -> Result<(Self, Vec<Warning>), ProbeError> {
         let servers = options.servers()?;
         let warnings = startup_check(&servers).await?.warnings;
         let tracker = Tracker::new(servers, options.pool_size, options.max_replica_lag, None);

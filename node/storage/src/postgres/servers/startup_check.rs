@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use sqlx::{Connection, Executor, PgConnection};
+use stint_model::domain::warning::Warning;
 use tokio::time::timeout;
 
 use super::pooler;
@@ -20,7 +21,7 @@ const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgboun
 /// What is wrong with servers that don't reject the node.
 pub(super) struct Remarks {
     pub(super) unreachable: Vec<ProbeError>,
-    pub(super) warnings: BTreeSet<String>,
+    pub(super) warnings: BTreeSet<Warning>,
 }
 
 /// Checks each server once.
@@ -31,7 +32,7 @@ pub(super) async fn startup_check(servers: &[Server]) -> Result<Remarks, ProbeEr
     for why in servers.iter().filter_map(|server| server.notes.why_stronger).collect::<BTreeSet<_>>() {
         tracing::info!("{why}");
     }
-    let mut warnings: BTreeSet<String> = servers.iter().flat_map(|server| server.notes.warnings.clone()).collect();
+    let mut warnings: BTreeSet<Warning> = servers.iter().flat_map(|server| server.notes.warnings.clone()).collect();
     let mut unreachable = Vec::new();
     for (server, seen) in servers.iter().zip(join_all(servers.iter().map(check)).await) {
         match seen {
@@ -44,7 +45,7 @@ pub(super) async fn startup_check(servers: &[Server]) -> Result<Remarks, ProbeEr
 }
 
 /// Returns the warnings about a server that can be used.
-async fn check(server: &Server) -> Result<Vec<String>, ProbeError> {
+async fn check(server: &Server) -> Result<Vec<Warning>, ProbeError> {
     Probe::new(server).check_once().await?;
     let is_pooled = server.may_be_primary && pooler::detect(server).await;
     let (mut one, two) = (probe::connect(server).await?, probe::connect(server).await?);
@@ -66,14 +67,14 @@ async fn check_tables(
     server: &Server,
     is_pooled: bool,
     connection: &mut PgConnection,
-) -> Result<Vec<String>, ProbeError> {
+) -> Result<Vec<Warning>, ProbeError> {
     if let Some(path) = &server.notes.search_path {
         path.check(connection, &server.name).await?;
     }
     let mut warnings = Vec::from_iter(exposure(connection).await);
     if server.may_be_primary {
         warnings.extend(lacking(connection).await);
-        warnings.extend(narrow_encoding(connection, &server.notes.database).await.map(|problem| problem.to_string()));
+        warnings.extend(narrow_encoding(connection, &server.notes.database).await);
     }
     if is_pooled {
         warnings.extend(pooler::check_role(server, connection).await?);

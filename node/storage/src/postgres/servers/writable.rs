@@ -41,7 +41,11 @@ pub(in crate::postgres) async fn connect_writable(urls: &[&str]) -> Result<Writa
         match (answer, &mut found) {
             (Ok(Some(connection)), None) => {
                 let notes = &server.notes;
-                let warnings = notes.why_stronger.map(str::to_owned).into_iter().chain(notes.warnings.clone());
+                let warnings = notes
+                    .why_stronger
+                    .map(str::to_owned)
+                    .into_iter()
+                    .chain(notes.warnings.iter().map(ToString::to_string));
                 found = Some(Writable { connection, database: notes.database.clone(), warnings: warnings.collect() });
             }
             (Ok(Some(_)), Some(first)) if first.database == server.notes.database => {}

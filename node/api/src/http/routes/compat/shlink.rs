@@ -29,8 +29,9 @@ use self::wire::{Given, short_url};
 use super::{accept, admit_guess, clicks, find, finish, take_one, unique_name, with_allowance};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{Name, presented_key};
-use crate::http::routes::links;
+use crate::http::new_links;
 use crate::http::state::Api;
+use crate::problem::links::refused;
 
 /// The version of Shlink whose answers these are. Clients read it to decide what they can send.
 const VERSION: &str = "5.1.5";
@@ -89,7 +90,7 @@ async fn create_or_find(api: &Api, holder: &Holder, author: Author, given: &Give
         api.link_metrics.reused.increment(1);
         return Ok((link, false));
     }
-    let created = links::create(api, author, &header::HeaderMap::new(), request).await?;
+    let created = new_links::create(api, author, &header::HeaderMap::new(), request).await?;
     Ok((Arc::unwrap_or_clone(created.link), created.created))
 }
 
@@ -153,7 +154,7 @@ async fn one_link(State(api): State<Arc<Api>>, request: Request) -> Response {
             find(&api, &request, &holder, on, &name).await?
         } else {
             admit_guess(&api, &request, &holder)?;
-            let (editor, refused) = (holder.editor()?, |error| links::refused(error, holder.caller()));
+            let (editor, refused) = (holder.editor()?, |error| refused(error, holder.caller()));
             let name = unique_name(&api, &holder, on, &name).await?;
             if request.method == Method::DELETE {
                 api.links.delete(&name, Expected::Any, &editor).await.map_err(refused)?;

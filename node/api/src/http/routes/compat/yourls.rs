@@ -27,7 +27,8 @@ use super::{accept, admit, clicks, find, finish, fit_title, is_not_found, take_o
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::{parse_object, read_body};
 use crate::http::hosts;
-use crate::http::routes::{follow, links};
+use crate::http::new_links;
+use crate::http::routes::follow;
 use crate::http::state::Api;
 
 /// The path of the API.
@@ -133,7 +134,7 @@ async fn shorten(
     let is_own = url.parse::<TargetUrl>().is_ok_and(|url| api.targets.own_host.matching_host(&url).is_some());
     let (host, label) = (domain.map(|it| &it.host), fit_title(params.get("title")));
     let body = json!({ "url": url, "alias": alias, "domain": host, "title": label, "reuse": !is_own });
-    let link = links::create_or_reuse(api, author, parse_object(body.to_string().as_bytes())?).await?.link;
+    let link = new_links::create_or_reuse(api, author, parse_object(body.to_string().as_bytes())?).await?.link;
     let (code, url) = (api.code(&link), link.content_or_blank().url.as_str());
     let described = Fields::default()
         .with("keyword", &*code)

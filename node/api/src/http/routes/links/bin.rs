@@ -9,13 +9,12 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use stint_model::domain::bin::Binned;
 use stint_model::domain::link::Link;
-use stint_model::ports::link_store::ListPosition;
 use stint_service::links::may_restore;
 use utoipa::{IntoParams, ToSchema};
 
 use super::versions::{IfMatch, etag, expected};
 use crate::http::error::documented::{AccessProblems, LinkProblems, ServerProblems};
-use crate::http::error::{Problem, ProblemBody, ProblemKind};
+use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, Name, OnDomain, Query, page_size};
 use crate::http::state::Api;
 use crate::http::wire::links::LinkResponse;

@@ -5,14 +5,11 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
-use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::Link;
-use stint_model::domain::on_domain::OnDomain;
 use stint_model::domain::permit::Whose;
 use stint_model::ports::link_search::ClickPosition;
 use stint_model::ports::link_store::ListPosition;
 use stint_service::lists::ListRequest;
-use stint_service::short_domains::DomainError;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::http::error::documented::{AccessProblems, ServerProblems};

@@ -6,10 +6,8 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use serde::{Deserialize, Serialize};
-use stint_model::domain::link::Link;
+use serde::Deserialize;
 use stint_model::domain::short_domain::DomainName;
-use stint_service::manage_short_domains::{HostPreview, LeadingLink, TakenName};
 use utoipa::ToSchema;
 
 use super::{ShortDomainResponse, in_path, saved};
