@@ -16,18 +16,19 @@ use tokio::sync::watch;
 
 use crate::ports::clock::Clock;
 
-/// How long a command waits for the disk. It may be the command that removes a member whose disk hangs.
+/// How long a command waits for its line to be written. The wait is short, because the command may be meant to remove
+/// this member for its hanging disk.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The most bytes that wait for a disk that hangs.
+/// The maximum number of bytes that are buffered while the disk hangs.
 const MAX_WAITING: usize = 1 << 20;
 
-/// The file. All lines that wait share one write.
+/// The log file of administrative commands. Buffered lines are written in one batch.
 #[derive(Debug)]
 pub(crate) struct AdminLog {
     file: Option<PathBuf>,
     clock: Arc<dyn Clock>,
-    /// The next write. `None` while no thread is writing.
+    /// The buffered lines for the next write. `None` while no writer thread is running.
     next: Arc<Mutex<Option<Batch>>>,
 }
 
@@ -67,7 +68,7 @@ impl AdminLog {
     }
 }
 
-/// Writes until no line waits.
+/// Writes batches until the buffer is empty.
 fn write_batches(file: &Path, next: &Mutex<Option<Batch>>) {
     let take = || {
         let mut next = next.lock();
@@ -81,7 +82,7 @@ fn write_batches(file: &Path, next: &Mutex<Option<Batch>>) {
     }
 }
 
-/// Removes the secrets of scrambled namespaces, which commands to create and import them have.
+/// Removes the secret keys of scrambled namespaces from a command's JSON.
 fn hide_keys(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -93,7 +94,7 @@ fn hide_keys(value: &mut Value) {
     }
 }
 
-/// Whether the command comes from an operator. Nodes send those for `links` by themselves.
+/// Whether the command comes from an operator. Nodes send the commands for `links` by themselves.
 pub(crate) fn is_administrative(command: &Command) -> bool {
     match command {
         Command::CreateNamespace { name, .. }

@@ -30,8 +30,8 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 const PING_AFTER: Duration = Duration::from_millis(250);
 /// If the server doesn't answer a ping within this time, the connection is closed.
 const PING_TIMEOUT: Duration = Duration::from_millis(750);
-/// How long the client remembers a call that it has given up, so that it can ignore a late answer. This always uses the
-/// machine's clock, so the time is longer than any simulation runs.
+/// How long the client remembers a cancelled HTTP/2 stream, so that it can ignore a late answer. This timer uses the
+/// real clock even in a simulation, so it is longer than any simulation runs.
 const ANSWERS_IGNORED_FOR: Duration = Duration::from_mins(10);
 /// The largest answer, in bytes: a status with ten thousand namespaces.
 const MAX_ANSWER: usize = 16 << 20;
@@ -59,7 +59,7 @@ pub(crate) enum CallError {
     /// The server refused the call.
     #[error("{address} refuses: {refusal}")]
     Refused { address: String, refusal: Refusal },
-    /// The server doesn't have the call.
+    /// The server answered 404: it doesn't know the call's path.
     #[error("{address} doesn't know this call: it runs an older version of stint, or is no allocator")]
     NoSuchCall { address: String },
     /// The server received the call, but its answer is too long, incomplete or not from Stint.
@@ -115,7 +115,7 @@ pub(crate) struct Channel {
 }
 
 type Sender = SendRequest<Full<Bytes>>;
-/// Has `None` while the connection is being opened.
+/// The result of an attempt to connect. `None` while the attempt is in progress.
 type DialOutcome = watch::Receiver<Option<Result<Sender, CallError>>>;
 
 impl Channel {
@@ -124,12 +124,11 @@ impl Channel {
         Self { address: address.into(), dialer, connections, last_dial: Arc::default() }
     }
 
-    /// The address of the server.
     pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
-    /// Waits for the first lookup of the server's name. For callers that don't try again.
+    /// Waits for the first DNS lookup of the server's name, so that a slow lookup can't fail a call that isn't retried.
     pub(crate) async fn prepare(&self) {
         self.dialer.prepare(&self.address).await;
     }
@@ -157,7 +156,8 @@ impl Channel {
         outcome.unwrap_or_else(|| Err(self.not_dialled(io::Error::other("this process is stopping"))))
     }
 
-    /// Dials in a task, so that a caller with a short deadline doesn't make the next one start over.
+    /// Returns the open or pending connection, or starts to connect. Connecting runs in its own task, so that it
+    /// continues for the next caller if this caller times out.
     fn current_dial(&self) -> DialOutcome {
         let mut last = self.last_dial.lock();
         let is_usable = |dial: &&DialOutcome| match &*dial.borrow() {
@@ -216,7 +216,8 @@ impl Channel {
             (StatusCode::OK, None) => Ok(Response::from_parts(head, body)),
             (_, Some(kind)) => {
                 if matches!(kind, RefusalKind::Target | RefusalKind::Cluster) {
-                    // The name may have led to an outdated address, which now belongs to another allocator.
+                    // Reconnect for the next call: the host name may have resolved to an outdated address, which now
+                    // belongs to another allocator.
                     self.last_dial.lock().take();
                 }
                 let refusal = Refusal::new(kind, String::from_utf8_lossy(&body).trim_end());

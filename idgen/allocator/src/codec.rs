@@ -26,20 +26,17 @@ pub(super) enum CodecError {
     /// The input is empty: even the version byte is missing.
     #[error("a record is empty")]
     Empty,
-    /// A newer version of Stint wrote the bytes.
     #[error("a record has format {found}, written by a newer version of stint; this one reads up to {FORMAT}")]
     Newer { found: u8 },
     /// The bytes are not a valid record of the expected type.
     #[error("a record can't be decoded")]
     Malformed(#[source] postcard::Error),
-    /// A command inside an entry can't be decoded.
     #[error("the command of log entry {index} can't be decoded")]
     Command {
         index: u64,
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The membership is inconsistent: a voter isn't among the members.
     #[error("a membership record names voters that are not members")]
     Membership,
 }
@@ -69,7 +66,7 @@ pub(super) enum PayloadRecord {
     /// The bytes of [`Stamped::encode`], with a version byte of their own.
     Command(ByteBuf),
     Membership(MembershipRecord),
-    /// Several commands, each encoded as above. Since format 2.
+    /// Several commands, each encoded with [`Stamped::encode`]. Since format 2.
     Commands(Vec<ByteBuf>),
 }
 
@@ -138,7 +135,7 @@ impl From<&Entry> for EntryRecord {
 }
 
 impl EntryRecord {
-    /// The entry.
+    /// Converts the record to openraft's entry, and decodes its commands.
     pub(super) fn entry(self) -> Result<Entry, CodecError> {
         let Self { id, payload } = self;
         let stamped = |command: &ByteBuf| {

@@ -23,33 +23,33 @@ pub struct Storage<L> {
     pub log: L,
     /// The snapshots.
     pub snapshots: Arc<dyn SnapshotStore>,
-    /// The disk that both are on.
+    /// The disk that holds the log and the snapshots.
     pub disk: Arc<dyn MemberDisk>,
-    /// The identity of the data.
+    /// The identity of the member's data directory.
     pub identity: Identity,
 }
 
 /// The identity of a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The member for which it was created.
+    /// The member for which the directory was created.
     pub node_id: NodeId,
     /// The random identity of this data directory, 32 hex digits.
     pub incarnation: String,
-    /// Its cluster; `None` while it is empty.
+    /// The cluster that the directory belongs to; `None` while the directory is empty.
     pub cluster: Option<Cluster>,
 }
 
 /// A cluster, as a member stores it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// Its identity, 32 hex digits.
+    /// The cluster's identity, 32 hex digits.
     pub id: Arc<str>,
-    /// The cluster's first members, if this one is among them; `None` on a member that was added later.
+    /// The cluster's first members, if this member is among them; `None` on a member that was added later.
     pub founders: Option<BTreeMap<NodeId, Member>>,
 }
 
-/// A member's disk, as the code that monitors it needs it.
+/// A member's disk: its health, and the markers that are stored beside the log.
 #[async_trait]
 pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// Why writing has failed permanently, if it has.
@@ -80,13 +80,14 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
     /// Whether the data is known to be a copy, such as a restored backup.
     fn is_copy(&self) -> bool;
 
-    /// Marks the data as the original, from the next start on. Returns once this is on disk.
+    /// Marks the data as the original, and not a restored copy, from the next start on. Returns once this is on disk.
     ///
     /// # Errors
     /// If it can't be written.
     async fn mark_as_original(&self) -> io::Result<()>;
 
-    /// Replaces the mark of the original, so that earlier backups no longer have it. A copy stays a copy.
+    /// Recreates the marker file of the original, so that earlier backups are detected as copies. Does nothing for a
+    /// copy.
     ///
     /// # Errors
     /// If it can't be written.
@@ -107,8 +108,8 @@ pub trait MemberDisk: Debug + Send + Sync + 'static {
 }
 
 impl Cluster {
-    /// The cluster that these members found. Its ID is computed from their identities. So each founder gets the same ID
-    /// without further communication, and other data directories never do.
+    /// Creates the cluster with these founding members. Its ID is computed from their identities. So each founder gets
+    /// the same ID without further communication, and other data directories never do.
     pub fn founded_by(founders: BTreeMap<NodeId, Member>) -> Self {
         let mut digest = Sha256::new_with_prefix(b"stint cluster\0");
         for (node_id, member) in &founders {

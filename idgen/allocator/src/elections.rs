@@ -17,18 +17,19 @@ use crate::disk::{MemberDisk, STALLED_AFTER};
 use crate::state_machine::StateMachine;
 use crate::transport::RoundTrip;
 
-/// The time for an election, in writes: its five, and the pauses of a new leader whose first answers are late.
+/// The time allowed for an election, as a multiple of the disk's write time: five sequential writes, plus the backoff
+/// of a new leader whose first answers are late.
 pub(crate) const WRITES_PER_ELECTION: u32 = 10;
-/// The time until a successor asks for votes, in writes.
+/// The time that the next leader needs before it asks for votes, as a multiple of the disk's write time.
 const WRITES_PER_HAND_OVER: u32 = 4;
-/// The additional pause after the second election in a row. It doubles with each further one.
+/// The additional backoff after the second election in a row. It doubles with each further election.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
-/// How long a rival's next election takes, apart from its writes: its timer, and the round trips.
+/// How long to let a rival candidate go first, not counting disk writes: its election timeout, plus round trips.
 const RIVALS_TURN: Duration = Duration::from_millis(400);
-/// So many elections within this time are logged, even if some have had a winner.
+/// A warning is logged after this many elections within this time, even if some had a winner.
 const FREQUENT: (u64, Duration) = (3, Duration::from_mins(1));
-/// Writes that take longer are the likely cause of such elections.
+/// If a disk write takes longer than this, the warning about frequent elections blames the disk.
 const SLOW_WRITE: Duration = Duration::from_millis(100);
 
 /// Decides when this member may stand for election.
@@ -38,22 +39,22 @@ pub(crate) struct Elections {
     disk: Arc<dyn MemberDisk>,
     round_trip: RoundTrip,
     backoff: Mutex<Backoff>,
-    /// The last term that had a candidate who goes before this member.
+    /// The last term with a rival candidate that has priority over this member in the next election.
     split_term: Mutex<Option<u64>>,
     recent: Mutex<Recent>,
 }
 
-/// Counts elections, from this term and time on.
+/// The term and the time from which recent elections are counted.
 #[derive(Debug, Default)]
 struct Recent(Option<(u64, Instant)>);
 
 #[derive(Debug, Default)]
 struct Backoff {
-    /// The member's term when its timer last ran out.
+    /// The member's term at its last election timeout.
     term: u64,
-    /// The last term whose leader had committed an entry by then.
+    /// The last term whose leader is known to have committed an entry.
     working_term: u64,
-    /// The elections since that term.
+    /// The number of elections since `working_term`.
     failures: u32,
     until: Option<Instant>,
 }
@@ -77,7 +78,8 @@ impl Elections {
         backoff.until.is_none_or(|until| Instant::now() >= until) && self.disk.waiting() <= STALLED_AFTER
     }
 
-    /// Lets a rival of `term` stand first in the next election. With slow votes, both would often collide again.
+    /// Lets a rival candidate of `term` go first in the next election. With slow disks, the vote would otherwise often
+    /// be split again.
     pub(crate) fn give_way(&self, term: u64) {
         *self.split_term.lock() = Some(term);
     }
@@ -94,7 +96,8 @@ impl Elections {
         }
     }
 
-    /// The leader of `term` hands over. Its successor needs time to write its own vote.
+    /// Delays this member's candidacy while the leader of `term` transfers leadership, so that the successor has time
+    /// to write its vote.
     pub(crate) fn await_successor(&self, term: u64) {
         let until = Some(Instant::now() + self.disk.write_time().min(STALLED_AFTER) * WRITES_PER_HAND_OVER);
         *self.backoff.lock() = Backoff { term, working_term: term, failures: 0, until };
@@ -119,7 +122,7 @@ impl Backoff {
             return;
         }
         let doubled = self.failures.checked_sub(1).map_or(0, |doublings| 2_u32.saturating_pow(doublings));
-        // One write that hung says little about the next ones.
+        // Cap the estimate, because a single hung write says little about the next writes.
         let expected = write_time.min(STALLED_AFTER * (self.failures + 1));
         self.until = Some(Instant::now() + expected * WRITES_PER_ELECTION + LONGEST_PAUSE.min(FIRST_PAUSE * doubled));
         self.term = term;

@@ -74,13 +74,13 @@ const COMMIT_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Why a member can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Its log can't be used.
+    /// The member's log can't be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Its snapshot can't be used: damaged, or written by a newer version.
+    /// The member's snapshot can't be used: damaged, or written by a newer version.
     #[error("can't restore the allocator's snapshot")]
     Snapshot(#[source] std::io::Error),
-    /// Its log can't be written, for example because the disk is full.
+    /// The member's log can't be written, for example because the disk is full.
     #[error("can't write to the log")]
     Write(#[source] std::io::Error),
     /// Raft can't be started.
@@ -108,15 +108,16 @@ pub struct Group {
     last_status: tokio::sync::Mutex<Option<(Instant, Bytes)>>,
     survey: Arc<Survey>,
     standing: Mutex<Standing>,
-    /// Says that the standing has become `Waiting`.
+    /// Notified when `standing` becomes `Waiting`, to wake the task that watches the members.
     distrusted: Notify,
     /// Held while the data is marked as the original or as a copy.
     marking: tokio::sync::Mutex<()>,
-    /// The leader if it doesn't answer this member, and for how many rounds.
+    /// The leader that doesn't answer this member's polls, if any, and how many polls in a row it has missed.
     missed_answers: Mutex<(Option<NodeId>, u32)>,
-    /// The members that lack entries: the last one that each has, and since when.
+    /// For each lagging member: its last replicated entry, and since when it has made no progress.
     behind: Mutex<BTreeMap<NodeId, (Option<LogId>, Instant)>>,
-    /// The time of the latest lost entry whose IDs this process has skipped. Held during such a skip.
+    /// The time of the latest lost entry whose IDs this process has skipped. The lock is held while skipping after a
+    /// rollback.
     skipped_to_ms: tokio::sync::Mutex<u64>,
 }
 
@@ -224,7 +225,7 @@ impl Group {
         Ok(group)
     }
 
-    /// Decides whether the data counts, before any other member can call this one.
+    /// Decides whether this member's data can be trusted, before any other member can call it.
     async fn begin(&self, has_others: bool) -> Result<(), OpenError> {
         self.check_history(&self.survey.ask().await).map_err(consensus)?;
         if self.disk.is_copy() && has_others {
@@ -334,18 +335,20 @@ impl Group {
         Ok(self.proposer.propose(command).await?)
     }
 
-    /// The same for a node that has `seen` an entry. Also returns how far the log is.
+    /// Commits a command as the leader, after checking the last entry that the node has `seen` for a rollback. Also
+    /// returns the last applied entry.
     pub(crate) async fn propose_after(
         &self,
         seen: Option<Position>,
         command: Command,
     ) -> Result<(Reply, Option<Position>), CoordinationError> {
-        // Whatever became of the skip, the node's command wasn't proposed.
+        // Even if the outcome of the skip is unknown, the node's command wasn't proposed. So the error is
+        // "unavailable".
         self.catch_up_with(seen).await.map_err(CoordinationError::unavailable)?;
         Ok((self.propose(command).await?, self.state.trail().last()))
     }
 
-    /// The same on any member.
+    /// Like [`Self::propose_after`], but forwards the command if another member leads.
     pub(crate) async fn submit_after(
         &self,
         seen: Option<Position>,
@@ -363,12 +366,12 @@ impl Group {
         self.survey.time().map_or_else(|| self.clock.unix_ms(), |time| time.unix_ms)
     }
 
-    /// A timeout for the round trip between the members.
+    /// Scales a timeout to the configured round-trip time between the members.
     pub(crate) fn scaled(&self, timeout: Duration) -> Duration {
         self.peers.round_trip().scale(timeout)
     }
 
-    /// The identity of the data.
+    /// The identity of the member's data directory.
     pub const fn identity(&self) -> &Identity {
         &self.identity
     }

@@ -53,10 +53,10 @@ pub struct MemberOptions {
 /// Why an allocator must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberFailure {
-    /// It can't found or join a cluster. The text says why, and how to fix it.
+    /// The allocator can't found or join a cluster. The text says why, and how to fix it.
     #[error("{0}")]
     Refused(String),
-    /// Its data can't be used.
+    /// The allocator's data can't be used.
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The member has stopped by itself.
@@ -126,7 +126,7 @@ impl AllocatorMember {
         self.waiting_for.lock().clone()
     }
 
-    /// How this node describes itself.
+    /// This node's answer to a hello call. `theirs` is the caller's last applied entry, to detect diverged logs.
     pub(super) fn hello(&self, theirs: Option<Position>) -> Hello {
         let cluster = self.group().map(|group| group.cluster()).or(self.identity.cluster.as_ref());
         let bootstrapping = (cluster.is_none() && self.options.bootstrap).then(|| self.options.peers.clone());

@@ -14,7 +14,6 @@ use super::types::{LogId, NodeId, Snapshot, TypeConfig, Vote};
 
 /// A message between members.
 pub(super) trait Message: Sized {
-    /// Encodes the message.
     fn encode(&self) -> Vec<u8>;
 
     /// Decodes a message. The bytes must contain nothing else.
@@ -26,7 +25,6 @@ pub(super) trait Message: Sized {
 pub(super) struct SnapshotRequest {
     /// The leader's vote.
     pub(super) vote: Vote,
-    /// The snapshot.
     pub(super) snapshot: Snapshot,
 }
 
@@ -62,7 +60,8 @@ impl From<AppendResult<TypeConfig>> for Appended {
 }
 
 impl Appended {
-    /// The result of `request`. `None` if this can't be the answer to it: the start of the log conflicts with nothing.
+    /// Converts this answer to openraft's result for `request`. `None` for a conflict although the request has no
+    /// previous entry, which is impossible.
     pub(super) fn result_of(self, request: &AppendEntriesRequest<TypeConfig>) -> Option<AppendResult<TypeConfig>> {
         Some(match self {
             Self::Success => Ok(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)),
@@ -80,8 +79,9 @@ impl From<VoteRequest<TypeConfig>> for Candidacy {
 }
 
 impl Candidacy {
-    /// The request to a member whose vote is `own`. openraft wants to know which leader hands over. A term has only
-    /// one, so it is the member's own leader if that leads in the term before the candidate's.
+    /// Converts the message to openraft's request, on a member whose vote is `own`. For a transfer, openraft needs the
+    /// previous leader's vote. A term has only one leader, so that is `own` if its term directly precedes the
+    /// candidate's.
     pub(super) fn request_to(self, own: Vote) -> VoteRequest<TypeConfig> {
         let Self { vote, last_log_id, is_transfer } = self;
         let is_next_term = own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);

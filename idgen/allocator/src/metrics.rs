@@ -54,7 +54,7 @@ pub struct MemberMetrics {
 pub struct PoolMetrics {
     /// For each pool, the number of its worker IDs.
     pub workers: GaugePer<NamespaceName>,
-    /// For each pool, the worker IDs whose last window hasn't ended, released or not.
+    /// For each pool, the worker IDs whose last lease hasn't expired, released or not.
     pub blocked: GaugePer<NamespaceName>,
 }
 

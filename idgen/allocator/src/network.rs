@@ -48,11 +48,12 @@ struct Shared {
     connections: Connections,
     /// How this node identifies itself.
     caller: Caller,
-    /// Sorted, so that they are always closed in the same order, on which the simulation relies.
+    /// The connections by address. Sorted, so that they are always closed in the same order, on which the simulation
+    /// relies.
     channels: Mutex<BTreeMap<String, Channel>>,
     /// The last refusal of each member, so that it is logged only once.
     refusals: Mutex<BTreeMap<NodeId, String>>,
-    /// For each member, the last term in which it confirmed entries to this one, and the last of these entries.
+    /// For each member: the last term in which it acknowledged entries to this leader, and the last acknowledged entry.
     confirmed: Mutex<BTreeMap<NodeId, (u64, Option<LogId>)>>,
 }
 
@@ -114,7 +115,8 @@ impl Peers {
         self.hello_at(address, None).await
     }
 
-    /// The same, and whether it has applied another entry than `own`.
+    /// Like [`Self::hello`], but also sends this member's last applied entry, `own`, so that the node can report
+    /// whether their logs have diverged.
     pub(crate) async fn hello_at(&self, address: &str, own: Option<Position>) -> Result<Hello, CallError> {
         let caller = Caller { secret: self.0.caller.secret.clone(), ..Caller::default() };
         let own = serde_json::to_vec(&own).expect("a value in memory always has a JSON form");
@@ -176,7 +178,7 @@ impl Peer {
         Ok(self.call_with(path, HeaderMap::new(), body, within).await?.into_body())
     }
 
-    /// The same with more headers.
+    /// Calls the member with additional headers, and returns the whole response.
     pub(crate) async fn call_with(
         &self,
         path: &'static str,
@@ -191,7 +193,7 @@ impl Peer {
         answer
     }
 
-    /// Whether the member has confirmed the entry before those of `request`, in the same term.
+    /// Whether the member has already acknowledged the request's `prev_log_id` in the same term.
     fn has_confirmed(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
         let confirmed = self.peers.0.confirmed.lock().get(&self.node_id).copied();
         confirmed.is_some_and(|(term, last)| term == request.vote.leader_id.term && request.prev_log_id <= last)
@@ -292,7 +294,7 @@ fn decoded<A: Message>(answer: Result<Response<Bytes>, CallError>) -> Result<A, 
     A::decode(answer.map_err(|error| rpc_error(&error))?.body()).map_err(|error| NetworkError::new(&error).into())
 }
 
-/// openraft pauses calls to a member that is unreachable or refuses them. It repeats a lost call immediately.
+/// Converts an error for openraft, which backs off after `Unreachable`, but retries at once after `NetworkError`.
 fn rpc_error(error: &CallError) -> RPCError<TypeConfig> {
     match error {
         CallError::Dial { .. } | CallError::Refused { .. } | CallError::NoSuchCall { .. } => {

@@ -70,7 +70,8 @@ impl GroupOptions {
             // A member that needs older entries than the log still has is sent a snapshot.
             replication_lag_threshold: self.snapshot_every.saturating_mul(2),
             install_snapshot_timeout: INSTALL_TIMEOUT_MS,
-            // A member whose log went back answers only once it is safe to let it catch up: see `group::recovery`.
+            // A member whose log was rolled back answers only once it is safe to let it catch up: see
+            // `group::recovery`.
             allow_log_reversion: Some(true),
             ..Config::default()
         };

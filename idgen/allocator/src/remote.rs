@@ -47,8 +47,8 @@ use crate::ports::error_chain::Chain;
 const STATUS_PATIENCE: Duration = Duration::from_millis(1_500);
 /// How long to look for a member that can change the members.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(2);
-/// The same after an attempt got no answer. A leader that was just cut off costs a second for each member that still
-/// follows it, and one for itself.
+/// How long to retry a change of members after an attempt got no answer. If the leader was just cut off, a call to it,
+/// or to any member that still follows it, takes a second to fail.
 const PATIENCE_AFTER_SILENCE: Duration = Duration::from_secs(4);
 /// How often [`RemoteAllocator::watch`] checks the allocators.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -60,7 +60,7 @@ const START_PATIENCE: Duration = Duration::from_secs(10);
 /// How to reach the allocators.
 #[derive(Clone, Debug)]
 pub struct RemoteOptions {
-    /// Their addresses, as `host:port`. One is enough, but it is better to give all.
+    /// The allocators' addresses, as `host:port`. One is enough, but it is better to give all.
     pub addresses: Vec<String>,
     /// The cluster's secret.
     pub secret: Option<ClusterSecret>,
@@ -74,11 +74,11 @@ pub struct RemoteOptions {
 #[derive(Debug)]
 pub struct RemoteAllocator {
     roster: Mutex<Roster>,
-    /// The last entry of the group's log that a leader has named.
+    /// The last log entry that a leader has reported. It is sent with calls, so that the group can detect a rollback.
     seen: Mutex<Option<Position>>,
     secret: Option<ClusterSecret>,
     cluster_id: OnceLock<Arc<str>>,
-    /// The highest timeline in any answer.
+    /// The highest Postgres timeline that any allocator has reported.
     timeline: AtomicU64,
     patience: Duration,
     round_trip: RoundTrip,
@@ -160,7 +160,7 @@ impl RemoteAllocator {
         }
     }
 
-    /// The answer to a newer call. `None` if the member's version doesn't know the call.
+    /// Sends a query that older versions don't support. `None` if the member doesn't know the call.
     async fn ask_if_known<T: DeserializeOwned>(
         &self,
         path: &'static str,
@@ -180,7 +180,8 @@ impl RemoteAllocator {
         Caller { secret: self.secret.clone(), cluster_id: self.cluster_id.get().cloned(), member: None }.headers(None)
     }
 
-    /// Checks that an answer is from the known cluster, and learns from its headers. The call had the position `sent`.
+    /// Checks that an answer is from the known cluster, and records the timeline, log position, voters and leader from
+    /// its headers. `sent` is the log position that the call carried.
     fn accept(&self, from: &Channel, sent: Option<Position>, answer: Response<Bytes>) -> Result<Bytes, RemoteError> {
         let header = |name: &'static str| answer.headers().get(name).and_then(|value| value.to_str().ok());
         if let Some(found) = header(CLUSTER) {
@@ -193,7 +194,8 @@ impl RemoteAllocator {
             self.timeline.fetch_max(timeline, Ordering::Relaxed);
         }
         if let position @ Some(_) = Position::of_headers(answer.headers()) {
-            // The leader has dealt with the position that was sent. So after a rollback, a lower one replaces it.
+            // The leader has checked `sent` for a rollback, so the leader's position replaces `sent` even if it is
+            // lower.
             let mut seen = self.seen.lock();
             *seen = if *seen == sent { position } else { position.max(*seen) };
         }
@@ -212,7 +214,7 @@ impl Allocator for RemoteAllocator {
         self.cluster_id.get().cloned()
     }
 
-    /// While [`RemoteAllocator::watch`] runs, this is at most a second old.
+    /// While [`RemoteAllocator::watch`] runs, the timeline is at most a second old.
     fn known_timeline(&self) -> u64 {
         self.timeline.load(Ordering::Relaxed)
     }
@@ -250,7 +252,7 @@ impl Allocator for RemoteAllocator {
     }
 
     async fn pattern_of(&self, name: &NamespaceName) -> Result<Option<PatternStatus>, CoordinationError> {
-        // A group has no patterns while one of its members doesn't know the call.
+        // If the member is too old to know this call, the group can't have any patterns.
         Ok(self.ask_if_known(path::PATTERN, encoded(name)).await?.flatten())
     }
 

@@ -50,7 +50,6 @@ pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 /// How a node describes itself to any caller, whether the node is empty or not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// The node's number.
     pub(crate) node_id: NodeId,
     /// The identity of its data directory, 32 hex digits.
     pub(crate) incarnation: String,
@@ -60,54 +59,54 @@ pub(crate) struct Hello {
     pub(crate) founders: Option<BTreeMap<NodeId, Member>>,
     /// The peers with which the node was told to found a cluster, if it was.
     pub(crate) bootstrapping: Option<BTreeMap<NodeId, String>>,
-    /// Whether its version can read the commands for pools of worker IDs.
+    /// Whether the node's version can read the commands for pools of worker IDs.
     #[serde(default)]
     pub(crate) has_pools: bool,
-    /// The newest log entries that it can read. Versions before 7 don't say.
+    /// The newest version of log entries that the node can read. Not sent by versions before 7.
     pub(crate) entry_version: Option<u8>,
-    /// Its wall clock, in Unix milliseconds. Older versions don't say.
+    /// The node's wall clock, in Unix milliseconds. Not sent by older versions.
     pub(crate) clock_ms: Option<u64>,
-    /// The free space on its disk. Older versions don't say.
+    /// The free space on the node's disk. Not sent by older versions.
     pub(crate) free_bytes: Option<u64>,
-    /// How long a write to its disk takes. Older versions don't say.
+    /// How long a write to the node's disk takes. Not sent by older versions.
     #[serde(default)]
     pub(crate) write_time: Duration,
-    /// Its leader, if it can't connect to it.
+    /// The node's leader, if that leader doesn't answer the node's calls.
     pub(crate) cannot_call: Option<NodeId>,
     #[serde(default)]
     pub(crate) standing: Standing,
-    /// Its last applied entry.
+    /// The node's last applied entry.
     pub(crate) position: Option<Position>,
-    /// Whether it has applied another entry than the one that the request names.
+    /// Whether the logs have diverged: the node has applied a different entry at the index of the caller's last entry.
     #[serde(default)]
     pub(crate) has_other_history: bool,
 }
 
-/// Whether a member's data counts. `group::recovery` has the rules.
+/// Whether a member's data can be trusted in Raft, or how far its recovery is. `group::recovery` has the rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
-    /// Nothing is known to be missing from it.
+    /// The data is trusted: no entry is known to be missing.
     #[default]
     Whole,
-    /// It may lack what the member has confirmed, so the member takes no part in Raft.
+    /// The data may lack entries or votes that the member has acknowledged, so the member takes no part in Raft.
     Waiting { own: LogEnd },
-    /// The other members have all that it lacks, and the member receives it.
+    /// The other members have all committed entries, and this member replicates them up to `goal`.
     CatchingUp { goal: LogEnd },
-    /// All members continue from the best log that they have, and skip the IDs that it may lack.
+    /// All members continue from the most complete log that they have, and skip the IDs that it may lack.
     Restoring { own: LogEnd, goal: LogEnd },
 }
 
-/// How far a member has got.
+/// A member's current term and the end of its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
-    /// The term of its vote.
+    /// The term of the member's vote.
     pub(crate) term: u64,
-    /// The term and the index of its last entry.
+    /// The term and the index of the member's last log entry.
     pub(crate) last: Option<(u64, u64)>,
 }
 
 impl Hello {
-    /// Whether the node can read log entries of this version, from 6 on.
+    /// Whether the node can read log entries of this version. Only meaningful for version 6 and later.
     pub(crate) fn reads(&self, entry_version: u8) -> bool {
         self.entry_version.or(self.has_pools.then_some(6)) >= Some(entry_version)
     }
@@ -116,7 +115,7 @@ impl Hello {
 /// What the answer to [`path::STATUS`] has besides the fields of `ClusterStatus`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StatusExtras {
-    /// Members of older versions have none.
+    /// The pools of worker IDs. Not sent by older versions.
     pub(crate) worker_pools: Option<WorkerPools>,
     #[serde(default)]
     pub(crate) condition: Condition,

@@ -84,7 +84,8 @@ async fn serve(connection: Connection, from: SocketAddr, member: Arc<AllocatorMe
     let mut http = Builder::new(TokioExecutor::new());
     http.timer(TokioTimer::new())
         .max_concurrent_streams(MAX_CALLS)
-        // By default, 20 cancelled calls that a busy member hasn't read yet end the connection, which Raft also uses.
+        // By default, hyper closes a connection after 20 cancelled calls that a busy member hasn't read yet. That would
+        // also interrupt Raft's calls on the connection.
         .max_pending_accept_reset_streams(MAX_CALLS as usize)
         .keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(HANDSHAKE_TIMEOUT);

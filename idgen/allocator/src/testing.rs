@@ -40,7 +40,7 @@ impl Clock for TestClock {
     }
 }
 
-/// A counter: all its values differ, and every run has the same ones.
+/// Deterministic entropy from a counter: all values differ, and every run gets the same sequence.
 #[derive(Debug, Default)]
 pub(super) struct CountingEntropy(AtomicU64);
 

@@ -2,7 +2,7 @@
 //! seen.
 //!
 //! After a rollback, the log grows again with the same terms and indexes. So an entry is also identified by the state
-//! that it has left.
+//! after it was applied.
 
 use std::collections::VecDeque;
 
@@ -12,12 +12,13 @@ use stint_idgen::allocator::State;
 
 use crate::types::LogId;
 
-/// In an answer: the last entry that the leader has applied. In a node's call: the last one that the node was told.
+/// The header with a log position. In an answer, it is the leader's last applied entry. In a node's call, it is the
+/// last position that the node has received.
 const POSITION: &str = "stint-position";
 /// How many entries are remembered: half a minute at the highest rate. Nodes call once a second.
 const KEPT: usize = 1 << 16;
 
-/// A committed entry.
+/// Identifies a committed log entry, by its index and term and by the state after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Position {
     index: u64,
@@ -67,7 +68,7 @@ impl Trail {
         self.0.push_back(position);
     }
 
-    /// Whether the entry with this index is remembered, and is another one.
+    /// Whether this member remembers a different entry at the index of `other`.
     pub(crate) fn contradicts(&self, other: Position) -> bool {
         self.0.binary_search_by_key(&other.index, |own| own.index).is_ok_and(|at| self.0[at] != other)
     }
@@ -76,8 +77,8 @@ impl Trail {
         self.0.back().copied()
     }
 
-    /// If `seen` is known not to be among the applied entries: the time of the last one that can have come before it,
-    /// or 0 if that one is forgotten.
+    /// If the applied entries are known to lack `seen`: the timestamp of the last entry that can precede `seen`, or 0
+    /// if that entry is forgotten.
     pub(crate) fn lacks_since_ms(&self, seen: Position) -> Option<u64> {
         let at = self.0.partition_point(|applied| applied.index < seen.index);
         if self.0.get(at).is_some_and(|applied| *applied == seen || applied.index > seen.index) {

@@ -33,7 +33,7 @@ pub trait Dial: Debug + Send + Sync + 'static {
     /// Any network error, for example if the name doesn't resolve or nothing listens on the port.
     async fn dial(&self, address: &str) -> io::Result<Connection>;
 
-    /// Looks up the name in `address`, which can take longer the first time than a connection may.
+    /// Resolves the host name in `address` in advance. The first DNS lookup can take longer than the connect timeout.
     async fn prepare(&self, _address: &str) {}
 }
 

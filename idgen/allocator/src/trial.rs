@@ -29,7 +29,8 @@ pub(crate) async fn tested_status(
         Ok(committed) => committed.err().map(|error| Chain(&error).to_string()),
         Err(_) => Some(format!("a commit takes longer than {} s", WRITTEN_WITHIN.as_secs())),
     };
-    // A member without an index is known to be down, and one that is catching up will be reported for its lag.
+    // Finds members whose log index didn't move during the trial. A member without an index is already reported as
+    // down, and a member that is catching up is reported for its lag.
     let has_written_nothing = |member: &MemberStatus| {
         let earlier = before.members.iter().find(|earlier| earlier.node_id == member.node_id);
         member.matched_index.is_some() && earlier.is_some_and(|earlier| earlier.matched_index == member.matched_index)

@@ -39,7 +39,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
     /// [`CoordinationError`] if no member responds.
     async fn status(&self) -> Result<ClusterStatus, CoordinationError>;
 
-    /// The same, and what an operator may have to look at.
+    /// The state of the cluster, and its [`Condition`]: clock offsets, unhealthy members and paused namespaces.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -47,7 +47,8 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         Ok((self.status().await?, Condition::default()))
     }
 
-    /// The same for some namespaces, so that the others cost nothing. A member of an older version lists them all.
+    /// Like [`Self::status_and_condition`], but cheaper, because it lists only the selected namespaces. A member of an
+    /// older version lists all namespaces.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -55,7 +56,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         self.status_and_condition().await
     }
 
-    /// The same after a trial commit. Only this shows a hung disk in a group that has nothing to write.
+    /// Like [`Self::status_with`], after a trial commit. Only a commit reveals a hung disk in an idle group.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -79,7 +80,7 @@ pub trait Allocator: Send + Sync + std::fmt::Debug + 'static {
         Ok(None)
     }
 
-    /// What a new group needs to replace this one. Any single member can answer.
+    /// Exports the settings and floors that a new group needs to replace this group. Any single member can answer.
     ///
     /// # Errors
     /// [`CoordinationError`] if no member responds.
@@ -140,9 +141,9 @@ pub enum Listed {
     Nothing,
     /// Some namespaces in the order of their names, and no holder.
     Page {
-        /// No name is sorted before this text.
+        /// The page starts at the first name that is `>= from`.
         from: String,
-        /// The most namespaces.
+        /// The maximum number of namespaces on the page.
         count: usize,
     },
     /// The namespaces that may refuse IDs: they are paused, used up or periodic.
@@ -150,7 +151,7 @@ pub enum Listed {
 }
 
 impl Listed {
-    /// These namespaces of `state`, sorted by name.
+    /// The selected namespaces of `state`, sorted by name.
     #[doc(hidden)]
     pub fn among(&self, state: &State) -> Vec<NamespaceStatus> {
         let status = |namespace| NamespaceStatus::of(state, &namespace);
@@ -192,7 +193,7 @@ pub trait Availability: Send + Sync + std::fmt::Debug + 'static {
         false
     }
 
-    /// Whether a new node may replace one that works. Once it may, this never changes.
+    /// Whether this newly started node may replace a working node in a rollout. Once `Ok`, it stays `Ok`.
     ///
     /// # Errors
     /// Before the first check, and while most allocators refuse the node's secret or cluster ID.
@@ -271,7 +272,8 @@ impl CoordinationError {
     }
 }
 
-/// What an operator may have to look at, as one member knows it. It is empty if a member with an older version responds.
+/// The health of the members, and the pauses, shapes and patterns of namespaces, as one member knows them. It is empty
+/// if a member with an older version responds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Condition {
@@ -279,9 +281,9 @@ pub struct Condition {
     pub clock_offsets_ms: BTreeMap<u64, i64>,
     /// How far the group's time is ahead of the majority's clocks, in milliseconds.
     pub time_ahead_ms: u64,
-    /// The members whose data may lack entries, and doesn't count until they have caught up.
+    /// The members whose data may lack entries, and isn't trusted until they have caught up.
     pub recovering: BTreeSet<u64>,
-    /// The members that run, but take no entries. Only the leader knows this.
+    /// The members that run, but store no new log entries. Only the leader knows this.
     pub stuck: BTreeSet<u64>,
     /// The namespaces that grant no IDs until an operator names their floor.
     pub paused: BTreeSet<NamespaceName>,
@@ -297,7 +299,7 @@ pub struct Condition {
     /// The namespaces that never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact: BTreeSet<NamespaceName>,
-    /// The prefixes of the patterns that begin such namespaces.
+    /// The prefixes of the patterns whose namespaces are compact: they never skip IDs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub compact_patterns: BTreeSet<NamespaceName>,
     /// Why the group has committed nothing although it has a leader. Only [`Allocator::tested_status`] finds this out.
@@ -309,7 +311,7 @@ impl Condition {
     /// Clocks that differ by more than this many milliseconds are wrong. The alerts have the same limit.
     pub const CLOCK_TOLERANCE_MS: u64 = stint_idgen::allocator::MAX_DRIFT.as_secs() * 1_000;
 
-    /// Adds to a namespace's status whether it is paused, its shape and its pattern. It adds no key.
+    /// Adds to a namespace's status whether it is paused, its shape and its pattern. The scramble key is left out.
     pub fn report(&self, status: NamespaceStatus) -> NamespaceReport {
         NamespaceReport {
             paused: self.paused.contains(&status.name),
@@ -331,20 +333,20 @@ impl Condition {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NamespaceReport {
-    /// Its settings and use.
+    /// The namespace's settings and use.
     pub status: NamespaceStatus,
-    /// Whether it grants no IDs until an operator names its floor.
+    /// Whether the namespace grants no IDs until an operator sets its floor.
     pub paused: bool,
-    /// What its IDs look like. `None` if they are plain counters.
+    /// What the namespace's IDs look like. `None` if they are plain counters.
     #[serde(default)]
     pub shape: Option<Shape>,
     /// The secret of a scrambled namespace. Only [`Allocator::namespace`] returns it.
     #[serde(default)]
     pub key: Option<ScrambleKey>,
-    /// The prefix of the pattern that covers it.
+    /// The prefix of the pattern that matches the namespace's name.
     #[serde(default)]
     pub pattern: Option<NamespaceName>,
-    /// Whether it never skips IDs. A restore pauses it instead.
+    /// Whether the namespace never skips IDs. A restore pauses it instead.
     #[serde(default)]
     pub compact: bool,
 }
@@ -363,15 +365,15 @@ impl NamespaceReport {
     }
 }
 
-/// What a new group needs to replace another one.
+/// The export of a group: everything that a new group needs to replace it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GroupExport {
     /// The identity of the exported group.
     pub cluster_id: String,
-    /// The addresses of its members.
+    /// The addresses of the exported group's members.
     pub members: Vec<String>,
-    /// Its settings and floors.
+    /// The exported group's settings and floors.
     pub state: Export,
 }
 
@@ -407,7 +409,7 @@ pub struct ClusterStatus {
     pub audit_violations: u64,
     /// The namespaces, sorted by name.
     pub namespaces: Vec<NamespaceStatus>,
-    /// What happened lately. It is empty if a member with an older version responds.
+    /// Recent grants, holders and unresponsive members. It is empty if a member with an older version responds.
     #[serde(default)]
     pub activity: Activity,
 }
@@ -427,31 +429,31 @@ pub struct Activity {
 /// A member, as known to the member that responded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
-    /// Its number.
+    /// The member's number.
     pub node_id: u64,
     /// The address of its RPC listener, `host:port`. It is empty in a group with a single member.
     pub address: String,
     /// The identity of its data directory, 32 hexadecimal digits.
     pub incarnation: String,
-    /// Whether it is a voter. A learner only receives the data.
+    /// Whether the member is a voter. A learner only receives the data.
     pub is_voter: bool,
-    /// The last log index known to be on its disk. Only the leader knows this for other members, and only while it has
-    /// contact with them and they take entries.
+    /// The last log index known to be on the member's disk. Only the leader knows this for other members, and only
+    /// while they answer and store new entries.
     pub matched_index: Option<u64>,
 }
 
 /// A namespace, as known to the member that responded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamespaceStatus {
-    /// Its name.
+    /// The namespace's name.
     pub name: NamespaceName,
-    /// Its settings.
+    /// The namespace's settings.
     pub spec: NamespaceSpec,
     /// The lowest counter that can still be granted.
     pub floor: u64,
-    /// How its IDs were used.
+    /// How the namespace's IDs were used.
     pub totals: NamespaceTotals,
-    /// Whether its IDs rise in the order of the requests.
+    /// Whether the namespace's IDs rise in the order of the requests.
     #[serde(default)]
     pub ordered: bool,
 }

@@ -13,7 +13,7 @@ impl fmt::Display for Chain<'_> {
         f.write_str(&shown)?;
         while let Some(error) = cause {
             let text = error.to_string();
-            // Some libraries end an error's text with that of its source.
+            // Some libraries end an error's text with its source's text, which shouldn't appear twice.
             if !shown.ends_with(&text) {
                 write!(f, ": {text}")?;
             }

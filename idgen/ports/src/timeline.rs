@@ -29,7 +29,7 @@ pub trait TimelineRegister: Send + Sync + std::fmt::Debug + 'static {
     }
 }
 
-/// How often the last announced timeline is looked up. This sends nothing.
+/// How often to poll the cached timeline that the allocators last reported. This causes no network traffic.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The allocators answered with something other than a timeline.
@@ -54,7 +54,8 @@ impl<A: Allocator + ?Sized> TimelineRegister for std::sync::Arc<A> {
     }
 }
 
-/// Postgres counts timelines in 32 bits. If the stored one is higher, every timeline is refused.
+/// Converts a timeline to the 32 bits that Postgres uses. A larger value saturates, so that every real timeline is
+/// refused as older.
 fn narrow(timeline: u64) -> u32 {
     u32::try_from(timeline).unwrap_or(u32::MAX)
 }

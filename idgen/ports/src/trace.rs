@@ -17,10 +17,10 @@ const MAX_ENTRIES: usize = 32;
 /// How many bytes of a `tracestate` are passed on, from the standard. If there are more, long entries are dropped
 /// first, and then entries at the end.
 const MAX_STATE: usize = 512;
-/// The standard calls longer entries long, in bytes. They are dropped first.
+/// If a `tracestate` is too long, entries with more bytes than this are dropped first, as the standard says.
 const LONG_ENTRY: usize = 128;
 
-/// A position in a trace. The next span belongs to this one.
+/// A position in a trace: the span that becomes the parent of the next span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TraceContext {
     /// The trace's ID. It is never 0.
@@ -130,7 +130,7 @@ fn is_entry(entry: &str) -> bool {
     })
 }
 
-/// The standard allows only lower case.
+/// Whether `field` consists of `length` hexadecimal digits. The standard allows only lower case.
 fn is_hex(field: &str, length: usize) -> bool {
     field.len() == length && field.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
 }

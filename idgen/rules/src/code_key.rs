@@ -28,7 +28,7 @@ pub enum CodeKeyError {
     /// A character is not a hexadecimal digit.
     #[error("a code key has only hexadecimal digits, but character {position} is not one")]
     Digit {
-        /// Its position, starting with 1.
+        /// The character's position, starting with 1.
         position: usize,
     },
 }

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-/// The estimate follows a rising rate within seconds, so that the pool doesn't run dry. It follows a falling rate
-/// slowly, so that blocks don't shrink during a short pause.
+/// The time constants of the moving average. It follows a rising rate within seconds, so that the pool doesn't run dry.
+/// It follows a falling rate slowly, so that blocks don't shrink during a short pause.
 const RISE: Duration = Duration::from_secs(2);
 const FALL: Duration = Duration::from_mins(1);
 
-/// Shorter intervals are too short to measure a rate, so they are combined.
+/// The shortest interval over which a rate is measured. Shorter intervals are merged with the next.
 const MIN_SPAN: Duration = Duration::from_millis(50);
 
 /// Estimates how many IDs are claimed per second, with an exponentially weighted moving average.

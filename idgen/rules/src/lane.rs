@@ -19,7 +19,7 @@ pub enum Lane {
     Redis = 1,
     /// Keys that Postgres counts.
     Postgres = 2,
-    /// Reserved for a future source.
+    /// Not used by a source: holds the keys for additional and restored names of links.
     Reserved = 3,
 }
 

@@ -74,12 +74,12 @@ impl WorkerWindow {
         self.lease
     }
 
-    /// The first Unix millisecond of the window.
+    /// The first Unix millisecond of the lease.
     pub const fn not_before_ms(&self) -> u64 {
         self.not_before_ms
     }
 
-    /// One past the window's last Unix millisecond.
+    /// One past the lease's last Unix millisecond.
     pub const fn lease_until_ms(&self) -> u64 {
         self.lease_until_ms
     }

@@ -30,7 +30,7 @@ const MAX_SUB_BLOCK: u32 = 1_024;
 #[derive(Debug)]
 pub struct Pool {
     blocks: Blocks,
-    /// When a thread ends, the next thread in its slot continues with its sub-block.
+    /// Each thread's sub-block. When a thread ends, a new thread that reuses its slot continues with its sub-block.
     sub_blocks: ThreadLocal<SubBlock>,
 }
 
@@ -39,7 +39,7 @@ pub struct Pool {
 #[derive(Debug, Default)]
 #[repr(align(128))]
 struct SubBlock {
-    /// The number of the block that it belongs to, or 0 for none.
+    /// The number of the block that this sub-block belongs to, or 0 for none.
     seq: Cell<u32>,
     next: Cell<u64>,
     end: Cell<u64>,

@@ -1,4 +1,4 @@
-//! Numbers that don't show how many there are: a keyed permutation of all numbers with a fixed count of digits.
+//! IDs that don't reveal how many were issued: a keyed permutation of all numbers with a fixed count of digits.
 //!
 //! FF1 permutes all strings of that many decimal digits. A result with a leading zero is encrypted again until there is
 //! none (cycle walking), so the numbers without one are permuted among themselves. This decides which ID a counter has,
@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::CodeKey;
 use crate::permutation::Permutation;
 
-/// FF1 needs a million values to be secure, and 18 digits always fit into a signed 64-bit number.
+/// The allowed lengths of scrambled IDs. FF1 needs a million values to be secure, and 18 digits always fit into a
+/// signed 64-bit number.
 pub const DIGITS: RangeInclusive<u8> = 6..=18;
 
 /// The secret of one namespace. `Debug` doesn't show it.
@@ -25,7 +26,8 @@ impl ScrambleKey {
         Self(bytes)
     }
 
-    /// Tells the key from others without revealing it. The log has these numbers, so they must never change.
+    /// A hash that identifies the key without revealing it. The log stores fingerprints, so the algorithm must never
+    /// change.
     pub fn fingerprint(&self) -> u64 {
         let digest = CodeKey::from_bytes(self.0).derive("fingerprint of a scramble key");
         digest[..8].iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
@@ -52,7 +54,7 @@ pub fn ids(digits: u8) -> Option<Range<u64>> {
 }
 
 impl Scrambler {
-    /// `None` if `digits` isn't one of [`DIGITS`].
+    /// Creates a scrambler for IDs with this many digits. `None` if `digits` isn't one of [`DIGITS`].
     pub fn new(key: ScrambleKey, digits: u8) -> Option<Self> {
         let permutation = Permutation::new(&CodeKey::from_bytes(key.0));
         Some(Self { permutation, digits: digits.into(), ids: ids(digits)? })
@@ -69,7 +71,8 @@ impl Scrambler {
         Some(self.walk(id, Permutation::invert)? - self.ids.start + 1)
     }
 
-    /// This ends, at the latest, when the cycle returns to `from`. It takes 1.1 steps on average.
+    /// Cycle walking: repeats `step` until the value has no leading zero. This ends, at the latest, when the cycle
+    /// returns to `from`. It takes 1.1 steps on average.
     fn walk(&self, from: u64, step: impl Fn(&Permutation<10>, u32, u64) -> u64) -> Option<u64> {
         if !self.ids.contains(&from) {
             return None;

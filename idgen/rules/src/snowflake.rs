@@ -70,7 +70,7 @@ pub struct NotAWorkerId(pub u16);
 /// The parts of a Snowflake ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Snowflake {
-    /// When it was created, by the clock of its creator, in Unix milliseconds.
+    /// When the ID was created, by the clock of its creator, in Unix milliseconds.
     pub timestamp_ms: u64,
     /// The worker ID of its creator.
     pub worker: WorkerId,

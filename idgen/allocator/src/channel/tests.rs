@@ -1,4 +1,4 @@
-//! Calls over a real connection. What they say decides how the server answers.
+//! Calls over a real connection. The body of a call decides how the server answers.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};

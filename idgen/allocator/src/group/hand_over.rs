@@ -17,11 +17,11 @@ use crate::rpc::{Hello, Refusal, RefusalKind};
 use crate::types::{NodeId, TypeConfig};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The pause after an attempt to hand over, so that it can take effect.
+/// The pause after an attempt to transfer leadership, so that it can take effect.
 const PAUSE: Duration = Duration::from_secs(1);
 
 impl Group {
-    /// Hands over whenever that helps; never returns.
+    /// Transfers leadership whenever this leader's disk hangs and a healthier member can lead; never returns.
     pub(crate) async fn hand_over_when_sick(&self) {
         loop {
             sleep(CHECK_INTERVAL).await;
@@ -55,7 +55,7 @@ impl Group {
         Ok(())
     }
 
-    /// The other members that have just answered, and fit.
+    /// The other healthy members that answered a recent poll, and whose answer satisfies `fits`.
     fn others(&self, fits: impl Fn(&Hello) -> bool) -> BTreeSet<NodeId> {
         let fitting = self.survey.current().into_iter().filter(|hello| fits(hello) && self.counts(hello.node_id));
         fitting.map(|hello| hello.node_id).collect()
@@ -65,10 +65,10 @@ impl Group {
         self.voter_sets().iter().all(|voters| has_majority(voters, members))
     }
 
-    /// Acts on the leader's message that it hands over, to this member or to another one.
+    /// Handles the leader's request to transfer leadership, to this member or to another.
     pub(crate) async fn follow_hand_over(&self, request: TransferLeaderRequest<TypeConfig>) -> Result<(), String> {
         self.elections.await_successor(request.from_leader().leader_id.term);
-        // openraft waits for the last entries only for one election timeout.
+        // Retry on a slow disk: openraft waits only one election timeout for the last entries to be flushed.
         let deadline = Instant::now() + 2 * self.disk.write_time().min(STALLED_AFTER);
         loop {
             match self.raft.handle_transfer_leader(request.clone()).await.map_err(|stopped| stopped.to_string())? {

@@ -1,5 +1,5 @@
-//! Finds the group's leader, and passes on to it what only the leader can do. A member does this once: if it fails, the
-//! caller must try again.
+//! Finds the group's leader, and forwards the calls that only the leader can answer. A member forwards a call once: if
+//! it fails, the caller must try again.
 //!
 //! Without this, a node would get no IDs while the leader isn't in its list of addresses, for example after a member was
 //! replaced, or while it can reach only followers.
@@ -18,9 +18,9 @@ use super::super::types::{Member, NodeId, TypeConfig};
 use super::Group;
 use crate::trail::Position;
 
-/// After this time without contact to a leader, there is none. It is the time of twenty heartbeats.
+/// After this time without contact, the leader counts as lost. It is the time of twenty heartbeats.
 pub(super) const CONTACT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often to check whether something has changed.
+/// How often to poll Raft's state while waiting for a leader or for heartbeats.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Group {
@@ -106,8 +106,8 @@ impl Group {
             && (is_alone || silence.is_some_and(|silence| silence < self.scaled(CONTACT_TIMEOUT)))
     }
 
-    /// Takes note of a request for this member's vote. Of two candidates, the one with the longer log goes first next
-    /// time, or else the one with the higher number.
+    /// Records a request for this member's vote. If the candidate has a longer log, or an equal log and a higher
+    /// number, this member lets it go first in the next election.
     pub(crate) fn note_candidate(&self, request: &VoteRequest<TypeConfig>) {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

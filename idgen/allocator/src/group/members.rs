@@ -29,7 +29,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 struct TimedOut;
 
 impl Group {
-    /// Makes the change as the leader.
+    /// Changes the members or the leader. Fails unless this member leads.
     pub(crate) async fn change_here(&self, change: MemberChange) -> Result<(), MemberError> {
         if self.leading().is_none() {
             return Err(self.no_leader());
@@ -102,14 +102,14 @@ impl Group {
             Some(other) if **other != *self.cluster.id => {
                 Err(refused(format!("the node at {address} belongs to cluster {other}")))
             }
-            // It may have joined in an earlier attempt that was interrupted.
+            // The node may have joined in an earlier attempt that was interrupted.
             _ => Ok(()),
         }
     }
 
     async fn remove(&self, node_id: NodeId) -> Result<(), MemberError> {
         if self.member(node_id).is_none() {
-            // An earlier attempt may have removed it.
+            // An earlier attempt may have removed the member.
             let was_member = self.state.read(|replica| replica.state.members().any(|(known, _)| known == node_id));
             return if was_member { Ok(()) } else { Err(refused(format!("there is no member {node_id}"))) };
         }
@@ -192,7 +192,8 @@ fn change_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> M
         RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => {
             refused("the members were changed at the same time: check `stint cluster status`, then try again")
         }
-        // Even if this member no longer leads: a change takes two log entries, and the first may be committed.
+        // The outcome is unknown even if this member no longer leads: a change takes two log entries, and the first may
+        // be committed.
         error => CoordinationError::OutcomeUnknown { source: Box::new(error) }.into(),
     }
 }

@@ -58,12 +58,12 @@ pub(super) struct Proposer {
     first_leader: OnceLock<u64>,
     /// Whether the data is known to be an older copy.
     restored: bool,
-    /// While all members continue from older copies: a term that is later than all entries in these copies.
+    /// Set while the whole group restores from copies: a term that is later than all entries in the copies.
     restoring_since: Mutex<Option<u64>>,
     survey: Arc<Survey>,
     clock: Arc<dyn Clock>,
     metrics: Option<MemberMetrics>,
-    /// How long a command may take. After the same time, an entry no longer holds up the next ones.
+    /// The timeout of a command. It also limits how long an uncommitted entry blocks the next batch.
     pub(super) submit_timeout: Duration,
     /// Whether the last command was not committed in time. Without a quorum all commands fail, but only the first
     /// failure is logged.
@@ -73,7 +73,7 @@ pub(super) struct Proposer {
     /// Whether the disk did not answer when the last command arrived.
     is_stalled: AtomicBool,
     pub(super) stamps: Stamps,
-    /// The last term in which this member led, and how many IDs the namespaces may still grant in it.
+    /// The rate limiter for IDs, and the term of leadership that it belongs to.
     pace: Mutex<Option<(u64, Pace)>>,
     queue: Mutex<Queue>,
     tasks: TaskTracker,
@@ -84,11 +84,11 @@ struct Queue {
     waiting: VecDeque<Waiting>,
     /// Whether an entry is in progress. Then waiting commands go into the next entry.
     in_progress: bool,
-    /// The number of the last ticket.
+    /// The last ticket issued. A ticket identifies a queued command, so that it can be withdrawn.
     ticket: u64,
 }
 
-/// What the caller receives.
+/// The result that the caller of a queued command receives.
 type Answer = Result<Reply, Failure>;
 
 #[derive(Debug)]
@@ -170,7 +170,7 @@ impl Proposer {
         if !self.is_late.swap(true, Ordering::Relaxed) {
             tracing::warn!(%error, proposed = !waits, "a command was not committed in time");
         }
-        // Logs the reason if the disk caused this.
+        // Called only to log an error if a stalled disk caused the timeout.
         let _ = self.check_disk();
         Err(if waits { Failure::NotAppended(error) } else { Failure::Unknown(error) })
     }
@@ -227,7 +227,7 @@ impl Proposer {
         while let Some(taken) = self.take() {
             let (commands, answers): (Vec<_>, Vec<_>) =
                 taken.into_iter().map(|waiting| (waiting.command, waiting.answer)).unzip();
-            // If this panics, later commands must not wait for it.
+            // Catch a panic, so that later commands don't wait forever.
             let committing = AssertUnwindSafe(self.commit(commands)).catch_unwind();
             let committed = timeout(self.submit_timeout, committing).await;
             self.is_overdue.store(committed.is_err(), Ordering::Relaxed);
@@ -268,8 +268,9 @@ impl Proposer {
         Ok(held_back.into_iter().filter_map(|reply| reply.or_else(|| replies.next())).collect())
     }
 
-    /// Writes creations as [`Command::Create`] where that can make a difference, and in their older form otherwise. So
-    /// nodes of all versions get the protection after a loss, and older members can read the log during an upgrade.
+    /// After a loss of log entries, rewrites creations as [`Command::Create`], which pauses a namespace that can't skip
+    /// the lost IDs. This protects nodes of all versions. Without a loss, or while a member is too old, uses the older
+    /// commands, so that all members can read the log.
     fn guard_creations(&self, commands: &mut [Command]) {
         let mut follows_loss = false;
         for command in commands {
@@ -288,7 +289,7 @@ impl Proposer {
         let (now, mut replies) = (self.clock.monotonic(), Vec::with_capacity(commands.len()));
         self.state.read(|replica| {
             let mut pace = self.pace.lock();
-            // Other leaders have granted IDs since an earlier term.
+            // Discard the rate limiter of an earlier term, because other leaders may have granted IDs since.
             pace.take_if(|(of_term, _)| *of_term != term);
             let (_, pace) = pace.get_or_insert_with(|| (term, Pace::new(&replica.state, now)));
             commands.retain_mut(|command| {
@@ -301,12 +302,13 @@ impl Proposer {
         replies
     }
 
-    /// Records the term of a leader: this member, or the one that contacted it. Only the first one counts.
+    /// Records the term of the first leader since this member started, which may be this member. Later calls do
+    /// nothing.
     pub(super) fn note_leader(&self, term: u64) {
         self.first_leader.get_or_init(|| term);
     }
 
-    /// Makes the first command after `term` a restore, or with `None`, ends that.
+    /// Makes the leader skip IDs as for a restore before the first command after `term`. `None` cancels this.
     pub(super) fn restore_after(&self, term: Option<u64>) {
         *self.restoring_since.lock() = term;
     }
@@ -317,7 +319,7 @@ impl Proposer {
         is_restoring || (self.restored && self.may_lack_grants())
     }
 
-    /// The command that skips the IDs of a loss.
+    /// Chooses the command that skips the IDs that lost log entries may have granted.
     pub(super) async fn skip_for(&self, loss: Loss) -> Command {
         self.survey.ask().await;
         let last_ms = self.state.read(|replica| replica.state.clock_ms());
@@ -328,7 +330,8 @@ impl Proposer {
             Loss::Rollback { .. } => Loss::Rollback { since_ms: 0 },
             Loss::Copy | Loss::Unknown => Loss::Unknown,
         };
-        // A skip can't wait for a member that is down. If that one is older, it needs an upgrade to catch up.
+        // A skip can't wait for a member that is down. If that member runs an older version, it needs an upgrade to
+        // catch up.
         match (self.survey.knows_older_than(Command::Recover(loss).entry_version()), loss) {
             (false, _) => Command::Recover(loss),
             (true, Loss::Copy) => Command::Restore,
@@ -348,7 +351,7 @@ impl Proposer {
         self.had_log && last_commands.is_none_or(|last| self.first_leader.get().is_none_or(|first| last < *first))
     }
 
-    /// Commits one entry, with a result of [`Self::stamp`].
+    /// Commits the commands as one log entry, with the term and timestamp from [`Self::stamp`].
     async fn append(&self, (term, at_ms): (u64, u64), commands: Vec<Command>) -> Result<Vec<Reply>, Failure> {
         let stamped = commands.into_iter().map(|command| Stamped { at_ms, command }).collect();
         let began = self.clock.monotonic();
@@ -401,8 +404,8 @@ impl Proposer {
         })
     }
 
-    /// Returns a new stamp, and the term in which it is valid: the one in which this member leads.
-    /// For a reset of the time, it doesn't depend on earlier stamps.
+    /// Returns the term in which this member leads, and a new timestamp that is valid in that term. With `is_reset`,
+    /// the timestamp may be lower than earlier timestamps.
     fn stamp(&self, is_reset: bool) -> Result<(u64, u64), Failure> {
         let term = self.check_leading()?;
         let time = self.survey.time().ok_or(Failure::NotAppended(ProposalError::NoTime))?;
@@ -426,7 +429,7 @@ impl Proposer {
     }
 }
 
-/// Sends the result of an entry to all its callers.
+/// Sends the failure to all these callers.
 fn answer_all(answers: impl IntoIterator<Item = oneshot::Sender<Answer>>, failure: &Failure) {
     for answer in answers {
         drop(answer.send(Err(failure.clone())));

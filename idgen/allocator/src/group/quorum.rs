@@ -15,7 +15,8 @@ use super::Group;
 use super::leader::{CONTACT_TIMEOUT, POLL_INTERVAL, silence};
 use crate::ports::coordination::{CoordinationError, MemberError};
 
-/// How many entries the next leader may be behind. It can't receive more before the other voters elect another leader.
+/// How many entries the next leader may be behind. With more lag, it couldn't catch up before the other voters elect
+/// another leader.
 const MAX_LAG: u64 = 100;
 
 /// The members can't be changed without a leader.
@@ -69,7 +70,7 @@ impl Group {
                 return Ok(());
             }
             if asked.elapsed() >= self.scaled(CONTACT_TIMEOUT) {
-                // If this leader has no majority, another member may know one that has.
+                // If this leader has no majority, another member may know a newer leader.
                 return Err(if is_led { refused(no_majority(after, &answering)) } else { self.no_leader() });
             }
             sleep(POLL_INTERVAL).await;
@@ -107,7 +108,7 @@ impl Group {
         }
     }
 
-    /// This member, and the members that have answered it since `asked` and take entries.
+    /// This member, and the healthy members that have acknowledged a heartbeat since `asked`.
     fn answering(&self, asked: Instant) -> BTreeSet<NodeId> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let others = metrics.heartbeat.iter().flat_map(|heard| heard.keys().copied()).filter(|it| self.counts(*it));

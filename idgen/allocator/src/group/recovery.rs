@@ -1,4 +1,4 @@
-//! Keeps a member whose data is a copy, or whose log went back, from counting with that data.
+//! Keeps a member whose data is a copy, or whose log was rolled back, out of quorums until that is safe.
 //!
 //! **Invariant: a member that may have forgotten entries or votes helps no leader that may lack them.** Such a member
 //! takes no part in Raft until it knows a *goal*: a term and an entry that are not before anything it has forgotten.
@@ -22,17 +22,17 @@ use crate::ports::coordination::{Allocator, ClusterStatus};
 use crate::rpc::{LogEnd, Refusal, RefusalKind, Standing, path};
 use crate::types::{LogId, Member, NodeId, Vote};
 
-/// The candidate of a vote that only raises the term. The numbers of members begin with 1.
+/// A placeholder candidate, for a vote that only raises the term. Real member numbers begin with 1.
 const NOBODY: NodeId = 0;
 /// How long the leader may take to answer.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What an operator needs to know about a member that waits.
+/// The advice in errors about a member that stays out of Raft because its data may be incomplete.
 pub(super) const WAITING: &str = "it doesn't count until it has caught up with the other members: start all of them; \
     if that isn't possible, see \"Replacing a member\" and \"When a majority is lost\" in docs/running/allocator.md";
 
 impl Group {
-    /// Whether this member's data counts.
+    /// Whether this member's data is trusted, or how far its recovery is.
     pub(crate) fn standing(&self) -> Standing {
         *self.standing.lock()
     }
@@ -54,7 +54,7 @@ impl Group {
         }
     }
 
-    /// The refusal of a member whose data doesn't count. The caller logs it once.
+    /// The refusal of a member whose data may lack entries. The caller logs it once.
     pub(crate) fn lacks_entries(&self) -> Refusal {
         let node_id = self.identity.node_id;
         Refusal::new(RefusalKind::Target, format!("the data of node {node_id} may lack entries, so {WAITING}"))
@@ -69,7 +69,7 @@ impl Group {
         tracing::error!("{why}, so {WAITING}");
     }
 
-    /// Takes the next step towards data that counts.
+    /// Advances this member's recovery by one step. Starts a recovery if too many other members have lost entries.
     pub(super) async fn recover(&self, answers: &Answers) -> io::Result<()> {
         let _marking = self.marking.lock().await;
         match self.standing() {
@@ -95,7 +95,8 @@ impl Group {
             }
             Standing::Restoring { goal, .. } => {
                 self.stand_for_election(goal).await;
-                // The leader skips before its first command. If this one fails, the next step sends another.
+                // Send a no-op, because the leader skips IDs before its first command. If it fails, the next step
+                // retries.
                 let _ = timeout(LEADER_TIMEOUT, self.submit(NO_CHANGE)).await;
                 if self.state.read(|replica| replica.last_commands) > Some(goal.term) {
                     self.trust_data().await?;
@@ -105,13 +106,14 @@ impl Group {
         Ok(())
     }
 
-    /// Whether the voters that don't wait are no majority.
+    /// Whether so many voters are in `Standing::Waiting` that the remaining voters aren't a majority.
     fn too_many_wait(&self, answers: &Answers) -> bool {
         let waits = |voter: &&NodeId| matches!(standing_of(answers, **voter), Some(Standing::Waiting { .. }));
         self.voter_sets().iter().any(|voters| voters.iter().filter(waits).count() >= voters.len().div_ceil(2))
     }
 
-    /// The goal of a restore, if all voters treat their data as a copy.
+    /// The end of the most complete log among the voters, with a new term. `None` unless all voters treat their data as
+    /// a copy.
     fn best_copy(&self, own: LogEnd, answers: &Answers) -> Option<LogEnd> {
         let (mut best, mut others) = (own, self.voters());
         others.take(&self.identity.node_id)?;
@@ -125,7 +127,7 @@ impl Group {
         Some(LogEnd { term: best.term + 1, ..best })
     }
 
-    /// How far the leader is, after it has committed a command without this member.
+    /// The end of the leader's log, after the leader has committed a no-op without this member.
     async fn leaders_log(&self, answers: &Answers) -> Option<LogEnd> {
         let (node_id, member) = self.find_leader(answers).await?;
         let leader = self.peers.peer(node_id, &member);
@@ -148,7 +150,8 @@ impl Group {
         None
     }
 
-    /// Takes part in Raft again. A vote in `term` makes Raft refuse the leaders of earlier terms, and a second vote.
+    /// Rejoins Raft. First casts a placeholder vote in `term`, so that Raft refuses leaders of earlier terms and can't
+    /// vote twice in `term`.
     async fn take_part(&self, term: u64, standing: Standing) {
         let own = self.raft.metrics().borrow_watched().vote;
         let Ok(last_log_id) = self.raft.with_raft_state(|state| state.log_ids.last().copied()).await else { return };
@@ -163,7 +166,8 @@ impl Group {
     }
 
     async fn trust_data(&self) -> io::Result<()> {
-        // Entries can be applied before they are on this disk. This write changes nothing, but waits for them.
+        // Entries can be applied before they are on this disk. This write changes nothing, but returns only after they
+        // are flushed.
         self.disk.join_cluster(self.cluster.clone()).await?;
         self.disk.mark_as_original().await?;
         self.proposer.restore_after(None);
@@ -173,7 +177,7 @@ impl Group {
         Ok(())
     }
 
-    /// `None` if Raft has stopped.
+    /// This member's term and last log entry. `None` if Raft has stopped.
     async fn log_end(&self) -> Option<LogEnd> {
         let read = self.raft.with_raft_state(|state| (state.vote_ref().leader_id.term, state.log_ids.last().copied()));
         read.await.ok().map(|(term, last)| LogEnd { term, last: pair(last) })

@@ -30,7 +30,8 @@ impl Group {
 
     /// Updates the metrics of all namespaces, a few at a time, so that commands don't wait for all of them.
     ///
-    /// The namespaces of a pattern share the gauge of its prefix: the highest of their values, or how full it is.
+    /// The namespaces of a pattern share the gauge of its prefix: the highest of their values, or the used fraction of
+    /// its `max_namespaces`.
     async fn report_namespaces(&self, metrics: &MemberMetrics) {
         let mut highest: BTreeMap<_, _> = self
             .state

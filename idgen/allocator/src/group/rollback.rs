@@ -2,7 +2,7 @@
 //!
 //! Guarantees: the group skips IDs as after a restore before it answers that node's command. It does so once, however
 //! many nodes have seen lost entries. A member that still has those entries stops, because Raft never replaces an
-//! applied entry, and takes two with the same term and index for the same.
+//! applied entry, and treats entries with the same term and index as identical.
 
 use stint_idgen::allocator::Loss;
 
@@ -28,7 +28,7 @@ impl Group {
     pub(crate) async fn catch_up_with(&self, seen: Option<Position>) -> Result<(), CoordinationError> {
         let Some(seen) = seen.filter(|seen| self.lost_since_ms(*seen).is_some()) else { return Ok(()) };
         let mut skipped_to_ms = self.skipped_to_ms.lock().await;
-        // A leader that was replaced lacks entries too, but can't commit.
+        // Confirm leadership with a no-op first: a deposed leader also lacks entries, but can't commit.
         self.propose(NO_CHANGE).await?;
         let Some(since_ms) = self.lost_since_ms(seen).filter(|_| seen.clock_ms > *skipped_to_ms) else { return Ok(()) };
         // The clocks may have been rolled back too.
@@ -40,8 +40,8 @@ impl Group {
         Ok(())
     }
 
-    /// Fails if another member has applied other entries, unless this member's history is the one that continues: the
-    /// one with the later restore, or else that of a majority.
+    /// Fails if this member's log has diverged from another member's, unless this member's history wins. The history
+    /// with the later restore wins, or else the majority's history.
     pub(super) fn check_history(&self, answers: &Answers) -> Result<(), OtherHistory> {
         let answered = || answers.iter().filter_map(|(node_id, hello)| Some((node_id, hello.as_ref()?)));
         let voters = self.voters();
@@ -67,7 +67,8 @@ impl Group {
         self.leading().and_then(|_| self.state.trail().last())
     }
 
-    /// Since when entries are missing, unless a later restore has skipped their IDs.
+    /// If the log lacks the entry that a node has `seen`: the time from which entries are lost. `None` if a later
+    /// restore has already skipped their IDs.
     fn lost_since_ms(&self, seen: Position) -> Option<u64> {
         let since_ms = self.state.trail().lacks_since_ms(seen)?;
         (self.state.read(|replica| replica.state.restored_at_ms()) < seen.clock_ms).then_some(since_ms)

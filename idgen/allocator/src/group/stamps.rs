@@ -1,7 +1,7 @@
 //! The timestamps of the entries that this member proposes. They follow the clocks of the majority.
 //!
 //! A brief jump of the clocks moves them by a few seconds at most. Once a majority has agreed on its new time for
-//! [`STEADY_FOR`], they follow it, as those of the next leader would.
+//! [`STEADY_FOR`], the timestamps follow that time, as a new leader's would.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,13 +16,12 @@ use crate::ports::coordination::Condition;
 
 const STEADY_FOR: Duration = Duration::from_secs(30);
 
-/// Creates timestamps.
 #[derive(Debug)]
 pub(super) struct Stamps {
     clock: Arc<dyn Clock>,
     /// The last term in which this member led, and its stamper.
     current: Mutex<Option<(u64, Stamper)>>,
-    /// The majority's time and the monotonic time, when the clocks began to agree without a jump.
+    /// Since when the clocks have agreed without a jump, as the majority's Unix time and as monotonic time.
     steady_since: Mutex<Option<(u64, Duration)>>,
     refused: AtomicU64,
     was_ahead: AtomicBool,
@@ -39,7 +38,7 @@ impl Stamps {
         }
     }
 
-    /// Takes note of the majority's time. Returns whether it has been steady for long enough to follow it anywhere.
+    /// Records the majority's time. Returns whether it has been steady for so long that timestamps may jump to it.
     pub(super) fn observe(&self, time: Option<MajorityTime>) -> bool {
         let (now, mut steady) = (self.clock.monotonic(), self.steady_since.lock());
         *steady = time.filter(|time| time.is_agreed).map(|time| {
@@ -56,7 +55,8 @@ impl Stamps {
     pub(super) fn next(&self, term: u64, time: MajorityTime, last_ms: u64) -> u64 {
         let mut current = self.current.lock();
         let known = current.take().filter(|(of_term, _)| *of_term == term).map(|(_, stamper)| stamper);
-        // A stamper never gets far ahead of its first time, so it must not begin with one that may be far behind.
+        // Keep a new stamper only if the clocks agree. A stamper limits the drift from its first timestamp, so if that
+        // timestamp were far behind, all later timestamps would be too.
         let is_kept = known.is_some() || time.is_agreed;
         let mut stamper = known.unwrap_or_else(|| Stamper::new(last_ms));
         let mut at_ms = stamper.stamp(time.unix_ms, self.clock.monotonic());
@@ -78,7 +78,7 @@ impl Stamps {
         at_ms
     }
 
-    /// Lets the next timestamp be the first of its term.
+    /// Drops the stamper, so that the next timestamp is chosen as at the start of a term.
     pub(super) fn reset(&self) {
         *self.current.lock() = None;
     }
@@ -98,7 +98,8 @@ mod tests {
     async fn only_a_time_on_which_a_majority_has_agreed_for_30_s_is_followed() {
         let clock = TestClock::new();
         let stamps = Stamps::new(Arc::clone(&clock) as _);
-        // For `seconds`, the majority's time is ahead. Returns how far the last timestamp is ahead, in seconds.
+        // Runs for `seconds` with the majority's time `by_s` ahead. Returns how many seconds the last timestamp is
+        // ahead.
         let ahead = async |by_s: u64, is_agreed, seconds| {
             let mut at_ms = 0;
             for _ in 0..seconds {

@@ -41,8 +41,8 @@ struct Answer {
 }
 
 impl Group {
-    /// The current leader. Another member that leads confirms this, because only the leader knows whether a majority
-    /// follows it. The leader also checks what the node has `seen`, and says how far its log is.
+    /// The current leader and its last applied entry. A follower asks the leader, because only the leader knows whether
+    /// a majority follows it. The leader also checks the entry that the node has `seen` for a rollback.
     pub(crate) async fn confirmed_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
         if let Some(Ok(answer)) = self.ask_leader(path::LEADER, seen, Vec::new(), self.scaled(LEADER_TIMEOUT)).await
             && let Ok(leader) = decode_record(answer.body())
@@ -52,19 +52,19 @@ impl Group {
         self.own_leader(seen).await
     }
 
-    /// The same without asking another member.
+    /// Like [`Self::confirmed_leader`], but answers without asking another member.
     pub(crate) async fn own_leader(&self, seen: Option<Position>) -> (Option<NodeId>, Option<Position>) {
         let has_caught_up = self.catch_up_with(seen).await.is_ok();
         (self.working_leader(), self.position().filter(|_| has_caught_up))
     }
 
-    /// The leader, unless it is this member and commits nothing.
+    /// The current leader. `None` if this member leads but its commits are stuck.
     pub(crate) fn working_leader(&self) -> Option<NodeId> {
         self.leader().filter(|leader| *leader != self.identity.node_id || !self.proposer.is_stuck())
     }
 
-    /// Lets reports leave out the pauses that a new period has ended. The state knows no time zones, so it ends such a
-    /// pause only with the next request.
+    /// Sets the calendar, so that reports show a periodic namespace as resumed once a new period has begun. The state
+    /// knows no time zones, so it ends the pause only with the next request for IDs.
     pub fn use_calendar(&self, calendar: Calendar) {
         self.calendar.get_or_init(|| calendar);
     }
@@ -75,8 +75,8 @@ impl Group {
         state.is_paused(name) && !period().is_some_and(|period| state.period_ends_pause(name, period))
     }
 
-    /// The answer to a question, if another member leads and gives one. Only the leader knows how far the others are,
-    /// and a member that was removed doesn't learn of later changes.
+    /// Forwards a query to the leader. `None` unless another member leads and answers. Only the leader knows the
+    /// followers' lag, and a member that was removed doesn't learn of later changes.
     pub(crate) async fn leaders_answer(&self, path: &'static str, question: &[u8]) -> Option<Bytes> {
         Some(self.ask_leader(path, None, question.to_vec(), self.scaled(LEADER_TIMEOUT)).await?.ok()?.into_body())
     }
@@ -126,7 +126,8 @@ impl Group {
         serde_json::to_vec(&answer).expect("a value in memory always has a JSON form").into()
     }
 
-    /// The status with these namespaces, as this member knows it. What is special about them is added to `condition`.
+    /// The status with these namespaces, as this member knows it. Adds their shapes and pauses, and the patterns, to
+    /// `condition`.
     pub(super) fn listing(&self, listed: &Listed, mut condition: Condition) -> (ClusterStatus, Condition) {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let contact_timeout = self.scaled(CONTACT_TIMEOUT);
@@ -147,7 +148,7 @@ impl Group {
             let state = &replica.state;
             status.last_applied_index = replica.last_applied.as_ref().map(|id| id.index);
             status.worker_leases = state.worker_totals().live;
-            // There are as many holders as namespaces on all nodes, which a page of a list shouldn't pay for.
+            // Listing holders is too expensive for a single page: there is a holder for each namespace on each node.
             if matches!(listed, Listed::All | Listed::Refusing) {
                 status.activity.holders = state.latest_holders(LISTED_HOLDERS);
             }
@@ -193,18 +194,18 @@ fn silence_ms(metrics: &RaftMetrics<TypeConfig>, timeout: Duration) -> BTreeMap<
     metrics.membership_config.nodes().filter_map(silent).collect()
 }
 
-/// The members, and how far the leader believes each to be.
+/// The status of each member, with the last log index that it is known to have stored.
 fn members(metrics: &RaftMetrics<TypeConfig>, timeout: Duration, counts: impl Fn(NodeId) -> bool) -> Vec<MemberStatus> {
     let membership = &metrics.membership_config;
     let voters: BTreeSet<_> = membership.voter_ids().collect();
     let on_disk = |node_id| metrics.replication.as_ref()?.get(&node_id)?.as_ref().map(|id| id.index);
     let matched = |node_id| {
         if node_id == metrics.id {
-            // A leader knows how far its own disk is.
+            // A leader reports the index that is flushed to its own disk. A follower only knows its last log index.
             return if metrics.replication.is_some() { on_disk(node_id) } else { metrics.last_log_index };
         }
         // Without new writes, a failed member would look up to date. So the index is unknown if the member doesn't
-        // answer, or doesn't count.
+        // answer, is stuck or is recovering.
         silence(metrics, node_id).filter(|silence| *silence < timeout && counts(node_id))?;
         on_disk(node_id)
     };

@@ -1,8 +1,8 @@
 //! Asks the other members about themselves, and finds the time on which their clocks agree.
 //!
 //! **Invariant: the group's time is one that the clocks of a majority have reached.** So no minority can move it ahead.
-//! The last reading of a member that has stopped runs on with this member's monotonic clock. So after a failover, it
-//! still decides between two clocks that differ.
+//! The last clock reading of a stopped member is extrapolated with this member's monotonic clock. So after a failover,
+//! it still breaks the tie between two clocks that differ.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,9 +22,9 @@ use crate::types::{Member, NodeId};
 
 /// How long a member may take to answer. Nodes wait for 500 ms before they ask another member.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
-/// A reading is late by the time that its answer took. This close to the result, the member's own clock is better.
+/// The local clock is used if it is this close to the majority's time, because network delay skews remote readings.
 const PRECISION_MS: u64 = 500;
-/// After this time, an answer no longer says how the member is now.
+/// After this time, a member's answer to a poll is stale.
 const CURRENT_FOR: Duration = Duration::from_secs(3);
 
 /// The answer of each other member, or `None` if it gave none.
@@ -46,7 +46,7 @@ pub(super) struct Survey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MajorityTime {
     pub(super) unix_ms: u64,
-    /// Whether a majority is also close to it. Otherwise it may be far behind.
+    /// Whether the clocks of a majority are close to `unix_ms`. Otherwise `unix_ms` may be far behind the real time.
     pub(super) is_agreed: bool,
 }
 
@@ -55,9 +55,9 @@ impl Survey {
         Self { node_id, raft, state, peers, clock, last: Mutex::default() }
     }
 
-    /// Asks all other members.
+    /// Polls all other members for their [`Hello`], and stores the answers.
     pub(super) async fn ask(&self) -> Answers {
-        // The metrics are empty right after the start.
+        // Read Raft's state, because openraft's metrics are still empty right after the start.
         let membership = self.raft.with_raft_state(|state| state.membership_state.effective().clone()).await;
         let Ok(membership) = membership else { return Answers::new() };
         let others = membership.nodes().filter(|(node_id, _)| **node_id != self.node_id);
@@ -73,11 +73,11 @@ impl Survey {
         let own = self.state.trail().last();
         let mut hello = timeout(within, self.peers.hello_at(&member.address, own)).await.ok().and_then(Result::ok);
         if let Some(Hello { position: Some(theirs), has_other_history, .. }) = &mut hello {
-            // Only the member that is further can compare the two.
+            // Check for diverged logs on this side too: only the member with the longer log can compare both positions.
             *has_other_history |= self.state.trail().contradicts(*theirs);
         }
         let arrived = self.clock.monotonic();
-        // If this process was stopped meanwhile, the answer can be older than the timeout.
+        // If this process was suspended meanwhile, the answer can be older than the timeout.
         let hello = hello.filter(|hello| hello.incarnation == member.incarnation && arrived <= asked + within);
         self.last.lock().extend(hello.clone().map(|hello| (node_id, (hello, arrived))));
         (node_id, hello)
@@ -88,7 +88,7 @@ impl Survey {
         self.last.lock().values().any(|(hello, _)| !hello.reads(entry_version))
     }
 
-    /// Whether the member's last answer says that its data doesn't count.
+    /// Whether the member's last answer says that its data may lack entries or has diverged.
     pub(super) fn is_recovering(&self, node_id: NodeId) -> bool {
         self.last
             .lock()
@@ -104,7 +104,7 @@ impl Survey {
         self.last.lock().get(&node_id)?.0.free_bytes
     }
 
-    /// The answers of the members that have answered just now.
+    /// The members' last answers, unless they are stale.
     pub(super) fn current(&self) -> Vec<Hello> {
         let (now, limit) = (self.clock.monotonic(), self.peers.round_trip().scale(CURRENT_FOR));
         self.last
@@ -115,7 +115,8 @@ impl Survey {
             .collect()
     }
 
-    /// What a member's wall clock shows now. One of an older version counts as having this member's time.
+    /// Estimates a member's wall clock now. Older versions send no reading, so this member's clock stands in for
+    /// theirs.
     pub(super) fn clock_ms(&self, node_id: NodeId) -> Option<u64> {
         if node_id == self.node_id {
             return Some(self.clock.unix_ms());

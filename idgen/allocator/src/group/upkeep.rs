@@ -11,8 +11,9 @@ use crate::rpc::Standing;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Group {
-    /// Watches the clocks, and renews the mark of the original after writes; never returns. Run this next to a group
-    /// from [`Group::open_single`]. The task of an [`AllocatorMember`](crate::member::AllocatorMember) includes it.
+    /// Watches the clocks, and after writes recreates the marker file that detects restored backups; never returns. Run
+    /// this next to a group from [`Group::open_single`]. The task of an
+    /// [`AllocatorMember`](crate::member::AllocatorMember) includes it.
     pub async fn keep_up(&self) {
         let mut marked = 0;
         loop {

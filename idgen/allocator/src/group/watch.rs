@@ -1,4 +1,4 @@
-//! Watches the members: their clocks, whether their data counts, and whether they take entries.
+//! Monitors the members: their clocks, whether their data can be trusted, and whether replication to them progresses.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use crate::ports::coordination::Condition;
 use crate::rpc::Standing;
 use crate::types::NodeId;
 
-/// The pause between two rounds while all is well.
+/// The interval between polls of the members while the group is healthy.
 const CALM_INTERVAL: Duration = Duration::from_secs(1);
-/// The same while there is no leader, or the data of a member doesn't count.
+/// The interval between polls of the members while there is no leader, or a member is recovering.
 const ALERT_INTERVAL: Duration = Duration::from_millis(200);
-/// A member that lacks entries and confirms none for this long can't stand in for another one.
+/// A lagging member that acknowledges no entry for this long counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(2);
-/// After so many rounds without an answer of the leader, this member can't call it.
+/// After this many unanswered polls in a row, this member reports the leader as unreachable.
 const MAX_MISSED_ANSWERS: u32 = 3;
 
 impl Group {
-    /// Watches the members. Returns only if this one must stop, with the reason.
+    /// Watches the members. Returns only if this member must stop, with the reason.
     pub(crate) async fn watch_members(&self) -> String {
         loop {
             let answers = self.survey.ask().await;
@@ -59,14 +59,15 @@ impl Group {
         }
     }
 
-    /// How long a member has confirmed none of the entries that it lacks, if that is too long. Only the leader knows.
+    /// How long replication to a lagging member has made no progress, if at least [`STUCK_AFTER`]. Only the leader
+    /// knows.
     pub(super) fn stuck_for(&self, member: NodeId) -> Option<Duration> {
         let (last, since) = self.behind.lock().get(&member).copied()?;
         let matched = *self.raft.metrics().borrow_watched().replication.as_ref()?.get(&member)?;
         Some(since.elapsed()).filter(|waited| matched == last && *waited >= self.scaled(STUCK_AFTER))
     }
 
-    /// Whether a member can stand in for another one, provided that it answers.
+    /// Whether a member can contribute to a quorum if it answers: it is neither stuck nor recovering.
     pub(super) fn counts(&self, member: NodeId) -> bool {
         self.stuck_for(member).is_none() && !self.survey.is_recovering(member)
     }

@@ -39,12 +39,13 @@ const FOUNDERS_KEY: &str = "founders";
 const NODE_ID_KEY: &str = "node_id";
 const VOTE_KEY: &str = "vote";
 const COMMITTED_KEY: &str = "committed";
-/// How many batches were written. Older versions leave it as it is, and the [`Receipt`] too.
+/// The key of the commit counter. Older versions update neither this counter nor the [`Receipt`], so both still agree.
 const COMMITS_KEY: &str = "commits";
 const PURGED_KEY: &str = "purged";
 const SNAPSHOT_KEY: &str = "snapshot";
 
-/// redb's default is 1 GiB. But the log is read from memory, and the file has only a few megabytes.
+/// The size of redb's page cache. The default is 1 GiB. But the log is read from memory, and the file has only a few
+/// megabytes.
 const CACHE_BYTES: usize = 16 << 20;
 
 /// Why the stored log can't be used.
@@ -101,9 +102,9 @@ pub enum StoreError {
     OtherNode {
         /// The data directory.
         path: PathBuf,
-        /// The member to which it belongs.
+        /// The member that the directory belongs to.
         found: NodeId,
-        /// The member that tried to open it.
+        /// The member that tried to open the directory.
         asked: NodeId,
     },
     /// The writer thread can't be started.
@@ -145,7 +146,7 @@ impl Disk {
         let copy = damage_check::open_copy(&fs::read(&path).map_err(directory)?, &builder());
         let found = commits_in(&copy.map_err(|error| refuse(dir, error))?).map_err(|fault| fault.at(dir))?;
         let confirmed = Receipt::read(dir).map_err(directory)?;
-        // A copy may lack commits anyway, and the group deals with that.
+        // Missing commits are damage only in the original. A copy is expected to lack commits, and the group recovers.
         if found < confirmed && !original::is_copy(dir).map_err(directory)? {
             if !options.restored {
                 return Err(Fault::Older { found, confirmed }.at(dir));
@@ -340,7 +341,7 @@ fn create(dir: &Path, node_id: NodeId, entropy: &dyn Entropy) -> Result<(), Stor
     let database = builder().create(&unfinished).map_err(|error| refuse(dir, error.into()))?;
     initialise(&database, node_id, entropy).map_err(|error| refuse(dir, error))?;
     drop(database);
-    // Both files may be left from a log that was deleted.
+    // Reset the receipt and the marker `original`, which may be left over from a deleted log.
     Receipt::open(dir, 0).and_then(|_| original::mark_as_original(dir)).map_err(directory)?;
     fs::rename(&unfinished, dir.join(DATABASE_FILE)).map_err(directory)?;
     // The rename and the new directory are on disk only after an fsync of their parent directories.

@@ -66,7 +66,7 @@ impl Health {
         self.entries.load(Ordering::Relaxed)
     }
 
-    /// Runs a transaction that writes this number of entries.
+    /// Runs and times a transaction that writes this number of entries.
     pub(super) fn observe<T>(&self, entries: u64, transaction: impl FnOnce() -> T) -> T {
         let began = self.clock.monotonic();
         self.writing_since.store(u64::try_from(began.as_millis()).unwrap_or(u64::MAX - 1) + 1, Ordering::Relaxed);

@@ -32,7 +32,7 @@ pub(super) fn mark_as_copy(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Creates the file again if `dir` is the original. After a crash, it has either the old file or the new one.
+/// Recreates the marker file if `dir` is the original. This is atomic: a crash leaves the old file or the new file.
 pub(super) fn renew(dir: &Path) -> io::Result<()> {
     if is_copy(dir)? || fs::metadata(dir.join(FILE))?.created().is_err() { Ok(()) } else { mark_as_original(dir) }
 }
@@ -52,7 +52,8 @@ pub(super) fn mark_as_original(dir: &Path) -> io::Result<()> {
         );
     }
     file.write_all(creation_time(&file.metadata()?).as_bytes())?;
-    // rsync doesn't restore a file that has the same size and was modified in the same second.
+    // Advance the modification time by at least a second: rsync doesn't restore a file that has the same size and was
+    // modified in the same second.
     if let Ok(previous) = fs::metadata(dir.join(FILE)).and_then(|previous| previous.modified()) {
         file.set_modified(file.metadata()?.modified()?.max(previous + Duration::from_secs(1)))?;
     }

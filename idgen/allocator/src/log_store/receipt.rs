@@ -1,4 +1,4 @@
-//! A second file with the number of the log's last commit, which shows if the log has gone back.
+//! A second file with the number of the log's last commit, which shows if the log was rolled back.
 //!
 //! redb takes a damaged last commit for one that a crash interrupted, and opens the commit before it. Its two-phase
 //! commit doesn't close this gap: one bit without a checksum then selects the commit.
@@ -13,12 +13,12 @@ use std::path::Path;
 
 const FILE: &str = "raft.receipt";
 
-/// The open file. It has the number, and the same with all bits inverted.
+/// The open receipt file. It holds the number of commits, followed by its bitwise inverse as a checksum.
 #[derive(Debug)]
 pub(super) struct Receipt(File);
 
 impl Receipt {
-    /// How many commits the log in `dir` has at least. A file that is missing, or was torn by a crash, proves none.
+    /// The minimum number of commits that the log in `dir` must have. 0 if the receipt is missing, or torn by a crash.
     pub(super) fn read(dir: &Path) -> io::Result<u64> {
         let bytes = match fs::read(dir.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
@@ -38,7 +38,7 @@ impl Receipt {
         Ok(receipt)
     }
 
-    /// Returns once the number is on disk.
+    /// Writes the number of commits, and syncs the file.
     pub(super) fn write(&self, commits: u64) -> io::Result<()> {
         self.0.write_all_at([commits.to_be_bytes(), (!commits).to_be_bytes()].as_flattened(), 0)?;
         self.0.sync_data()

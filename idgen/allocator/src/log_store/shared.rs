@@ -30,7 +30,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// What readers see.
+    /// Locks the in-memory view of the log.
     pub(super) fn view(&self) -> MutexGuard<'_, View> {
         self.view.lock()
     }

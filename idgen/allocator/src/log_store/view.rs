@@ -12,7 +12,6 @@ use super::super::types::{Entry, LogId, Vote};
 /// commands are many small ones.
 const FLUSHED_KEPT: usize = 256;
 
-/// The log as its readers see it.
 #[derive(Debug, Default)]
 pub(super) struct View {
     /// The last vote that is on disk.

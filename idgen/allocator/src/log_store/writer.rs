@@ -47,8 +47,8 @@ struct Writer {
     jobs: mpsc::Receiver<Job>,
     /// The last committed entry on disk, if this thread wrote it.
     committed: Option<LogId>,
-    /// Purged entries that are still stored. A log is purged in large pieces, and erased in small ones, together with
-    /// other writes.
+    /// Purged entries that are still stored. openraft purges many entries at once, and the writer erases them in small
+    /// batches, together with other writes.
     purged: Range<u64>,
 }
 

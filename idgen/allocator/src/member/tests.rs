@@ -199,7 +199,7 @@ async fn a_removal_that_lost_its_majority_can_be_completed_or_undone() {
         cluster.stop_node(dead).await;
         let leader = cluster.leader().await;
         let removed = 6 - leader - dead;
-        // As each removal does first.
+        // Record the member's incarnation first, as a real removal does.
         let incarnation = u128::from_str_radix(&cluster.node(removed).group().identity().incarnation, 16).unwrap();
         cluster.holder().submit(Command::AdmitMember { node_id: removed, incarnation }).await.unwrap();
         let change = ChangeMembers::RemoveVoters(BTreeSet::from([removed]));

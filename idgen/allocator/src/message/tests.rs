@@ -43,7 +43,7 @@ fn every_message_comes_back_as_it_was_sent() {
     let AppendEntriesRequest { vote: by, prev_log_id, entries, leader_commit } =
         Message::decode(&sent.encode()).unwrap();
     assert_eq!((by, prev_log_id, entries, leader_commit), (sent.vote, sent.prev_log_id, sent.entries, None));
-    // The bytes are those that members of all versions send.
+    // These bytes are pinned, because members of all versions send them.
     for (result, bytes) in [
         (Ok(Some(log_id(2, 4))), &[2, 0][..]),
         (Err(AppendError::Conflict { log_id: log_id(1, 0), hint: None }), &[2, 2]),

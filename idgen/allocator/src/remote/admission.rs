@@ -10,7 +10,7 @@ use crate::rpc::{RefusalKind, path};
 
 impl RemoteAllocator {
     /// Updates [`Availability::admission`](crate::ports::coordination::Availability::admission). Allocators that are
-    /// down refuse nobody.
+    /// down don't count as refusing.
     pub async fn check_admission(&self) {
         if self.admission.lock().is_ok() {
             return;

@@ -20,20 +20,21 @@ use crate::ports::error_chain::Chain;
 use crate::rpc::{LEADERLESS, RefusalKind, path};
 use crate::trail::Position;
 
-/// How long to wait for a member that gives no sign of a leader.
+/// The timeout of a call to one member. It is extended while the member confirms that it has a leader.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
-/// The calls that older members don't know. Such a member is asked in another way, instead of asking the next one.
+/// The calls that older members don't know. If a member answers 404, the caller uses a fallback instead of trying the
+/// next member.
 const NEWER_CALLS: [&str; 3] = [path::NAMESPACE, path::PATTERN, path::POOLS];
 
-/// If a member reports an unknown outcome this late, the commit is slow. A new leader is elected sooner.
+/// If a member reports an unknown outcome after this time, the cause is a slow commit: a failover would be faster.
 const SLOW_COMMIT: Duration = Duration::from_secs(2);
 
 /// When a call without an answer is sent to the next member.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Retry {
-    /// As soon as the called member gives no sign of a leader.
+    /// Retry as soon as the called member fails to confirm that it has a leader.
     Soon,
-    /// Only if another member has a leader by then. While the whole group is slow, a retry would only leave a gap.
+    /// Retry only if another member has a leader by then. While the whole group is slow, a retry would only waste IDs.
     AfterFailover,
 }
 
@@ -79,7 +80,7 @@ impl RemoteAllocator {
                     }
                     Err(error) => {
                         tracing::debug!(error = %Chain(&error), "asking another allocator");
-                        // The other calls only ask questions.
+                        // Only `SUBMIT` can have an effect. The other calls are read-only.
                         may_have_worked |= path == path::SUBMIT && !error.is_without_effect();
                         all_misconfigured &= error.refusal().is_some_and(RefusalKind::is_about_identity);
                         best_error = Some(more_informative(best_error, error));
@@ -100,8 +101,8 @@ impl RemoteAllocator {
         }
     }
 
-    /// Starts to look up all names, and waits for the first. Otherwise a slow name server would fail every command of
-    /// the command line.
+    /// Starts the DNS lookups of all allocators, and waits for the first result. Otherwise a slow name server would
+    /// fail every command of the command line.
     async fn prepare(&self) {
         let channels = self.roster.lock().by_preference();
         channels.iter().map(Channel::prepare).collect::<FuturesUnordered<_>>().next().await;
@@ -144,7 +145,7 @@ impl RemoteAllocator {
         let mut others = self.roster.lock().by_preference();
         others.retain(|other| other.address() != channel.address());
         let is_led = join_all(others.iter().map(|other| self.has_leader(other, within))).await.contains(&true);
-        // The whole group may have recovered since the first question.
+        // Ask the called member again: the whole group may have recovered in the meantime.
         !is_led || self.has_leader(channel, within).await
     }
 
@@ -153,7 +154,8 @@ impl RemoteAllocator {
         answer.is_ok_and(|answer| matches!(decode_record::<Option<u64>>(answer.body()), Ok(Some(_))))
     }
 
-    /// Finds out whether the avoided members work again, so that no command has to try that.
+    /// Probes the members that are avoided after a slow failure, so that no command has to wait to find out whether
+    /// they work again.
     pub(super) async fn retry_avoided(&self) {
         let avoided = self.roster.lock().avoided();
         let retried = avoided.iter().map(|channel| async {

@@ -9,11 +9,11 @@ use crate::transport::{Connections, Dial};
 /// The connections to the allocators, and which one is asked first.
 #[derive(Debug)]
 pub(super) struct Roster {
-    /// The configured ones come first.
+    /// The connections: first to the configured addresses, then to the voters that the group has reported.
     channels: Vec<Channel>,
     configured: usize,
     preferred: usize,
-    /// The addresses at which the last attempt has cost time and failed.
+    /// The addresses whose last call failed slowly, for example with a timeout. They are tried last.
     avoided: BTreeSet<String>,
     dialer: Arc<dyn Dial>,
     connections: Connections,
@@ -39,7 +39,8 @@ impl Roster {
         self.find(address).map_or_else(new, |at| self.channels[at].clone())
     }
 
-    /// The preferred one, and then the configured ones before the others. Avoided ones come last.
+    /// The connections in the order in which to try them: the preferred allocator, the configured allocators, then the
+    /// other voters. Avoided addresses come last.
     pub(super) fn by_preference(&self) -> Vec<Channel> {
         let mut channels = self.channels.clone();
         if self.preferred < self.configured {
@@ -63,7 +64,7 @@ impl Roster {
         self.channels.iter().filter(|channel| self.avoided.contains(channel.address())).cloned().collect()
     }
 
-    /// The one that is asked first. There is one once a call was answered.
+    /// The connection to the allocator that is asked first. It exists once any call was answered.
     pub(super) fn preferred(&self) -> Channel {
         self.channels[self.preferred].clone()
     }
@@ -81,7 +82,7 @@ impl Roster {
         self.preferred = (self.preferred + 1) % self.channels.len();
     }
 
-    /// Replaces the voters that the group has named before.
+    /// Replaces the addresses that were learned from the group with `voters`. Configured addresses stay.
     pub(super) fn learn<'a>(&mut self, voters: impl Iterator<Item = &'a str>) {
         let others = voters.filter(|address| self.find(address).is_none_or(|at| at >= self.configured));
         let others: Vec<_> = others.map(|address| self.channel(address)).collect();

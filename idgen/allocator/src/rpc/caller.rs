@@ -13,15 +13,16 @@ pub(crate) const SECRET: &str = "stint-secret";
 pub(crate) const CLUSTER: &str = "stint-cluster";
 pub(crate) const SENDER: &str = "stint-sender";
 pub(crate) const TARGET: &str = "stint-target";
-/// In the answer to a command: the address of the leader, if it is another member.
+/// Response header for a command: the address of the leader, if it is another member.
 pub(crate) const LEADER: &str = "stint-leader";
-/// In the answer to a question: the member has no working leader, so another one may know better.
+/// Response header for a query: the member has no working leader, so another member may have newer data.
 pub(crate) const LEADERLESS: &str = "stint-leaderless";
-/// In the answer to a client: the highest timeline of the database that the member knows.
+/// Response header: the highest timeline of the database that the member knows.
 pub(crate) const TIMELINE: &str = "stint-timeline";
-/// In the answer to a question for the leader: the addresses of the voters, separated by commas.
+/// Response header for a query for the leader: the addresses of the voters, separated by commas.
 pub(crate) const VOTERS: &str = "stint-voters";
-/// In a request to append entries: the member has told this leader before that it has the previous entry.
+/// Header of a request to append entries: the member has already acknowledged the previous entry to this leader. A
+/// conflict then means that the member's log was rolled back.
 pub(crate) const CONFIRMED: &str = "stint-confirmed";
 
 /// The secret that all nodes of a cluster share. Calls contain a digest of it, which fits into a header whatever the
@@ -32,7 +33,6 @@ pub struct ClusterSecret(Vec<HeaderValue>);
 /// The identity of a data directory: a member's number, and the random identity of the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Incarnation {
-    /// The member's number.
     pub(crate) node_id: NodeId,
     /// The random identity, 32 hex digits.
     pub(crate) incarnation: String,
@@ -45,7 +45,7 @@ pub(crate) struct Caller {
     pub(crate) secret: Option<ClusterSecret>,
     /// The node's cluster, if it is known yet.
     pub(crate) cluster_id: Option<Arc<str>>,
-    /// The member, if the caller is one. Holders are not.
+    /// The caller's identity, if it is a member of the group. `None` for clients.
     pub(crate) member: Option<Incarnation>,
 }
 
@@ -63,10 +63,10 @@ impl ClusterSecret {
         Self(digests)
     }
 
-    /// The secret while it replaces `previous`: calls contain both, and either one is accepted.
+    /// Combines this secret with `previous` during a rotation: calls contain both, and either is accepted.
     #[must_use]
     pub fn replacing(self, previous: Self) -> Self {
-        // Older versions read only the first one.
+        // The previous secret comes first, because older versions read only the first header value.
         Self([previous.0, self.0].concat())
     }
 

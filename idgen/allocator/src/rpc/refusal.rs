@@ -10,7 +10,6 @@ use crate::ports::error_chain::Chain;
 /// The header that contains the word for the refusal's kind.
 pub(crate) const REFUSED: &str = "stint-refused";
 
-/// The kinds of refusals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RefusalKind {
     /// The cluster secret is missing or wrong.
@@ -33,10 +32,8 @@ pub(crate) enum RefusalKind {
     Unknown,
 }
 
-/// A refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
-    /// Its kind.
     pub(crate) kind: RefusalKind,
     /// The explanation for people, one sentence.
     pub(crate) message: String,
@@ -73,7 +70,6 @@ impl RefusalKind {
 }
 
 impl Refusal {
-    /// A refusal of this kind, with an explanation.
     pub(crate) fn new(kind: RefusalKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into() }
     }

@@ -39,7 +39,7 @@ const MAX_SNAPSHOT: usize = 256 << 20;
 
 /// How long a command waits for an election. Nodes wait for 500 ms before they try another member.
 const COMMAND_PATIENCE: Duration = Duration::from_millis(300);
-/// The same for a change of members, which nodes repeat less eagerly.
+/// How long a change of members waits for an election. It is longer than for commands, because nodes retry it later.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(1);
 
 type Answer = Result<Bytes, Refusal>;
@@ -100,7 +100,7 @@ async fn answer_if_allowed(
     if is_raft {
         return Ok(Response::new(Full::new(answer_member(group, path, headers, body).await?)));
     }
-    // A call that another member has passed on is not passed on again.
+    // A call that another member has forwarded is not forwarded again.
     let (was_passed_on, seen) = (headers.contains_key(SENDER), Position::of_headers(headers));
     let (answer, position) = match path {
         path::SUBMIT => submit(group, was_passed_on, seen, &body).await?,
@@ -121,7 +121,7 @@ async fn answer_if_allowed(
 fn describe_group(group: &Group, path: &str, headers: &mut HeaderMap) {
     put(headers, CLUSTER, &group.cluster().id);
     put(headers, TIMELINE, &group.known_timeline().to_string());
-    // The next command can go to the leader directly.
+    // Name the leader, so that the client can send its next command there directly.
     if path == path::SUBMIT
         && let Some((_, leader)) = group.other_leader()
         && let Ok(address) = HeaderValue::try_from(leader.address)
@@ -207,7 +207,7 @@ async fn answer_member(group: &Group, path: &str, headers: &HeaderMap, body: Byt
     }
 }
 
-/// Commits a command. Returns the reply, and how far the log is.
+/// Commits a command. Returns the reply, and the last applied entry.
 async fn submit(
     group: &Group,
     was_passed_on: bool,
@@ -255,7 +255,7 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             Ok(Bytes::new())
         }
         path::STATUS => match serde_json::from_slice(body) {
-            // Older nodes send no question. Newer ones may ask one that this version doesn't know.
+            // Fall back on the full status: older nodes send no filter, and newer nodes may send an unknown filter.
             Ok(Listed::All) | Err(_) => Ok(group.status_json().await),
             Ok(listed) => Ok(group.json_with(&listed)),
         },
@@ -265,7 +265,7 @@ async fn answer_client(group: &Group, path: &str, was_passed_on: bool, body: &[u
             Ok(json(&group.pool_leases(&pool).await?))
         }
         path::NAMESPACE => match group.namespace_report(&decode_record(body).map_err(Refusal::unreadable)?) {
-            // The namespace may be in the entries that this member lacks.
+            // Without a leader, don't answer "not found": the namespace may be in entries that this member lacks.
             None if group.leader().is_none() => Err(CoordinationError::unavailable("there is no leader").into()),
             report => Ok(json(&report)),
         },

@@ -1,7 +1,8 @@
 //! Looks up host names, so that a slow name server doesn't stop new connections.
 //!
-//! With one silent name server of two, each lookup takes seconds, which is longer than any attempt to connect. So a
-//! lookup continues when its caller gives up, and while one is slow, callers get the addresses of the previous one.
+//! If one of two name servers doesn't answer, each lookup takes seconds, which is longer than any attempt to connect.
+//! So a lookup continues when its caller gives up, and while one is slow, callers get the addresses of the previous
+//! one.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -38,7 +39,7 @@ struct Lookup {
     outcome: watch::Receiver<Option<Outcome>>,
 }
 
-/// The addresses of a host. Only until its first lookup has succeeded can this take as long as the system's resolver.
+/// Resolves a host name. Once a lookup has succeeded, its cached addresses are returned whenever a new lookup is slow.
 ///
 /// # Errors
 /// Those of the resolver.
@@ -61,7 +62,7 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(addresses)
 }
 
-/// The same for `host:port`.
+/// Like [`resolve`], for an address of the form `host:port`.
 ///
 /// # Errors
 /// Those of the resolver, or if there is no port.
@@ -89,7 +90,7 @@ fn join_lookup(name: &str) -> io::Result<(Lookup, Option<Vec<SocketAddr>>)> {
     }
     let (sender, outcome) = watch::channel(None);
     let (name, began) = (name.to_owned(), Instant::now());
-    // Not a thread of tokio, for which a process would wait when it stops.
+    // Not `spawn_blocking`, because tokio would wait for a slow lookup when the process stops.
     std::thread::Builder::new().name("stint-lookup".into()).spawn(move || sender.send(Some(look_up(&name, began))))?;
     Ok((host.running.insert(Lookup { began, outcome }).clone(), host.addresses.clone()))
 }

@@ -156,7 +156,7 @@ fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<i64, der::Error> {
 fn expiry(certificate: &[u8]) -> Result<i64, der::Error> {
     let missing = || der::Error::from(der::ErrorKind::DateTime);
     let fields: Vec<AnyRef<'_>> = Vec::<AnyRef<'_>>::from_der(certificate)?.first().ok_or_else(missing)?.decode_as()?;
-    // The sequences before it are the signature's algorithm and the issuer.
+    // `validity` is the third sequence, after the signature's algorithm and the issuer.
     let validity = fields.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2).ok_or_else(missing)?;
     let end = validity.decode_as::<Vec<AnyRef<'_>>>()?.pop().ok_or_else(missing)?;
     let end = match end.tag() {

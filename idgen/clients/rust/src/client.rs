@@ -17,14 +17,14 @@ use crate::{Builder, Error, Ids};
 #[derive(Clone)]
 pub struct Client(Arc<Inner>);
 
-/// What the clones own. The threads hold only its parts, so they don't keep it from being dropped.
+/// The state that all clones of a client share. Background threads don't hold it, so it is dropped with the last clone.
 struct Inner {
     process: u32,
     servers: Vec<String>,
     http: Arc<Http>,
     reserve: Duration,
     patience: Duration,
-    /// `None` once the client is closed.
+    /// The state of each namespace, by name. `None` once the client is closed.
     namespaces: Mutex<Option<HashMap<String, Arc<Shared>>>>,
 }
 
@@ -38,7 +38,7 @@ impl Client {
         Self::builder(servers, key).build_client()
     }
 
-    /// Begins a client with other options. End with [`Builder::build_client`].
+    /// Returns a builder for a client with other options. End with [`Builder::build_client`].
     pub fn builder(servers: impl IntoIterator<Item = impl AsRef<str>>, key: impl AsRef<str>) -> Builder {
         Ids::builder(servers, key, "")
     }

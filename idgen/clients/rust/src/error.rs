@@ -15,7 +15,7 @@ pub enum Error {
     Unavailable {
         /// How long the call has waited.
         patience: Duration,
-        /// How the last request to each server failed, for people.
+        /// How the last request to each server failed, as readable text.
         failures: Vec<String>,
     },
     /// [`close`](crate::Ids::close) was called.
@@ -29,7 +29,7 @@ pub enum Error {
     Setup(String),
 }
 
-/// An answer without IDs.
+/// A server's error response to a request for IDs.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{status} {kind}: {detail}")]
 #[non_exhaustive]
@@ -38,7 +38,7 @@ pub struct Problem {
     pub status: u16,
     /// The problem's type, such as `quota-reached` or `unauthorized`. It is empty if the answer isn't Stint's.
     pub kind: String,
-    /// What to do, for people.
+    /// A readable explanation of what to do.
     pub detail: String,
 }
 

@@ -17,7 +17,7 @@ use crate::stock::Range;
 const MAX_ANSWER_BYTES: u64 = 8 << 20;
 /// How much of an answer an error quotes.
 const MAX_QUOTED_CHARS: usize = 1_000;
-/// Maintenance pages often say an hour, but end earlier.
+/// The upper limit for `Retry-After`. Maintenance pages often ask for an hour, but end earlier.
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(1);
 const FOREIGN: &str = "the answer isn't Stint's: check the address and the proxy";
 const INVALID_KEY: &str = "the API key contains a line break or another character that isn't printable ASCII";
@@ -25,7 +25,7 @@ const INVALID_KEY: &str = "the API key contains a line break or another characte
 /// Why a request brought no IDs.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// This node would give the same answer again.
+    /// A permanent error: a retry on this node would get the same answer.
     #[error("answered {0}")]
     Refused(Problem),
     #[error("answered {problem}")]
@@ -34,16 +34,16 @@ pub(crate) enum Failure {
     NoAnswer(String),
 }
 
-/// How IDs are requested.
+/// The format in which IDs are requested: the field `as` of the request.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Form {
     Ranges,
-    /// For IDs that can't be reserved.
+    /// Single IDs as decimal strings, for namespaces whose IDs can't be reserved.
     String,
 }
 
-/// Not `Debug`, because it has the key.
+/// The HTTP client. It doesn't implement `Debug`, because it holds the API key.
 pub(crate) struct Http {
     agent: Agent,
     key: String,
@@ -79,7 +79,8 @@ impl Http {
         self.agent.clone().shutdown();
     }
 
-    /// Returns valid ranges with 1 to `count` IDs. Strings become exactly `count` ranges of one ID.
+    /// Requests IDs from one server, and returns valid ranges with 1 to `count` IDs in total. With [`Form::String`],
+    /// returns exactly `count` ranges of one ID each.
     pub(crate) fn post(&self, server: &str, namespace: &str, count: u64, form: Form) -> Result<Vec<Range>, Failure> {
         // ureq panics if it can't start a thread to resolve the name. That must not end the refills for good.
         let answer = panic::catch_unwind(AssertUnwindSafe(|| self.send(server, namespace, count, form)))

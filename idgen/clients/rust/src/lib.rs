@@ -31,7 +31,7 @@ pub use crate::error::{Error, Problem};
 use crate::http::Http;
 use crate::shared::Shared;
 
-/// Longer times count as this one, so that adding them to the clock can't overflow.
+/// The upper limit for configured durations, so that adding them to the clock can't overflow.
 const YEAR: Duration = Duration::from_hours(365 * 24);
 
 /// Issues the IDs of one namespace.
@@ -59,7 +59,8 @@ impl Ids {
         Self::builder(servers, key, namespace).build()
     }
 
-    /// Begins a client with other options. `servers` are URLs such as `http://node-1:8080`, and `key` is an API key.
+    /// Returns a builder for a client with other options. `servers` are URLs such as `http://node-1:8080`, and `key` is
+    /// an API key.
     pub fn builder(
         servers: impl IntoIterator<Item = impl AsRef<str>>,
         key: impl AsRef<str>,

@@ -1,5 +1,5 @@
-//! The thread that requests IDs. It asks the servers in turn until one issues IDs, and then stays with that one. A
-//! refusal is final only when every server has given it.
+//! The thread that requests IDs. It asks the servers round-robin until a server issues IDs, and then stays with that
+//! server. A refusal is final only when every server has given it.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
@@ -18,23 +18,23 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Refill {
-    /// At least one, in a random order, so that clients spread over them.
+    /// The servers, shuffled to spread the load of many clients. Never empty.
     servers: Vec<Server>,
     http: Arc<Http>,
     namespace: String,
     was_refused: bool,
-    /// Strings, once Stint has said that these IDs can't be reserved.
+    /// The format to request. It changes to strings once Stint has answered that these IDs can't be reserved.
     form: Form,
 }
 
 #[derive(Default)]
 struct Server {
     url: String,
-    /// When to ask it again, if it has failed.
+    /// When to retry this server after a failure.
     due: Option<Instant>,
-    /// How often in a row it has refused the current order.
+    /// How often in a row this server has refused during the current refill.
     refusals: usize,
-    /// How it last failed to fill the current order.
+    /// This server's last error during the current refill.
     failure: Option<String>,
 }
 
@@ -47,7 +47,7 @@ impl Refill {
 
     /// Requests `count` IDs and delivers the answer, unless the client is closed.
     pub(crate) fn fill(&mut self, shared: &Shared, mut count: u64) {
-        // Confirming a refusal takes fewer answers.
+        // If the previous refill was refused too, one refusal from each server is enough.
         let needed = if self.was_refused { 1 } else { FINAL_REFUSALS.div_ceil(self.servers.len()) };
         let Some(answer) = self.request(shared, &mut count, needed) else { return };
         self.was_refused = answer.is_err();
@@ -105,12 +105,12 @@ impl Refill {
 }
 
 impl Server {
-    /// Counts a failure, and decides when to ask again. Each pause doubles the next one.
+    /// Records a failure, and schedules the retry with exponential backoff and jitter.
     fn note(&mut self, failure: &Failure, needed: usize, pause: &mut Duration) {
         self.failure = Some(format!("{} {failure}", self.url));
         self.refusals = match failure {
             Failure::Refused(_) => self.refusals + 1,
-            // Stint may answer 429 to a key that it has often refused.
+            // A 429 doesn't reset the count, because Stint may rate-limit an API key that it has often refused.
             Failure::Temporary { problem: Problem { status: 429, .. }, .. } => self.refusals,
             Failure::Temporary { .. } | Failure::NoAnswer(_) => 0,
         };
@@ -128,7 +128,7 @@ impl Server {
     }
 }
 
-/// Each `RandomState` has other keys, which is random enough to spread load.
+/// A random number from the hash keys of a new `RandomState`, which is random enough to spread load.
 fn random() -> u64 {
     RandomState::new().hash_one(())
 }

@@ -1,5 +1,5 @@
-//! Where calls and a namespace's threads meet. Calls take IDs and order more, and `refill` delivers them. Nobody
-//! holds the lock during a request, or while waking or dropping a waker, which runs other people's code.
+//! The state that callers share with a namespace's background threads. Callers take IDs and start refills. Nobody holds
+//! the lock during a request, or while waking or dropping a waker, which runs other people's code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -11,13 +11,13 @@ use crate::error::{Error, Problem};
 use crate::refill::Refill;
 use crate::stock::{Range, Stock};
 
-/// For this time after a refusal, calls get it without another request.
+/// How long a refusal is cached. Meanwhile, calls that find no ID fail without another request.
 const REFUSAL_LASTS: Duration = Duration::from_secs(1);
 
 pub(crate) struct Shared {
     patience: Duration,
     state: Mutex<State>,
-    /// Used by the thread that each order starts.
+    /// Locked by the background thread of the current refill.
     refill: Mutex<Refill>,
     /// Notified of everything that a blocking call or a thread may wait for.
     changed: Condvar,
@@ -25,15 +25,16 @@ pub(crate) struct Shared {
 
 struct State {
     stock: Stock,
-    /// How many IDs are being requested.
+    /// How many IDs the current refill requests. `None` if no refill is running.
     order: Option<u64>,
     /// The last refusal, and its time.
     refusal: Option<(Problem, Instant)>,
-    /// How each server has failed to fill the current order.
+    /// Each server's last error during the current refill.
     failures: Vec<String>,
     /// All calls that wait for an ID.
     calls: BTreeSet<Ticket>,
-    /// IDs that can't be reserved, until their calls fetch them. Each was requested after its call began.
+    /// For namespaces whose IDs can't be reserved: the ID fetched for each waiting call, until the call picks it up.
+    /// Each ID was requested after its call began.
     served: BTreeMap<Ticket, i64>,
     /// The async calls that wait.
     waiting: BTreeMap<Ticket, Waker>,
@@ -43,7 +44,7 @@ struct State {
     is_closed: bool,
 }
 
-/// The deadline of a call that waits, and a number that tells it from others with that deadline.
+/// Identifies a waiting call: its deadline, and a sequence number to break ties.
 pub(crate) type Ticket = (Instant, u64);
 
 impl State {
@@ -52,7 +53,7 @@ impl State {
     }
 }
 
-/// For calls.
+/// The methods that callers of the client use.
 impl Shared {
     pub(crate) fn new(stock: Stock, refill: Refill, patience: Duration) -> Self {
         let (failures, calls, served, waiting) = Default::default();
@@ -96,7 +97,7 @@ impl Shared {
         self.wake_all(state);
     }
 
-    /// Adds a call to those that wait.
+    /// Registers a waiting call, and returns its ticket.
     fn enter(&self, state: &mut State) -> Ticket {
         state.tickets += 1;
         let ticket = (Instant::now() + self.patience, state.tickets);
@@ -123,7 +124,7 @@ impl Shared {
         if let Some(id) = id {
             return Some(Ok(id));
         }
-        // Without an order, nothing would end the wait.
+        // While a refusal is cached, no refill is running, so fail instead of waiting.
         if let Some((problem, _)) = &state.refusal {
             return Some(Err(Error::Refused(problem.clone())));
         }
@@ -151,7 +152,7 @@ impl Shared {
     }
 }
 
-/// For the threads.
+/// The methods for the refill thread and the timer thread.
 impl Shared {
     fn spawn(self: &Arc<Self>, name: &str, work: impl FnOnce(&Self) + Send + 'static) -> Result<(), Error> {
         let shared = Arc::clone(self);
@@ -190,7 +191,7 @@ impl Shared {
         self.lock().failures = failures;
     }
 
-    /// Ends the order with the answer to its last request, which was for `count` IDs.
+    /// Ends the refill with the answer to its last request, which was for `count` IDs.
     pub(crate) fn deliver(&self, count: u64, answer: Result<Vec<Range>, Problem>) {
         let mut state = self.lock();
         state.refusal = answer.as_ref().err().map(|problem| (problem.clone(), Instant::now()));
@@ -200,8 +201,8 @@ impl Shared {
         self.wake_all(state);
     }
 
-    /// Runs while async calls wait. They need this, because the standard library has no timer for them, and
-    /// the other thread may hang in a request for longer than their patience.
+    /// The timer thread, which runs while async calls wait. The standard library has no async timer, and the refill
+    /// thread may hang in a request beyond their deadlines.
     fn wake_calls_at_their_deadlines(&self) {
         let mut state = self.lock();
         while let Some((&(deadline, _), _)) = state.waiting.first_key_value() {

@@ -34,7 +34,7 @@ impl Range {
         self.start.cast_signed()
     }
 
-    /// Whether it has IDs, ends one step after the last of them, and all fit into 63 bits.
+    /// Whether the range isn't empty, ends one step after its last ID, and has only IDs that fit into 63 bits.
     pub(crate) fn is_valid(&self) -> bool {
         self.start < self.end
             && (self.end - self.start).is_multiple_of(self.step)
@@ -51,7 +51,7 @@ pub(crate) struct Stock {
     reserve: Duration,
     /// After this time, reserved IDs are dropped.
     max_age: Option<Duration>,
-    /// Each with the time of its arrival, the oldest first. None is empty.
+    /// The reserved ranges with their arrival times, the oldest first. No range is empty.
     ranges: VecDeque<(Range, Instant)>,
     left: u64,
     /// How many IDs the last request asked for.
@@ -95,7 +95,8 @@ impl Stock {
         }
     }
 
-    /// Whether half of the IDs are used, or even the newest have reached half of their age.
+    /// Whether to refill: at most half of the last request's count is left, or even the newest IDs are past half of
+    /// `max_age`.
     pub(crate) fn is_low(&self) -> bool {
         let is_aging = |max_age| self.ranges.back().is_some_and(|(_, arrived)| arrived.elapsed() > max_age / 2);
         self.left <= self.last_count / 2 || self.max_age.is_some_and(is_aging)
@@ -113,7 +114,8 @@ impl Stock {
     pub(crate) fn add(&mut self, count: u64, ranges: Vec<Range>) {
         let now = Instant::now();
         self.last_count = count;
-        // Only scrambled IDs don't rise. Their digits say how few there are, so take at most about a thousandth.
+        // Unsorted IDs mean a scrambled namespace, which can be small. The highest ID approximates its size, so reserve
+        // at most about a thousandth of that.
         if !ranges.is_sorted_by_key(|range| range.start) {
             let highest = ranges.iter().map(|range| range.start).max().unwrap_or_default();
             self.max_count = (highest / 1_000).clamp(MIN_COUNT, MAX_COUNT);

@@ -1,4 +1,5 @@
-//! What only Rust's API has. The behaviour of all clients is tested by `idgen/clients/test/rules.py`.
+//! Tests of the features that only the Rust client has. The behaviour of all clients is tested by
+//! `idgen/clients/test/rules.py`.
 
 use std::net::TcpListener;
 use std::pin::pin;

@@ -6,7 +6,7 @@
 
 use stint_idgen::allocator::{Command, Loss, NamespaceName, PatternAction, Period, Reply, Stamped, State};
 
-/// Random bytes hardly ever name a namespace or a pattern that the state has.
+/// Builds commands for the shaped namespaces and the patterns in `state`. Random bytes would hardly ever name them.
 fn uses_of_shapes_and_patterns(state: &State) -> Vec<Command> {
     let period = Period { number: 2026, begins_ms: 0, ends_ms: u64::MAX };
     let mut commands = Vec::new();

@@ -32,16 +32,16 @@ pub struct AuditRecord {
 pub enum AuditEvent {
     /// A namespace was created, or its settings were changed.
     Namespace {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its new settings.
+        /// The namespace's new settings.
         spec: NamespaceSpec,
     },
     /// A range was granted. Retries of a request have no record.
     Granted {
         /// The grant.
         grant: Grant,
-        /// The holder's name for people.
+        /// The holder's display name, such as a host name.
         label: String,
     },
     /// A holder reported how far it used a grant.
@@ -57,7 +57,7 @@ pub enum AuditEvent {
     FloorRaised {
         /// The namespace.
         namespace: NamespaceName,
-        /// Its new floor.
+        /// The namespace's new floor.
         floor: u64,
     },
     /// A worker ID was leased. Retries of a request have no record.

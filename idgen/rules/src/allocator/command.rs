@@ -36,9 +36,9 @@ pub struct HolderId(pub u128);
 pub enum Command {
     /// Creates a namespace. Repeating this with its original or current settings succeeds and changes nothing.
     CreateNamespace {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
     },
     /// Grants a range of at most `want` IDs. Idempotent by holder and request number.
@@ -49,7 +49,7 @@ pub enum Command {
         want: u64,
         /// The holder that sends the request.
         holder: HolderId,
-        /// The holder's name for people, such as a host name. It has no meaning for uniqueness.
+        /// The holder's display name, such as a host name. It has no meaning for uniqueness.
         label: String,
         /// The request's number. The holder counts its grant requests in all namespaces, starting with 1. A retry has
         /// the same number.
@@ -81,7 +81,7 @@ pub enum Command {
     LeaseWorker {
         /// The holder that sends the request.
         holder: HolderId,
-        /// The holder's name for people.
+        /// The holder's display name, such as a host name.
         label: String,
         /// The request's number. The holder counts its requests for worker IDs separately from those for grants,
         /// starting with 1. A retry has the same number.
@@ -134,9 +134,9 @@ pub enum Command {
     },
     /// Like [`Command::CreateNamespace`], but the namespace grants no blocks. Its IDs come only from [`Command::Take`].
     CreateOrderedNamespace {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
     },
     /// Takes exactly `count` consecutive counters, which count as used at once. They are above all counters that were
@@ -150,7 +150,8 @@ pub enum Command {
     /// The data is a copy, such as a restored backup. Skips the same IDs as [`Command::SkipAhead`] does for a copy.
     /// Namespaces that are created later skip them too, because they may have existed after the copy was made.
     Restore,
-    /// Like [`Command::Restore`], and also skips all IDs to which the restore of an older copy may have led.
+    /// Like [`Command::Restore`], but also skips as far as a restore of the oldest possible backup would. Such a
+    /// restore may have happened without this data knowing.
     Repair,
     /// Creates, changes or uses a pool of worker IDs. Build this with [`Command::for_pool`].
     Pool {
@@ -168,7 +169,7 @@ pub enum Command {
     /// Skips the IDs that may have been granted in a part of the log that is lost. Unlike [`Command::Restore`] and
     /// [`Command::Repair`], it pauses a namespace that has no room for the skip.
     Recover(Loss),
-    /// Pauses a namespace, for one that is paused where it comes from.
+    /// Pauses a namespace, to carry over its pause when it is copied from another group.
     Pause {
         /// The namespace.
         namespace: NamespaceName,
@@ -184,22 +185,22 @@ pub enum Command {
     RaiseLimit {
         /// The namespace.
         namespace: NamespaceName,
-        /// One past its new last ID.
+        /// One past the namespace's new last ID.
         limit: u64,
     },
     /// Sets the state's clock back to the timestamp of this entry, if it is far ahead. All worker leases end, and each
-    /// worker ID stays blocked until the end of its last window.
+    /// worker ID stays blocked until the end of its last lease.
     ResetTime,
     /// Adds a part of another group's export to a new group. Repeating it does no harm.
     Import(ImportStep),
     /// Like [`Command::CreateNamespace`], for IDs that aren't plain counters. The other commands that create namespaces
-    /// or get counters refuse such a namespace, so that older nodes issue no wrong IDs.
+    /// or get counters refuse a periodic or scrambled namespace, so that older nodes issue no wrong IDs.
     CreateShapedNamespace {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// What its IDs look like.
+        /// What the namespace's IDs look like.
         shape: Shape,
-        /// The secret of a scrambled namespace. If the namespace exists, it keeps its own.
+        /// The secret of a scrambled namespace. If the namespace exists, it keeps its original key.
         key: Option<ScrambleKey>,
         /// The maximum number of IDs to grant in total. `None` means no quota.
         quota: Option<u64>,
@@ -214,11 +215,12 @@ pub enum Command {
         want: u64,
         /// The holder that sends the request.
         holder: HolderId,
-        /// The holder's name for people.
+        /// The holder's display name, such as a host name.
         label: String,
         /// The request's number.
         request: u64,
-        /// That of the sender's key. It differs if a restore has lost the namespace, and the name was used again.
+        /// The fingerprint of the sender's scramble key. It differs from the stored key's if a restore has lost the
+        /// namespace, and the name was used again.
         fingerprint: u64,
     },
     /// [`Command::Take`] for a scrambled namespace.
@@ -227,11 +229,11 @@ pub enum Command {
         namespace: NamespaceName,
         /// The number of counters, at least 1.
         count: u64,
-        /// That of the sender's key.
+        /// The fingerprint of the sender's scramble key. It must match the namespace's key.
         fingerprint: u64,
     },
-    /// [`Command::Take`] for a periodic namespace. Its refusal names the state's time if that is outside the period, so
-    /// the sender needs no clock.
+    /// [`Command::Take`] for a periodic namespace. If the state's clock is outside `period`, the refusal contains the
+    /// state's time, so the sender needs no clock of its own.
     TakeInPeriod {
         /// The namespace.
         namespace: NamespaceName,
@@ -240,7 +242,7 @@ pub enum Command {
         /// The period that the sender believes to be the current one.
         period: Period,
     },
-    /// Creates or changes a pattern, whose namespaces begin at their first use.
+    /// Creates or changes a pattern such as `tickets.*`. Matching namespaces are created at their first use.
     Pattern {
         /// The pattern without its `*`, such as `tickets.`.
         prefix: NamespaceName,
@@ -249,7 +251,7 @@ pub enum Command {
     },
     /// Creates a namespace with the settings of the pattern that covers its name. Repeating it does no harm.
     BeginNamespace {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
     },
     /// Creates a namespace or a pattern, which may have existed in a part of the log that is lost. If it has no room to
@@ -257,11 +259,11 @@ pub enum Command {
     Create {
         /// What to create.
         creation: Creation,
-        /// Whether its creator knows that it has issued no IDs, so that it needs no pause.
+        /// Whether the creator confirms that this name has never issued IDs, so that no pause is needed.
         never_existed: bool,
     },
-    /// [`Command::Take`] for a compact namespace, which refuses that older command. So an older node, which would let
-    /// clients reserve IDs, gets none.
+    /// [`Command::Take`] for a compact namespace. Compact namespaces refuse a plain `Take`, so that an older node,
+    /// which would let clients reserve IDs, gets no IDs.
     TakeCompact {
         /// The namespace.
         namespace: NamespaceName,
@@ -273,11 +275,13 @@ pub enum Command {
 /// Which part of the log is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Loss {
-    /// What came after the previous entry, because the data is a copy.
+    /// The data is a copy, such as a backup: the entries written after the copy was made are lost.
     Copy,
-    /// Anything since the oldest possible copy, as for [`Command::Repair`].
+    /// The age of the data is unknown: any entry since the oldest possible backup may be lost, as for
+    /// [`Command::Repair`].
     Unknown,
-    /// Entries that running nodes have seen. The nodes may also have worker leases that the state doesn't know.
+    /// The log was rolled back, and lacks entries that running nodes have seen. The nodes may also have worker leases
+    /// that the state doesn't know.
     Rollback {
         /// The timestamp of the last entry before the lost ones, or 0 if it is unknown.
         since_ms: u64,

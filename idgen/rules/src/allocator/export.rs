@@ -14,7 +14,7 @@ use crate::snowflake::{Epochs, WorkerRange};
 
 /// How many namespaces one command imports. Each has up to 250 bytes, and a command may have 16 KiB.
 const NAMESPACES_PER_COMMAND: usize = 50;
-/// The same for [`More`], which has up to 350 bytes.
+/// How many [`More`] items one command imports. Each has up to 350 bytes, and a command may have 16 KiB.
 const MORE_PER_COMMAND: usize = 40;
 
 /// The settings and floors of a group at one moment.
@@ -23,27 +23,30 @@ pub struct Export {
     pub(super) group: ExportedGroup,
     pub(super) namespaces: Vec<ExportedNamespace>,
     pub(super) pools: Vec<ExportedPool>,
-    /// Left out if it is empty, so that older versions can read the export and get the same checksum.
+    /// Shaped and compact namespaces, and patterns. Omitted if empty, so that older versions can read the export and
+    /// get the same checksum.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "unless_left_out")]
     pub(super) more: Vec<More>,
 }
 
-/// What older versions don't have. The log stores the index of the variant, so add new ones at the end.
+/// A kind of namespace, or a pattern, that exports of older versions don't have. The log stores the index of the
+/// variant, so add new ones at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum More {
-    /// A namespace with a shape. One command imports both, so that it never grants plain counters.
+    /// A periodic or scrambled namespace. It is imported together with its shape, so that it never grants plain
+    /// counters.
     Shaped { namespace: ExportedNamespace, shape: Shape, key: Option<ScrambleKey>, needs_floor: bool },
     /// A pattern, whose template has the prefix as its name. Patterns come after all namespaces.
     Pattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
-    /// A compact namespace.
+    /// A compact namespace: it is ordered, and never skips IDs.
     Compact { namespace: ExportedNamespace },
     /// A pattern of compact namespaces.
     CompactPattern { template: ExportedNamespace, max_namespaces: u32, first_max: u32 },
 }
 
-/// Binary formats don't name their fields. There, a last field that is left out shows as an error before its list
-/// begins.
+/// Deserializes the optional last field `more`. Binary formats have no field names, so there an error before the start
+/// of the list means that the field was omitted.
 fn unless_left_out<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<More>, D::Error> {
     struct List<'a> {
         has_begun: &'a mut bool,
@@ -67,14 +70,14 @@ fn unless_left_out<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Mor
     if is_binary && !has_begun { Ok(Vec::new()) } else { list }
 }
 
-/// What belongs to no namespace or pool.
+/// The group-wide part of an export: everything that belongs to no namespace or pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ExportedGroup {
     /// The export has all grants before this Unix millisecond.
     pub(super) time_ms: u64,
     pub(super) timeline: u64,
     pub(super) epochs: Epochs,
-    /// What restores and repairs have skipped, for namespaces that are created later.
+    /// How many IDs restores (`skipped`) and repairs (`repaired`) have skipped. New namespaces skip as many.
     pub(super) skipped: u64,
     pub(super) repaired: u64,
 }
@@ -83,7 +86,7 @@ pub(super) struct ExportedGroup {
 pub(super) struct ExportedNamespace {
     pub(super) name: NamespaceName,
     pub(super) spec: NamespaceSpec,
-    /// A deployment script may create the namespace again with these settings.
+    /// The namespace's original settings. A deployment script may repeat the creation with them.
     pub(super) created_with: NamespaceSpec,
     pub(super) ordered: bool,
     pub(super) paused: bool,
@@ -95,19 +98,19 @@ pub(super) struct ExportedNamespace {
 pub(super) struct ExportedPool {
     pub(super) name: NamespaceName,
     pub(super) workers: WorkerRange,
-    /// For each worker ID whose last window hasn't ended, the end in Unix milliseconds.
+    /// For each worker ID whose last lease hasn't expired, the end in Unix milliseconds.
     pub(super) blocked_until_ms: BTreeMap<u16, u64>,
 }
 
 /// A part of an export that fits into one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportStep {
-    /// The time of the export, which tells it from other ones.
+    /// The time of the export, in Unix milliseconds. It identifies the export that this step belongs to.
     pub(super) time_ms: u64,
     pub(super) part: Part,
 }
 
-/// The log stores the index of the variant, so add new ones at the end.
+/// The content of one import step. The log stores the index of the variant, so add new ones at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Part {
     Begin(ExportedGroup),
@@ -124,7 +127,6 @@ impl Part {
         if more.iter().any(More::is_compact) { Self::WithCompact(more.to_vec()) } else { Self::More(more.to_vec()) }
     }
 
-    /// The namespaces in this part.
     pub(super) fn namespaces(&self) -> Vec<&ExportedNamespace> {
         match self {
             Self::Namespaces(namespaces) => namespaces.iter().collect(),
@@ -153,12 +155,12 @@ impl Export {
         self.group.time_ms
     }
 
-    /// Whether it has a compact namespace or pattern, which older versions can't read.
+    /// Whether the export has a compact namespace or pattern, which older versions can't read.
     pub fn has_compact(&self) -> bool {
         self.more.iter().any(More::is_compact)
     }
 
-    /// The commands that import it, in order. After an interruption, send all of them again.
+    /// The commands that import this export, in order. After an interruption, send all of them again.
     pub fn import_commands(&self) -> Vec<Command> {
         let mut parts = vec![Part::Begin(self.group.clone())];
         parts.extend(self.namespaces.chunks(NAMESPACES_PER_COMMAND).map(|some| Part::Namespaces(some.to_vec())));

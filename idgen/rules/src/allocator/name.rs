@@ -19,7 +19,7 @@ pub enum NamespaceNameError {
     /// The text is empty, or longer than 64 bytes.
     #[error("a name has 1 to 64 characters, not {found}")]
     Length {
-        /// Its length in bytes.
+        /// The text's length in bytes.
         found: usize,
     },
     /// The first character is not a letter.
@@ -28,7 +28,7 @@ pub enum NamespaceNameError {
     /// It contains a character that is not allowed.
     #[error("a name is made of a-z, 0-9, `.`, `_` and `-`, without `{0}`", found.escape_default())]
     Character {
-        /// The first such character.
+        /// The first character that is not allowed.
         found: char,
     },
 }
@@ -37,7 +37,7 @@ impl NamespaceName {
     /// The length of the longest name, in bytes.
     pub const MAX_LEN: usize = 64;
 
-    /// The place of any text in the order of names. It is only for comparisons.
+    /// Wraps any text without validation, only for use as a bound in range lookups of names.
     pub(super) fn place_of(text: &str) -> Self {
         Self(text.to_owned())
     }

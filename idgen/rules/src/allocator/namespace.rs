@@ -29,7 +29,7 @@ impl NamespaceSpec {
         Self { start, limit, max_block, stride: 1, offset: 0, quota: None }
     }
 
-    /// What remains of each ID when it is divided by the stride.
+    /// `id % stride`, which is the same for all IDs of the namespace.
     pub fn remainder(&self) -> u64 {
         self.start.saturating_add(self.offset) % self.stride.max(1)
     }
@@ -75,8 +75,8 @@ impl NamespaceSpec {
         self.start + (self.limit - 1 - first) / self.stride + 1
     }
 
-    /// Whether IDs can be granted with these settings. With an offset of `stride` or more, they would overlap another
-    /// sequence.
+    /// Whether IDs can be granted with these settings. With an offset of `stride` or more, the IDs would overlap
+    /// another sequence.
     pub(super) const fn is_servable(&self) -> bool {
         self.start < self.counter_limit() && self.max_block > 0 && self.offset < self.stride
     }

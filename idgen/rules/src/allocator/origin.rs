@@ -25,13 +25,13 @@ pub enum IdOrigin {
 /// A grant that the allocator remembers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrantRecord {
-    /// Its number.
+    /// The grant's number.
     pub grant: GrantId,
     /// The counters that were granted.
     pub range: IdRange,
-    /// The holder that received it.
+    /// The holder that received the grant.
     pub holder: HolderId,
-    /// The holder's name for people, from its last request. Empty if the holder is forgotten.
+    /// The holder's display name, from its last request. Empty if the holder is forgotten.
     pub label: String,
     /// The timestamp of the grant, in Unix milliseconds. It is 0 if version 1 made the grant and recorded no time.
     pub granted_at_ms: u64,

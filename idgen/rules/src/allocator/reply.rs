@@ -22,9 +22,9 @@ pub struct LeaseId(pub u64);
 /// A range that belongs permanently to one holder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
-    /// Its number.
+    /// The grant's number.
     pub id: GrantId,
-    /// The namespace that it was taken from.
+    /// The namespace that the range was taken from.
     pub namespace: NamespaceName,
     /// The counters. With a stride of 1 they are equal to the IDs, see [`NamespaceSpec::id`].
     pub range: IdRange,
@@ -45,9 +45,9 @@ pub struct WorkerLease {
     pub holder: HolderId,
     /// The timestamp of the grant or renewal, in Unix milliseconds.
     pub stamped_at_ms: u64,
-    /// The first Unix millisecond of the window. It is never before the end of the worker ID's previous window.
+    /// The first Unix millisecond of the lease. It is never before the end of the worker ID's previous window.
     pub not_before_ms: u64,
-    /// One past the window's last Unix millisecond.
+    /// One past the lease's last Unix millisecond.
     pub lease_until_ms: u64,
 }
 
@@ -72,9 +72,9 @@ pub struct NamespaceTotals {
 pub enum Reply {
     /// The namespace exists and has these settings.
     Namespace {
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
-        /// Whether this command created it.
+        /// Whether this command created the namespace.
         created: bool,
     },
     /// The granted range. A retry gets the same grant.
@@ -109,7 +109,7 @@ pub enum Reply {
         ms: u64,
     },
     /// Replaces [`Reply::WorkerLeased`] and [`Reply::WorkerRenewed`] once the epoch was moved. Nodes that know no
-    /// epochs can't read it, so they issue no IDs with the wrong one.
+    /// epochs can't read it, so they issue no IDs with the wrong epoch.
     WorkerWithEpoch {
         /// The granted or renewed lease.
         lease: WorkerLease,
@@ -118,23 +118,23 @@ pub enum Reply {
     },
     /// The pool has the requested worker IDs.
     Pool {
-        /// Whether this command created it.
+        /// Whether this command created the pool.
         created: bool,
     },
-    /// The epoch is the requested one.
+    /// The Snowflake epoch now has the requested value.
     EpochMoved,
-    /// The state's clock is not far ahead of the leader's.
+    /// The reply to a reset of the time: the state's clock is now at most slightly ahead of the leader's.
     TimeReset {
-        /// How far it was set back, in milliseconds. 0 means that nothing has changed.
+        /// How far the state's clock was set back, in milliseconds. 0 means that nothing has changed.
         by_ms: u64,
     },
-    /// The state has this part of the export.
+    /// This step of the import is applied.
     Imported,
     /// The pattern after the command.
     Pattern {
-        /// Its settings and use.
+        /// The pattern's settings and use.
         status: PatternStatus,
-        /// Whether this command created it.
+        /// Whether this command created the pattern.
         created: bool,
     },
 }
@@ -148,9 +148,9 @@ pub enum Refusal {
     /// The namespace already exists with other settings.
     #[error("the namespace `{name}` already exists with other settings")]
     NamespaceDiffers {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
     },
     /// The namespace can't work with these settings: it would contain no IDs, the block size is 0, or the offset isn't
@@ -204,7 +204,7 @@ pub enum Refusal {
     /// Every worker ID is leased, or could only be leased from too far in the future.
     #[error("no worker ID is free before {free_at_ms} (Unix ms)")]
     NoWorkerFree {
-        /// When the first one becomes free if it isn't renewed, in Unix milliseconds.
+        /// When the first worker ID becomes free if it isn't renewed, in Unix milliseconds.
         free_at_ms: u64,
     },
     /// The lease has ended, was released, belongs to another holder, or never existed.
@@ -215,7 +215,7 @@ pub enum Refusal {
     QuotaReached {
         /// The namespace.
         namespace: NamespaceName,
-        /// Its quota.
+        /// The namespace's quota.
         quota: u64,
     },
     /// The member number belongs permanently to another data directory.
@@ -227,10 +227,10 @@ pub enum Refusal {
     /// The maximum number of member numbers is reached.
     #[error("the limit of {0} member numbers is reached")]
     TooManyMembers(u32),
-    /// The namespace is ordered, but the command is for one that isn't.
+    /// The command expects an unordered namespace, but this namespace is ordered.
     #[error("the namespace `{0}` is ordered")]
     Ordered(NamespaceName),
-    /// The namespace isn't ordered, but the command is for one that is.
+    /// The command expects an ordered namespace, but this namespace is unordered.
     #[error("the namespace `{0}` is not ordered")]
     NotOrdered(NamespaceName),
     /// The command asks for more IDs than can ever be taken at once.
@@ -242,15 +242,15 @@ pub enum Refusal {
     /// The pool already exists with other worker IDs.
     #[error("the pool `{name}` already exists with the worker IDs {workers}")]
     PoolDiffers {
-        /// Its name.
+        /// The pool's name.
         name: NamespaceName,
-        /// Its worker IDs.
+        /// The pool's worker IDs.
         workers: WorkerRange,
     },
     /// The maximum number of pools is reached.
     #[error("the limit of {0} pools is reached")]
     TooManyPools(u32),
-    /// The requested epoch is later than the current one, so IDs would fall.
+    /// The requested epoch is later than the current one, so new IDs would be lower than earlier IDs.
     #[error("the epoch is {} and can only move earlier, because IDs would fall and repeat", .0.unix_ms())]
     EpochIsEarlier(Epoch),
     /// The leader didn't add the first command for pools to the log, because this member may be unable to read it.
@@ -262,16 +262,16 @@ pub enum Refusal {
     /// The namespace had no room to skip the IDs that the allocators have lost track of.
     #[error("the namespace `{0}` is paused, because the allocators don't know which of its IDs were issued")]
     Paused(NamespaceName),
-    /// A pause can't end below the IDs that are known to be granted.
+    /// A paused namespace can't resume at a floor below the IDs that are known to be granted.
     #[error("use a floor of at least {lowest}, because lower IDs were granted already")]
     FloorTooLow {
         /// The lowest ID that is not known to be granted.
         lowest: u64,
     },
-    /// The group has namespaces, pools or another import.
+    /// An import needs a new group, but this group already has namespaces, pools or another import.
     #[error("this group has data of its own; import into a new group")]
     GroupIsUsed,
-    /// The group has only a part of an export.
+    /// An import has begun, but not all of its steps are applied yet.
     #[error("the import into the allocators isn't finished; run `stint cluster import` again")]
     ImportUnfinished,
     /// The export's age is unknown, because it is newer than the state's clock.
@@ -280,16 +280,16 @@ pub enum Refusal {
         /// The difference in milliseconds.
         ms: u64,
     },
-    /// No state can have exported this, or the steps of an import are out of order.
+    /// The export's content is inconsistent, or the steps of an import are out of order.
     #[error("the export is invalid")]
     BadExport,
     /// The command is for plain counters and the namespace has a shape, or it is for another shape.
     #[error("the namespace `{0}` has another kind of IDs")]
     OtherShape(NamespaceName),
-    /// No namespace can have this shape, or the key doesn't go with it.
+    /// The shape's digits or time zone are invalid, or the scramble key is missing or unexpected.
     #[error("the digits, the time zone or the key don't fit this kind of namespace")]
     BadShape,
-    /// The state's clock is outside the period of the command. Send it again with the period of this time.
+    /// The state's clock is outside the period of the command. Retry with the period that contains `now_ms`.
     #[error("the allocators' time, {now_ms} (Unix ms), is in another period")]
     OtherPeriod {
         /// The state's clock, in Unix milliseconds.
@@ -300,17 +300,17 @@ pub enum Refusal {
     PeriodFull {
         /// The namespace.
         namespace: NamespaceName,
-        /// How many are left.
+        /// How many numbers are left in the period.
         left: u64,
         /// When the next period begins, in Unix milliseconds.
         ends_ms: u64,
     },
-    /// Numbers of a later period were issued, so it is no longer known how far the current one has got.
+    /// Numbers of a later period were issued, so the current period's counter is no longer known.
     #[error("the namespace `{namespace}` has already issued numbers of the later period {latest}")]
     PeriodIsPast {
         /// The namespace.
         namespace: NamespaceName,
-        /// The number of that period.
+        /// The number of the later period, such as 20261230.
         latest: u64,
     },
     /// There is no pattern with this prefix.
@@ -322,21 +322,21 @@ pub enum Refusal {
     /// A name could match both the new pattern and the one with this prefix.
     #[error("a name could match both this pattern and `{0}*`")]
     PatternsOverlap(NamespaceName),
-    /// The pattern begins no more namespaces.
+    /// The pattern has reached its maximum number of namespaces.
     #[error("the pattern `{prefix}*` has reached its limit of {max_namespaces} namespaces")]
     PatternFull {
-        /// Its prefix.
+        /// The pattern's prefix.
         prefix: NamespaceName,
-        /// Its limit.
+        /// The pattern's maximum number of namespaces.
         max_namespaces: u32,
     },
     /// The maximum number of patterns is reached.
     #[error("the limit of {0} patterns is reached")]
     TooManyPatterns(u32),
-    /// The existing namespaces and the room of other patterns leave too little for this one.
+    /// The pattern's `max_namespaces` exceeds the capacity that existing namespaces and other patterns leave free.
     #[error("this pattern can have at most {most} namespaces, because the others and their patterns need the rest")]
     NoRoomForPattern {
-        /// The highest possible limit.
+        /// The highest `max_namespaces` that would be accepted.
         most: u32,
     },
     /// A new namespace with a shape has a name that matches the pattern with this prefix.

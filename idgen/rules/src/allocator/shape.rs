@@ -44,22 +44,22 @@ pub struct Periodic {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PeriodUnit {
-    /// Its number is like 20261229.
+    /// A day. IDs begin with a date such as 20261229.
     Day,
-    /// Its number is like 202612.
+    /// A month. IDs begin with a month such as 202612.
     Month,
-    /// Its number is like 2026.
+    /// A year. IDs begin with a year such as 2026.
     Year,
 }
 
-/// One day, month or year in a time zone. The default contains no moment.
+/// One day, month or year in a time zone. The default is an empty time range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Period {
-    /// The digits with which its IDs begin.
+    /// The digits with which the period's IDs begin, such as 20261229.
     pub number: u32,
-    /// Its first Unix millisecond.
+    /// The period's first Unix millisecond.
     pub begins_ms: u64,
-    /// One past its last Unix millisecond.
+    /// One past the period's last Unix millisecond.
     pub ends_ms: u64,
 }
 
@@ -76,7 +76,8 @@ impl Shape {
         Some(NamespaceSpec { quota, ..NamespaceSpec::contiguous(1, limit, max_block) })
     }
 
-    /// [`NamespaceSpec::used_ratio`] for a namespace with this shape. Of a periodic one, only the last period counts.
+    /// [`NamespaceSpec::used_ratio`] for a namespace with this shape. For a periodic namespace, only the last period
+    /// counts.
     pub fn used_ratio(&self, spec: &NamespaceSpec, floor: u64, granted: u64) -> f64 {
         match self {
             Self::Periodic(periodic) => periodic.used_ratio(floor).max(spec.used_ratio(spec.start, granted)),
@@ -105,7 +106,7 @@ impl Periodic {
         floor.saturating_sub(1) / self.span()
     }
 
-    /// How much of that period is used, from 0 to 1.
+    /// The used fraction, from 0 to 1, of the last period that has IDs below `floor`.
     #[expect(clippy::cast_precision_loss, reason = "the numbers have at most 14 digits")]
     fn used_ratio(&self, floor: u64) -> f64 {
         (floor.saturating_sub(1) % self.span()) as f64 / (self.span() - 1) as f64
@@ -122,7 +123,7 @@ impl PeriodUnit {
         1..=MAX_DIGITS - self.digits()
     }
 
-    /// No such period lasts longer, whatever daylight saving time does.
+    /// An upper bound for the length of a day, month or year, with a margin for daylight saving time.
     pub(super) const fn longest_ms(self) -> u64 {
         let days = match self {
             Self::Day => 1,
@@ -132,7 +133,7 @@ impl PeriodUnit {
         (days * 24 + 3) * HOUR_MS
     }
 
-    /// Whether such a period can have this number.
+    /// Whether a period's `number` has the right count of digits for this unit, such as 8 for a day.
     pub(super) fn has_number(self, number: u32) -> bool {
         number.checked_ilog10() == Some(u32::from(self.digits()) - 1)
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 pub const MAX_DRIFT: Duration = Duration::from_millis(MAX_DRIFT_MS);
 pub(super) const MAX_DRIFT_MS: u64 = 5_000;
 
-/// Creates the timestamps of one leader's term. Each term needs a new one.
+/// Creates the timestamps of one leader's term. Each term needs a new stamper.
 #[derive(Clone, Debug)]
 pub struct Stamper {
     last_ms: u64,

@@ -70,7 +70,7 @@ pub const MAX_LIVE_GRANTS: usize = 100_000;
 /// How many ended grants are remembered for each namespace. Above this, the one that ended first is forgotten.
 pub const MAX_ENDED_PER_NAMESPACE: usize = 10_000;
 
-/// How many ended grants are remembered in total. Above this, the one that ended first is forgotten.
+/// How many ended grants are remembered in total. Above this, the grant that ended first is forgotten.
 pub const MAX_ENDED_GRANTS: usize = 100_000;
 
 /// The allocator's state. Only [`State::apply`] changes it.
@@ -86,25 +86,25 @@ pub struct State {
     /// The leases of the pool `snowflake`.
     workers: Workers,
     members: Members,
-    /// The namespaces that grant no blocks. Snapshots have them after the other fields, if there are any.
+    /// The ordered namespaces, which grant no blocks. Encoded separately, in snapshots of version 3 and later.
     #[serde(skip)]
     ordered: BTreeSet<NamespaceName>,
-    /// What restores have skipped. Snapshots have it next, if there was a restore.
+    /// How many IDs restores have skipped. Encoded separately, in snapshots of version 4 and later.
     #[serde(skip)]
     restores: Restores,
-    /// The pools' worker IDs, and the epoch. Snapshots have them next, if any was set.
+    /// The pools of worker IDs, and the epoch. Encoded separately, in snapshots of version 5 and later.
     #[serde(skip)]
     pools: Pools,
-    /// Snapshots have this next, if anything in it was set.
+    /// Pauses and other state of a recovery or import. Encoded separately, in snapshots of version 6 and later.
     #[serde(skip)]
     recovery: Recovery,
-    /// The namespaces whose IDs aren't plain counters. Snapshots have them and the patterns next, if there are any.
+    /// The periodic and scrambled namespaces. Encoded separately, in snapshots of version 7 and later.
     #[serde(skip)]
     shaped: BTreeMap<NamespaceName, Shaped>,
-    /// By prefix.
+    /// The patterns, by prefix. Encoded separately, in snapshots of version 7 and later.
     #[serde(skip)]
     patterns: BTreeMap<NamespaceName, Pattern>,
-    /// Snapshots end with this, if a namespace or a pattern is compact.
+    /// The compact namespaces and patterns. Encoded separately, in snapshots of version 8 and later.
     #[serde(skip)]
     compact: Compact,
 }
@@ -112,13 +112,13 @@ pub struct State {
 /// The current state of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NamespaceStatus<'a> {
-    /// Its name.
+    /// The namespace's name.
     pub name: &'a NamespaceName,
-    /// Its current settings.
+    /// The namespace's current settings.
     pub spec: NamespaceSpec,
     /// The next counter that can be granted.
     pub floor: u64,
-    /// How its IDs were used.
+    /// How the namespace's IDs were used.
     pub totals: NamespaceTotals,
 }
 
@@ -193,13 +193,13 @@ impl State {
         self.namespaces.iter().map(|(name, namespace)| namespace.status(name))
     }
 
-    /// The namespaces whose names come after `after`, sorted by name. With `None`, these are all.
+    /// The namespaces whose names come after `after`, sorted by name. With `None`, returns all namespaces.
     pub fn namespaces_after(&self, after: Option<NamespaceName>) -> impl Iterator<Item = NamespaceStatus<'_>> {
         let from = self.namespaces_from(after.as_ref().map_or("", NamespaceName::as_str));
         from.skip_while(move |namespace| Some(namespace.name) == after.as_ref())
     }
 
-    /// The namespaces whose names aren't sorted before the text `from`, sorted by name.
+    /// The namespaces whose names are `>= from`, sorted by name.
     pub fn namespaces_from<'a>(&'a self, from: &str) -> impl Iterator<Item = NamespaceStatus<'a>> + use<'a> {
         self.namespaces.range(NamespaceName::place_of(from)..).map(|(name, namespace)| namespace.status(name))
     }
@@ -214,7 +214,7 @@ impl State {
         self.ordered.contains(name)
     }
 
-    /// How much of a namespace is used, from 0 to 1. Of a periodic one, only its last period counts.
+    /// How much of a namespace is used, from 0 to 1. For a periodic namespace, only its last period counts.
     pub fn used_ratio(&self, &NamespaceStatus { name, spec, floor, totals }: &NamespaceStatus<'_>) -> f64 {
         let (shape, granted) = (self.shape(name), totals.granted);
         shape.map_or_else(|| spec.used_ratio(floor, granted), |shape| shape.used_ratio(&spec, floor, granted))

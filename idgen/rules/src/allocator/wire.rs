@@ -19,7 +19,7 @@ pub enum DecodeError {
     /// The data is damaged.
     #[error("the data is damaged: {reason}")]
     Corrupt {
-        /// What is wrong with it.
+        /// What is wrong with the data.
         reason: String,
     },
 }

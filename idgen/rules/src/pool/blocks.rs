@@ -23,7 +23,8 @@ const CLOSED: u64 = 1 << 63;
 #[derive(Debug)]
 pub(super) struct Blocks {
     cursor: CachePadded<AtomicU64>,
-    /// This and the following fields change only once per block, so they stay in the cache of every core.
+    /// The current and the next block. This and the following fields change only once per block, so they stay in the
+    /// cache of every core.
     slots: [Slot; 2],
     /// The number of the last installed block, or 0 before the first.
     installed: AtomicU64,
@@ -72,7 +73,7 @@ pub(super) struct Claim {
     pub(super) range: IdRange,
 }
 
-/// A consistent copy of the shared part.
+/// A consistent snapshot of the cursor and both blocks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct View {
     cursor: Cursor,
@@ -191,7 +192,8 @@ impl Blocks {
                 next: self.block(cursor.seq + 1),
                 claimed_before_gap: self.claimed_before_gap.load(Ordering::Acquire),
             };
-            // If either has changed, a slot may have been rewritten in the meantime. Both change only once per block.
+            // If the cursor's block or `installed` has changed, a slot may have been rewritten in the meantime. Both
+            // change only once per block.
             if self.cursor().seq == cursor.seq && self.installed.load(Ordering::Acquire) == installed {
                 return view;
             }

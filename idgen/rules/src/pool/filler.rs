@@ -39,7 +39,7 @@ pub enum InstallError {
     /// The block has more than 2^32-1 IDs.
     #[error("a block has at most 4294967295 IDs, not {len}")]
     TooLong {
-        /// The number of its IDs.
+        /// The number of IDs in the block.
         len: u64,
     },
     /// The pool is closed.

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{EPOCH_MS, Snowflake, TIMESTAMP_BITS, TIMESTAMP_SHIFT, decode};
 
-/// 2000-01-01, whose IDs last until 2069. A move can't be undone, so this limit refuses a time in seconds, or a 0.
+/// The earliest allowed epoch: 2000-01-01, whose IDs last until 2069. Moving the epoch can't be undone, so this limit
+/// catches mistakes such as a time in seconds, or 0.
 const EARLIEST_MS: u64 = 946_684_800_000;
 
-/// How long nodes may still use an epoch after it was moved: their lease, and a clock that is a little ahead.
+/// How long nodes may still use an epoch after it was moved: the length of their lease, plus a margin for clock skew.
 const LINGERS_MS: u64 = 2 * 60_000;
 
 /// How many former epochs are remembered for decoding.
@@ -25,11 +26,11 @@ pub struct Epoch(u64);
 #[error("an epoch is a Unix time in milliseconds from {EARLIEST_MS} (2000) to {EPOCH_MS} (2018), not {0}")]
 pub struct NotAnEpoch(pub u64);
 
-/// A cluster's epoch, and those that it had before.
+/// A cluster's current and former Snowflake epochs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epochs {
     current: Epoch,
-    /// The oldest first, each with the Unix millisecond at which it was replaced.
+    /// The former epochs, oldest first, each with the Unix millisecond at which it was replaced.
     former: Vec<(Epoch, u64)>,
 }
 
@@ -52,7 +53,7 @@ impl Epoch {
         self.0 + (1 << TIMESTAMP_BITS)
     }
 
-    /// What to add to an ID with the default epoch, so that it has the same parts with this one.
+    /// The number to add to an ID with the default epoch, to convert it to this epoch.
     pub const fn offset(self) -> u64 {
         (EPOCH_MS - self.0) << TIMESTAMP_SHIFT
     }

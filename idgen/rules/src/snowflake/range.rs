@@ -1,4 +1,4 @@
-//! Consecutive worker IDs: those that a pool leases.
+//! The range of worker IDs that a pool leases.
 
 use std::fmt;
 use std::ops::Range;
@@ -19,9 +19,9 @@ pub struct WorkerRange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a pool has at least one worker ID, and all lie between 0 and 1023, but these are {size} from {first} on")]
 pub struct NotAWorkerRange {
-    /// The first number.
+    /// The requested first worker ID.
     pub first: u16,
-    /// How many there are.
+    /// The requested number of worker IDs.
     pub size: u16,
 }
 
@@ -53,7 +53,7 @@ impl WorkerRange {
         self.first..self.first + self.size
     }
 
-    /// Whether `worker` is one of them.
+    /// Whether `worker` is in the range.
     pub fn contains(self, worker: WorkerId) -> bool {
         self.numbers().contains(&worker.get())
     }

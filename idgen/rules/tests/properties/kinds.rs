@@ -86,7 +86,7 @@ struct World {
     backup: State,
     now_ms: u64,
     holder: u128,
-    /// The counters of each namespace, also those that restores have lost.
+    /// The issued counters of each namespace, including counters that a restore has lost.
     issued: BTreeMap<&'static str, Vec<IdRange>>,
 }
 
@@ -147,7 +147,7 @@ impl World {
         true
     }
 
-    /// The lowest floor that an operator can name for all namespaces whose names begin like this.
+    /// The lowest floor that an operator can name for all namespaces whose names begin with `prefix`.
     fn floor_of(&self, prefix: &str) -> u64 {
         let issued = self.issued.iter().filter(|(text, _)| text.starts_with(prefix)).flat_map(|(_, ranges)| ranges);
         let stored = self.state.namespaces().filter(|it| it.name.as_str().starts_with(prefix)).map(|it| it.floor);
@@ -243,7 +243,7 @@ fn a_damaged_snapshot_is_an_error_or_a_state_that_keeps_its_rules() {
     }
 }
 
-/// Logs have these bytes, so they must never change.
+/// Existing Raft logs contain these encodings, so they must never change.
 #[test]
 fn commands_are_pinned() {
     let (holder, label) = (HolderId(1), "h".to_owned());
@@ -309,7 +309,7 @@ fn a_snapshot_of_version_7_is_pinned() {
         // One pattern, and its template.
         b"\x01\x02b.",
         b"\x01\x09\x32\x01\x00\x00\x00\x32\x01\x00\x00\x00\x00\x00",
-        // It isn't ordered or paused, and has none of its two namespaces.
+        // The pattern isn't ordered or paused, and has 0 of at most 2 namespaces.
         b"\x00\x00\x00\x02\x02",
     ];
     let (mut state, key) = (State::default(), ScrambleKey::from_bytes(*b"0123456789abcdef"));

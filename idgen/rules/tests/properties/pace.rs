@@ -68,7 +68,7 @@ impl Group {
         self.pace = Pace::new(&self.state, Duration::from_millis(self.now_ms));
     }
 
-    /// The group after a start on this copy, now.
+    /// The group after it has restarted from the backup `copy` and applied `skip`.
     fn started_on(&self, copy: &State, skip: Command) -> Self {
         let mut group = Self { state: copy.clone(), ..self.clone() };
         assert_eq!(group.submit(skip), Reply::Skipped);
@@ -108,7 +108,7 @@ proptest! {
     #[test]
     fn no_restore_continues_below_a_granted_id(steps in steps()) {
         let mut group = Group::new();
-        // The first backup is older than the namespace. Those from `plain` on need no repair.
+        // The first backup is older than the namespace. Backups from index `plain` on can be restored without a repair.
         let (mut backups, mut plain, mut highest) = (vec![group.state.clone()], 0, 0);
         for step in steps {
             match step {

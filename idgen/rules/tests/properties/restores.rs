@@ -119,7 +119,7 @@ proptest! {
         runs in prop::collection::vec((0..100_000_u64, draws(6_000)), 1..5),
     ) {
         let mut group = Group::new();
-        // Check that IDs were drawn from every namespace.
+        // Draw an ID from every namespace.
         for namespace in 0..NAMES.len() {
             group.draw(Draw { namespace, want: 1, after_ms: 0 });
         }

@@ -43,13 +43,13 @@ fn every_length_is_encrypted_as_by_the_reference() {
     }
 }
 
-/// With other values, every existing namespace would repeat IDs.
+/// If these IDs changed, every existing scrambled namespace would repeat IDs.
 #[test]
 fn ids_are_pinned() {
     for (digits, counter, id) in [
         (6, 1, 949_259),
         (6, 2, 530_160),
-        // These two are encrypted twice and three times.
+        // Cycle walking encrypts the next two counters twice and three times.
         (6, 12, 696_562),
         (6, 37, 475_792),
         (6, 900_000, 484_882),

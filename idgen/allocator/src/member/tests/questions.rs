@@ -1,4 +1,5 @@
-//! A question about one thing is answered without the full status, whose size depends on the number of namespaces.
+//! A query for a single item, such as a namespace, is answered without the full status, whose size depends on the
+//! number of namespaces.
 
 use stint_idgen::allocator::NamespaceName;
 

@@ -7,7 +7,8 @@ use super::workers::SeenWorkers;
 use super::{AuditEvent, AuditRecord};
 use crate::allocator::{Command, Creation, ImportStep, NamespaceName, PoolAction, Reply, Stamped, State};
 
-/// Taken counters get a record when they pass a multiple of this. So the records show how far a namespace has got.
+/// `Take` commands get an audit record only when the floor passes a multiple of this number. That is enough to show a
+/// namespace's progress.
 const TAKEN_PER_RECORD: u64 = 1_000_000;
 
 /// Checks the allocator's decisions against each other, independently of the code that makes them.
@@ -115,7 +116,7 @@ impl Auditor {
                 namespaces.grant((namespace, *want, *holder), grant, violations);
                 Some(AuditEvent::Granted { grant: grant.clone(), label: label.clone() })
             }
-            // With a record for each, these would soon displace all other records.
+            // Most `Take` commands get no audit record, because they would soon displace all other records.
             (
                 Command::Take { namespace, count }
                 | Command::TakeCompact { namespace, count }
@@ -148,7 +149,8 @@ impl Auditor {
         }
     }
 
-    /// The events name no pool, so leases of other pools than `snowflake` get a record only if they are wrong.
+    /// Audits a command for worker leases. Audit events have no field for the pool, so pools other than `snowflake` get
+    /// a record only for a violation.
     fn worker_event(&mut self, command: &Command, reply: &Reply, violations: &mut Vec<String>) -> Option<AuditEvent> {
         let (pool, action) = command.pool_action().filter(|_| !matches!(reply, Reply::Refused(_)))?;
         let (workers, now_ms) = (self.pools.entry(pool.clone()).or_default(), self.now_ms);

@@ -17,7 +17,7 @@ pub(super) struct Intervals(BTreeMap<u64, u64>);
 impl Intervals {
     /// The lowest interval that overlaps `range`.
     pub(super) fn overlapped_by(&self, range: IdRange) -> Option<(u64, u64)> {
-        // The intervals are disjoint, so of those that start before the range only the last can overlap it.
+        // The intervals are disjoint, so only the last interval that starts before `range` can reach into it.
         let before = self.0.range(..=range.start()).next_back().filter(|&(_, &end)| end > range.start());
         let found = before.or_else(|| self.0.range(range.start()..range.end()).next());
         found.map(|(&start, &end)| (start, end))

@@ -101,7 +101,7 @@ impl SeenNamespaces {
         }
     }
 
-    /// Whether this floor is higher than all earlier ones.
+    /// Whether `floor` differs from the floor that the auditor knows for this namespace.
     pub(super) fn is_new_floor(&self, name: &NamespaceName, floor: u64) -> bool {
         self.by_name.get(name).is_none_or(|seen| seen.next() != floor)
     }

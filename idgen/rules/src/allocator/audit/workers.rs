@@ -17,14 +17,14 @@ struct LastLease {
     lease: LeaseId,
     holder: HolderId,
     not_before_ms: u64,
-    /// The end of the worker ID's last window. It only rises, over all leases.
+    /// The end of the worker ID's last lease, in Unix milliseconds. It never decreases, even with a new lease.
     end_ms: u64,
     /// Whether the holder released the lease, or leased another worker ID.
     given_up: bool,
 }
 
 impl SeenWorkers {
-    /// What there is to remember of each pool in a snapshot.
+    /// Rebuilds the auditor's record of each pool from a snapshot's state.
     pub(super) fn resume(state: &State) -> BTreeMap<NamespaceName, Self> {
         let pools = state.all_pools().map(|(name, _, workers)| {
             let leases = workers.last_leases(state.clock_ms());
@@ -89,7 +89,7 @@ impl LastLease {
         Self { lease, holder, not_before_ms, end_ms, given_up: false }
     }
 
-    /// Whether a lease that has ended was released or expired no longer matters.
+    /// Rebuilds a lease from a snapshot. An expired lease counts as released, because the audit treats both alike.
     const fn resume(status: &WorkerStatus<'_>, is_live: bool) -> Self {
         let WorkerStatus { lease, holder, not_before_ms, lease_until_ms, .. } = *status;
         Self { lease, holder, not_before_ms, end_ms: lease_until_ms, given_up: !is_live }

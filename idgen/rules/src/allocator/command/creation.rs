@@ -1,4 +1,5 @@
-//! What [`Command::Create`] creates. Most kinds also have an older command, which ignores some losses.
+//! What [`Command::Create`] creates. Most kinds also have an older command, which doesn't pause a new namespace that
+//! can't skip the IDs lost in a restore.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,18 +12,18 @@ use crate::scramble::ScrambleKey;
 pub enum Creation {
     /// See [`Command::CreateNamespace`] and [`Command::CreateOrderedNamespace`].
     Counter {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
-        /// Whether its IDs rise in the order of the requests.
+        /// Whether the namespace's IDs rise in the order of the requests.
         ordered: bool,
     },
     /// See [`Command::CreateShapedNamespace`].
     Shaped {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// What its IDs look like.
+        /// What the namespace's IDs look like.
         shape: Shape,
         /// The secret of a scrambled namespace.
         key: Option<ScrambleKey>,
@@ -35,40 +36,41 @@ pub enum Creation {
     Pattern {
         /// The pattern without its `*`.
         prefix: NamespaceName,
-        /// The settings of each namespace that it begins.
+        /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,
-        /// Whether they are ordered.
+        /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
         ordered: bool,
-        /// It begins no namespace once it has this many.
+        /// The pattern creates no more namespaces once it has this many.
         max_namespaces: u32,
     },
     /// An ordered namespace that never skips IDs. A restore pauses it instead.
     CompactCounter {
-        /// Its name.
+        /// The namespace's name.
         name: NamespaceName,
-        /// Its settings.
+        /// The namespace's settings.
         spec: NamespaceSpec,
     },
     /// A pattern whose namespaces are compact.
     CompactPattern {
         /// The pattern without its `*`.
         prefix: NamespaceName,
-        /// The settings of each namespace that it begins.
+        /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,
-        /// It begins no namespace once it has this many.
+        /// The pattern creates no more namespaces once it has this many.
         max_namespaces: u32,
     },
 }
 
 impl Creation {
-    /// The command that a node sends. Unless `never_existed`, that is the older one, which all allocators can read.
+    /// The command that a node sends for this creation: [`Command::Create`] if `never_existed`, otherwise the oldest
+    /// equivalent command, so that older allocators can read it.
     pub fn request(self, never_existed: bool) -> Command {
         if never_existed { Command::Create { creation: self, never_existed } } else { self.into() }
     }
 }
 
 impl From<Creation> for Command {
-    /// The oldest command that can create this.
+    /// Converts the creation to the oldest command that supports it.
     fn from(creation: Creation) -> Self {
         match creation {
             Creation::CompactCounter { .. } | Creation::CompactPattern { .. } => {
@@ -87,7 +89,8 @@ impl From<Creation> for Command {
 }
 
 impl Command {
-    /// What an operator creates with this command, and whether they say that it never existed.
+    /// The namespace or pattern that an operator creates with this command, and the flag `never_existed`. `None` for
+    /// other commands.
     pub fn creation(&self) -> Option<(Creation, bool)> {
         let creation = match *self {
             Self::Create { ref creation, never_existed } => return Some((creation.clone(), never_existed)),

@@ -9,20 +9,20 @@ use crate::allocator::NamespaceSpec;
 pub enum PatternAction {
     /// Creates the pattern. Repeating this with its original or current settings succeeds and changes nothing.
     Create {
-        /// The settings of each namespace that it begins.
+        /// The settings of each namespace that the pattern creates.
         spec: NamespaceSpec,
-        /// Whether they are ordered.
+        /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
         ordered: bool,
-        /// It begins no namespace once it has this many.
+        /// The pattern creates no more namespaces once it has this many.
         max_namespaces: u32,
     },
-    /// Changes how many namespaces it may have. Existing ones stay, even if they are more.
+    /// Changes the pattern's maximum number of namespaces. Existing namespaces stay, even above the new maximum.
     SetMaxNamespaces(u32),
     /// Raises the counter at which new namespaces begin.
     RaiseFloor(u64),
-    /// Pauses the pattern, for one that is paused where it comes from.
+    /// Pauses the pattern, to carry over its pause when it is copied from another group.
     Pause,
-    /// Names a counter above all that its namespaces have issued. This ends the pause of the pattern, and of those of
-    /// its namespaces that have the pattern's range of IDs.
+    /// Resumes the pattern at this floor, which must be above all counters that its namespaces have issued. Also
+    /// resumes its namespaces that have the same range of IDs as the pattern.
     Resume(u64),
 }

@@ -11,20 +11,20 @@ use crate::snowflake::{WorkerId, WorkerRange};
 pub enum PoolAction {
     /// Creates the pool. Repeating this with its current worker IDs succeeds and changes nothing.
     Create(WorkerRange),
-    /// Gives the pool other worker IDs. Leases of the remaining ones run until their end, but can't be renewed.
+    /// Changes the pool's range of worker IDs. Leases outside the new range run until their end, but can't be renewed.
     Resize(WorkerRange),
-    /// As [`Command::LeaseWorker`].
+    /// Leases a worker ID of the pool, like [`Command::LeaseWorker`].
     Lease {
         /// The holder that sends the request.
         holder: HolderId,
-        /// The holder's name for people.
+        /// The holder's display name, such as a host name.
         label: String,
         /// The request's number, which the holder counts for each pool.
         request: u64,
         /// The requested duration of the lease.
         duration_ms: u64,
     },
-    /// As [`Command::RenewWorker`].
+    /// Renews a lease, like [`Command::RenewWorker`].
     Renew {
         /// The holder of the lease.
         holder: HolderId,
@@ -35,7 +35,7 @@ pub enum PoolAction {
         /// The new duration, counted from now.
         duration_ms: u64,
     },
-    /// As [`Command::ReleaseWorker`].
+    /// Releases a worker ID early, like [`Command::ReleaseWorker`].
     Release {
         /// The holder of the lease.
         holder: HolderId,
@@ -47,7 +47,8 @@ pub enum PoolAction {
 }
 
 impl Command {
-    /// The command for this action. If members without pools know one that does the same, it is that one.
+    /// Builds the command for an action on a pool. Leases of the pool `snowflake` use commands such as
+    /// [`Command::LeaseWorker`], which versions without pools can read too.
     pub fn for_pool(name: NamespaceName, action: PoolAction) -> Self {
         match action {
             action if !name.is_snowflake() => Self::Pool { name, action },

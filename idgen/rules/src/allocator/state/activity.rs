@@ -1,4 +1,4 @@
-//! What happened lately, for people who watch the cluster. No decision depends on it.
+//! Statistics about recent grants and holders, for monitoring. No decision depends on them.
 
 use std::collections::BTreeMap;
 
@@ -17,16 +17,16 @@ const MEASURED_GRANTS: usize = 1_000;
 pub struct RecentGrants {
     /// The number of IDs.
     pub ids: u64,
-    /// When the first of them were granted, in Unix milliseconds.
+    /// The time of the oldest grant that was counted, in Unix milliseconds.
     pub since_ms: u64,
 }
 
 /// A process that holds IDs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HolderStatus {
-    /// Its name for people.
+    /// The display name of the process, such as a host name.
     pub label: String,
-    /// When it last sent a request, in Unix milliseconds.
+    /// When the process last sent a request, in Unix milliseconds.
     pub seen_ms: u64,
     /// The number of IDs in its live grants. It may have issued some of them already.
     pub ids: u64,

@@ -29,18 +29,18 @@ impl State {
         self.compact.namespaces.contains(name)
     }
 
-    /// The prefixes of the patterns that begin compact namespaces.
+    /// The prefixes of the patterns that create compact namespaces.
     pub const fn compact_patterns(&self) -> &BTreeSet<NamespaceName> {
         &self.compact.patterns
     }
 
-    /// Takes counters of a namespace without a shape, if the sender is right about whether it is `compact`.
+    /// Takes counters of a namespace without a shape. Refuses if `compact` doesn't match the namespace's kind.
     pub(super) fn take_plain(&mut self, name: &NamespaceName, count: u64, compact: bool) -> Result<Reply, Refusal> {
         self.check_plain(name)?;
         if compact == self.is_compact(name) { self.take_exactly(name, count) } else { Err(self.lacks_shape(name)) }
     }
 
-    /// Pauses all compact namespaces and patterns after a loss.
+    /// Pauses all compact namespaces and patterns after a loss of log entries.
     pub(super) fn pause_compact(&mut self) {
         self.recovery.paused.extend(self.compact.namespaces.iter().cloned());
         for (prefix, pattern) in &mut self.patterns {
@@ -48,7 +48,7 @@ impl State {
         }
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check_compact(&self) -> Result<(), &'static str> {
         let Compact { namespaces, patterns } = &self.compact;
         let is_valid = namespaces.iter().all(|name| self.is_ordered(name) && self.shape(name).is_none())

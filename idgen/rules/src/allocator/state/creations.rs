@@ -52,7 +52,8 @@ impl State {
         }
     }
 
-    /// Whether restores have lost IDs that a new namespace has no room to skip, or must not skip.
+    /// Whether a new namespace with these settings can't skip the IDs that restores may have lost: it is too small, or
+    /// compact.
     fn cannot_skip(&self, spec: NamespaceSpec, is_compact: bool) -> bool {
         if is_compact { self.restores.skipped > 0 } else { !Namespace::new(spec).catch_up(self.restores) }
     }

@@ -32,7 +32,8 @@ impl State {
         if let Some(known) = known.filter(|known| known.request == request) {
             return if known.asked == asked { Ok(known.reply.clone()) } else { Err(Refusal::RequestReused(request)) };
         }
-        // This refusal isn't remembered: nodes that can't read it repeat their request until the pause has ended.
+        // The refusal for a pause isn't stored as the holder's last reply. Older nodes can't decode it and retry with
+        // the same request number, which must succeed once the pause has ended.
         self.check_not_paused(namespace)?;
         let reply = self.take(namespace, want, holder).map_or_else(Reply::Refused, Reply::Granted);
         self.holders.answer(holder, self.clock_ms, Holder::new(label, request, asked, reply.clone()));

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::allocator::{GrantId, HolderId, NamespaceName, Reply};
 
-/// Longer names are cut off. They are only shown to people.
+/// The maximum length of a holder's label. Longer labels are truncated, because they are only for display.
 const MAX_LABEL_BYTES: usize = 128;
 
 /// The holders, with an index by time. A holder isn't forgotten as long as one of its grants is live.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Holders {
     by_id: BTreeMap<HolderId, Holder>,
-    /// (last seen, holder): the same holders, sorted by time, the one that was silent longest first.
+    /// An index of `by_id`, sorted by when each holder was last seen, the oldest first.
     #[serde(skip)]
     by_time: BTreeSet<(u64, HolderId)>,
 }
@@ -22,11 +22,11 @@ pub(super) struct Holders {
 pub(super) struct Holder {
     pub(super) label: String,
     pub(super) seen_ms: u64,
-    /// The number of the last grant request. Its content and the reply follow.
+    /// The number of the holder's last grant request. `asked` and `reply` belong to that request.
     pub(super) request: u64,
     pub(super) asked: GrantRequest,
     pub(super) reply: Reply,
-    /// Its live grants.
+    /// The holder's live grants.
     #[serde(skip)]
     pub(super) held: BTreeSet<GrantId>,
 }
@@ -83,7 +83,7 @@ impl Holders {
         self.by_id.get(&id)?.held.first().copied()
     }
 
-    /// All holders, the one that was seen last first.
+    /// All holders, the most recently seen first.
     pub(super) fn latest(&self) -> impl Iterator<Item = &Holder> {
         self.by_time.iter().rev().filter_map(|(_, id)| self.by_id.get(id))
     }
@@ -101,7 +101,7 @@ impl Holders {
         }
     }
 
-    /// Replaces all later times with `now_ms`.
+    /// Caps all stored timestamps at `now_ms`, after the state's clock was set back.
     pub(super) fn reset_time(&mut self, now_ms: u64) {
         self.by_time.clear();
         for (&id, holder) in &mut self.by_id {
@@ -130,7 +130,7 @@ impl Holder {
     }
 }
 
-/// The part of a label that is stored.
+/// Truncates a label to [`MAX_LABEL_BYTES`].
 pub(super) fn bounded_label(label: &str) -> String {
     label[..label.floor_char_boundary(MAX_LABEL_BYTES)].to_owned()
 }

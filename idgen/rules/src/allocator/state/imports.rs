@@ -1,7 +1,7 @@
 //! Exports the state, and imports the export of another group.
 //!
 //! **Invariant: an import skips what the restore of a copy of the same age would skip.** It takes several commands.
-//! Until the last one, no namespace is created and no worker ID is leased, because the export may still have them.
+//! Until the last one, no namespace is created and no worker ID is leased, because a later step may still import them.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ use crate::allocator::{Export, ImportStep, NamespaceName, NamespaceTotals, Refus
 pub(super) struct Import {
     /// The time of the export.
     time_ms: u64,
-    /// Its age when the import began.
+    /// The export's age when the import began.
     age_ms: u64,
     is_finished: bool,
 }
@@ -85,7 +85,7 @@ impl State {
     }
 
     fn begin_import(&mut self, group: &ExportedGroup) -> Result<(), Refusal> {
-        // Nodes create `links` before they find out that this isn't their group.
+        // A group with only `links` counts as unused: nodes create `links` before they notice that the group is new.
         if !self.namespaces.keys().all(NamespaceName::is_links)
             || self.pools != Pools::default()
             || self.has_shapes_or_patterns()
@@ -183,7 +183,7 @@ impl Namespace {
         ExportedNamespace { name: name.clone(), spec, created_with: spec, ordered, paused, floor, totals }
     }
 
-    /// `None` if no state can have such a namespace.
+    /// Converts an exported namespace. `None` if its settings, floor or totals are inconsistent.
     fn imported(exported: &ExportedNamespace) -> Option<Self> {
         let &ExportedNamespace { spec, created_with, floor, totals, .. } = exported;
         // The holders of live grants can't report to the new group.

@@ -36,7 +36,7 @@ impl State {
 }
 
 impl Members {
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check(&self) -> Result<(), &'static str> {
         if self.0.len() > MAX_MEMBERS as usize {
             return Err("there are too many members");

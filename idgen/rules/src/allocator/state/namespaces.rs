@@ -66,13 +66,15 @@ impl State {
         if !spec.is_servable() {
             return Err(Refusal::BadSpec);
         }
-        // If a restore lost it, the pattern would begin it again as a plain counter.
+        // A shaped namespace must not match a pattern: if a restore lost the namespace, the pattern would recreate it
+        // as a plain counter.
         if let Some((prefix, _)) = self.covering(name).filter(|_| shape.is_some()) {
             return Err(Refusal::ShapeInPattern(prefix.clone()));
         }
         self.check_room(name)?;
         let mut namespace = Namespace::new(spec);
-        // The database knows which link keys were issued, and nodes refuse a `links` that has skipped without it.
+        // A new `links` doesn't catch up with earlier restores. The database tracks which link keys were issued, and
+        // nodes refuse a `links` that has skipped without the database knowing.
         if !name.is_links() && !compact && shape.and_then(Shape::periodic).is_none() {
             namespace.catch_up(self.restores);
         }
@@ -101,7 +103,7 @@ impl State {
         NamespaceSpec { limit, ..namespace.created_with.apply(namespace.spec) }
     }
 
-    /// All counters keep their IDs.
+    /// Extends a namespace's range of IDs up to `limit`. Existing counters still map to the same IDs.
     pub(super) fn raise_limit(&mut self, name: &NamespaceName, limit: u64) -> Result<Reply, Refusal> {
         self.check_plain(name)?;
         let spec = &mut self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?.spec;
@@ -112,7 +114,8 @@ impl State {
         Ok(Reply::Namespace { spec: *spec, created: false })
     }
 
-    /// Existing grants stay valid, even if they exceed the new quota or block size.
+    /// Changes the quota and the block size. Existing grants stay valid, even if they exceed the new quota or block
+    /// size.
     pub(super) fn update_namespace(
         &mut self,
         name: &NamespaceName,
@@ -135,7 +138,7 @@ impl State {
         namespace.take_exactly(name, count).map(Reply::Taken)
     }
 
-    /// Skipped IDs were never granted, so the totals don't change.
+    /// Raises a namespace's floor. Skipped IDs were never granted, so the totals don't change.
     pub(super) fn raise_floor(&mut self, name: &NamespaceName, floor: u64) -> Result<Reply, Refusal> {
         let namespace = self.namespaces.get_mut(name).ok_or_else(|| Refusal::UnknownNamespace(name.clone()))?;
         namespace.raise_floor(floor)?;
@@ -153,7 +156,7 @@ impl Namespace {
         NamespaceStatus { name, spec: self.spec, floor: self.floor, totals: self.totals }
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let Self { spec, created_with, floor, totals } = *self;
         if !spec.is_servable() || !created_with.apply(spec).is_servable() {

@@ -1,4 +1,4 @@
-//! Holds back requests for IDs that would outrun what a restore skips.
+//! Rate-limits requests for IDs, so that a namespace never grants more IDs than a restore would skip.
 //!
 //! **Invariant: between any two moments, a namespace grants and skips no more IDs than the restore of a backup from the
 //! first moment would skip at the second.** A restore skips a fixed number, many for each millisecond of the first
@@ -18,35 +18,36 @@ use super::skips::{HOUR_MS, PER_MS, RESTORED, RESTORED_PER_MS, RESTORED_PER_MS_A
 use super::{MAX_NAMESPACES, Restores, State};
 use crate::allocator::{Command, NamespaceName, Refusal, Reply};
 
-/// The most IDs that a namespace grants without a pause, and therefore the most for one command.
+/// The burst size of a namespace's rate limit, and therefore the maximum number of IDs for one command.
 pub const MAX_IDS_AT_ONCE: u64 = 100_000_000;
 
-/// The size of a bucket, and how fast it is filled.
+/// The capacity and the refill rate of a token bucket, in IDs.
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     size: u64,
     per_ms: u64,
 }
 
-/// Both are filled one percent more slowly than a restore skips, and are smaller than it allows. That leaves room for
-/// clocks that differ by a second or drift, and for the IDs that each start skips.
+/// The short-term and the long-term token bucket. Both refill one percent more slowly than a restore's skip grows, and
+/// hold fewer IDs than the skip allows. That leaves room for clocks that differ by a second or drift, and for the IDs
+/// that each start skips.
 const BUCKETS: [Bucket; 2] = [
     Bucket { size: MAX_IDS_AT_ONCE, per_ms: RESTORED_PER_MS_AT_FIRST },
     Bucket { size: HOUR_MS * RESTORED_PER_MS_AT_FIRST, per_ms: RESTORED_PER_MS / 100 * 99 },
 ];
 const _: () = assert!(MAX_IDS_AT_ONCE < RESTORED && BUCKETS[1].per_ms + PER_MS < RESTORED_PER_MS);
 
-/// The buckets of one leader's term. Each term needs a new one.
+/// The leader's rate limiter for IDs, with two token buckets per namespace. Create a new `Pace` for each term.
 #[derive(Clone, Debug)]
 pub struct Pace {
-    /// The state's restores. After another one, the buckets start again.
+    /// The state's record of restores when the buckets were created. A further restore resets the buckets.
     restores: Restores,
-    /// What the restores had taken from each namespace's buckets when this was created.
+    /// The tokens that restores have used up by skipping IDs. Each namespace's buckets start without them.
     skipped: Taken,
     namespaces: BTreeMap<NamespaceName, Taken>,
 }
 
-/// How many IDs were missing from each bucket at a time of the monotonic clock.
+/// How many tokens (IDs) were used up in each of the two buckets at the monotonic time `at_ms`.
 #[derive(Clone, Copy, Debug)]
 struct Taken {
     ids: [u64; 2],
@@ -64,8 +65,8 @@ impl Pace {
         Self { restores, skipped: Taken { at_ms: millis(monotonic), ..skipped }, namespaces: BTreeMap::new() }
     }
 
-    /// Returns the reply to a command that must not be added to the log now. Otherwise it counts the command's IDs as
-    /// granted. It reduces a request for a block to [`MAX_IDS_AT_ONCE`], in the same way for each retry.
+    /// Applies the rate limit. Returns a reply if the command must not be added to the log now, and otherwise counts
+    /// its IDs as granted. Caps a request for a block at [`MAX_IDS_AT_ONCE`], in the same way for each retry.
     pub fn hold_back(&mut self, state: &State, command: &mut Command, monotonic: Duration) -> Option<Reply> {
         if self.restores != state.restores {
             *self = Self::new(state, monotonic);
@@ -90,7 +91,8 @@ impl Pace {
     }
 }
 
-/// The namespace from which a command takes IDs, and how many it can get at most. `None` if it isn't held back.
+/// The namespace from which a command takes IDs, and how many it can get at most. `None` if the command isn't
+/// rate-limited.
 fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceName, u64)> {
     let left = |name: &NamespaceName| {
         state.namespaces.get(name).map_or(u64::MAX, |it| it.spec.counter_limit().saturating_sub(it.floor))
@@ -115,7 +117,7 @@ fn ids_of<'a>(state: &State, command: &'a mut Command) -> Option<(&'a NamespaceN
 }
 
 impl Taken {
-    /// After `ids` more were taken. A bucket is never less than empty.
+    /// Takes `ids` more tokens from both buckets, at most until they are empty.
     fn plus(self, ids: u64) -> Self {
         Self { ids: [0, 1].map(|n| self.ids[n].saturating_add(ids).min(BUCKETS[n].size)), ..self }
     }

@@ -4,7 +4,7 @@
 //! namespace that has issued IDs. So each pattern has an unused namespace as its template, which takes every skip and
 //! pause.
 //!
-//! A pattern has all namespaces whose names begin with its prefix. Its unused room is set aside from
+//! A pattern has all namespaces whose names begin with its prefix. Its unused capacity is reserved from
 //! [`MAX_NAMESPACES`], so that nothing else can take it.
 
 use serde::{Deserialize, Serialize};
@@ -23,32 +23,33 @@ pub const MAX_PATTERNS: u32 = 100;
 pub struct PatternStatus {
     /// The pattern without its `*`. It ends with `.`, `-` or `_`.
     pub prefix: NamespaceName,
-    /// The settings of each namespace that it begins.
+    /// The settings of each namespace that the pattern creates.
     pub spec: NamespaceSpec,
-    /// Whether they are ordered.
+    /// Whether the pattern's namespaces are ordered: their IDs rise in the order of the requests.
     pub ordered: bool,
-    /// The counter at which they begin.
+    /// The counter at which the pattern's new namespaces start.
     pub floor: u64,
-    /// Whether they begin paused, until an operator names a floor.
+    /// Whether the pattern's new namespaces start paused, until an operator sets a floor.
     pub paused: bool,
-    /// How many namespaces it has.
+    /// How many namespaces match the pattern.
     pub namespaces: u32,
-    /// It begins no namespace once it has this many.
+    /// The pattern creates no more namespaces once it has this many.
     pub max_namespaces: u32,
 }
 
 impl PatternStatus {
-    /// Whether a pattern can have this prefix. So none covers `links` or `snowflake`.
+    /// Whether a pattern can have this prefix. It must end with a separator, so no pattern matches `links` or
+    /// `snowflake`.
     pub fn is_prefix(prefix: &NamespaceName) -> bool {
         prefix.as_str().ends_with(['.', '-', '_'])
     }
 
-    /// Whether the pattern has a namespace with this name, if there is one.
+    /// Whether `name` matches the pattern. The namespace doesn't have to exist.
     pub fn covers(&self, name: &NamespaceName) -> bool {
         covers(&self.prefix, name)
     }
 
-    /// How full it is, from 0 to 1. A pattern that was closed with a limit of 0 counts as empty.
+    /// The used fraction of `max_namespaces`, from 0 to 1. A pattern that was closed with a limit of 0 counts as empty.
     pub fn used_ratio(&self) -> f64 {
         if self.max_namespaces == 0 {
             0.0
@@ -57,12 +58,12 @@ impl PatternStatus {
         }
     }
 
-    /// Checks that the pattern would begin the missing namespace `name`.
+    /// Checks that the pattern would create the missing namespace `name`.
     ///
     /// # Errors
     /// The refusal of [`crate::allocator::Command::BeginNamespace`].
     pub fn check_may_begin(&self, name: &NamespaceName) -> Result<(), Refusal> {
-        // The prefix alone is what a service sends whose tenant is empty by mistake.
+        // Refuse the bare prefix, such as `tickets.`: a service sends it if its tenant's name is empty by mistake.
         if !self.covers(name) || *name == self.prefix {
             return Err(Refusal::UnknownNamespace(name.clone()));
         }
@@ -80,7 +81,7 @@ pub(super) struct Pattern {
     pub(super) paused: bool,
     pub(super) namespaces: u32,
     pub(super) max_namespaces: u32,
-    /// The maximum that it was created with, to recognise a late retry of its creation.
+    /// The pattern's original `max_namespaces`, to recognise a late retry of its creation.
     pub(super) first_max: u32,
 }
 
@@ -94,12 +95,13 @@ impl Pattern {
         self.max_namespaces.saturating_sub(self.namespaces)
     }
 
-    /// Skips the gap, or pauses if there is no room for that.
+    /// Makes the template skip the IDs that a restore may have lost. Pauses the pattern if too few IDs are left.
     pub(super) fn skip_gap(&mut self, prefix: &NamespaceName, gap: Gap) {
         self.paused = self.paused || !self.template.skip_gap(prefix, gap);
     }
 
-    /// Gives the floor to a new namespace, which may have other settings. Returns whether it begins paused.
+    /// Raises a new namespace's floor to the pattern's floor, even if their settings differ. Returns whether the
+    /// namespace must start paused.
     pub(super) fn pass_on(&self, namespace: &mut Namespace) -> bool {
         let Namespace { spec, floor, .. } = self.template;
         if floor == spec.start {
@@ -131,7 +133,7 @@ impl State {
         self.covering(name).map(|(prefix, _)| prefix)
     }
 
-    /// Patterns don't overlap, so no other prefix is sorted between a name and its own.
+    /// The pattern that matches `name`. Patterns don't overlap, so only the last prefix `<= name` can match.
     pub(super) fn covering(&self, name: &NamespaceName) -> Option<(&NamespaceName, &Pattern)> {
         self.patterns.range(..=name).next_back().filter(|(prefix, _)| covers(prefix, name))
     }
@@ -140,7 +142,7 @@ impl State {
         self.namespaces.range(prefix..).take_while(move |(name, _)| covers(prefix, name))
     }
 
-    /// How many more namespaces there can be besides those for which patterns have room.
+    /// How many more namespaces can be created, not counting the capacity that patterns have reserved.
     fn free_room(&self) -> u32 {
         let existing = u32::try_from(self.namespaces.len()).unwrap_or(u32::MAX);
         MAX_NAMESPACES.saturating_sub(self.patterns.values().map(Pattern::room).fold(existing, u32::saturating_add))
@@ -233,7 +235,8 @@ impl State {
         self.within_room(Pattern { namespaces, ..pattern }, 0)
     }
 
-    /// `own_room` is what is set aside for the pattern already.
+    /// Checks that the pattern's `max_namespaces` fits into the free capacity. `own_room` is the capacity that the
+    /// pattern has already reserved.
     fn within_room(&self, pattern: Pattern, own_room: u32) -> Result<Pattern, Refusal> {
         let most = pattern.namespaces + own_room + self.free_room();
         if pattern.max_namespaces > most { Err(Refusal::NoRoomForPattern { most }) } else { Ok(pattern) }
@@ -258,7 +261,7 @@ impl State {
         Ok(Pattern { paused: false, ..pattern })
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check_patterns(&self) -> Result<(), &'static str> {
         let mut all = self.namespaces.len();
         for (prefix, pattern) in &self.patterns {

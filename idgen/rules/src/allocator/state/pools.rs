@@ -2,7 +2,7 @@
 //!
 //! Each pool leases its own range of worker IDs, and knows nothing of the others. Nodes use the pool `snowflake`.
 //!
-//! **Invariant: a later window of a worker ID never has a later epoch than an earlier window.** This holds because the
+//! **Invariant: a later lease of a worker ID never has a later epoch than an earlier lease.** This holds because the
 //! epoch only moves earlier, and a holder learns it only in the reply that grants or renews its lease.
 
 use std::collections::BTreeMap;
@@ -18,15 +18,15 @@ use crate::snowflake::{Epoch, Epochs, WORKERS, WorkerId, WorkerRange};
 /// The maximum number of pools, besides `snowflake`.
 pub const MAX_POOLS: u32 = 256;
 
-/// How many holders' last requests such a pool remembers. They are needed only for the seconds in which a node repeats
-/// a request. If one is forgotten before, the repeat leases a second worker ID.
+/// How many holders' last requests a pool other than `snowflake` remembers. They are needed only for the seconds in
+/// which a node retries. If a request is forgotten too early, its retry leases a second worker ID.
 const MAX_POOL_HOLDERS: usize = 256;
 
 /// All pools and the epoch, for display.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WorkerPools {
-    /// `snowflake`, and then the others by name.
+    /// All pools: `snowflake` first, then the others sorted by name.
     pub pools: Vec<PoolStatus>,
     /// The epoch of the Snowflake IDs for services, and the former ones.
     pub epochs: Epochs,
@@ -36,15 +36,16 @@ pub struct WorkerPools {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PoolStatus {
-    /// Its name.
+    /// The pool's name.
     pub name: NamespaceName,
-    /// Its worker IDs.
+    /// The pool's worker IDs.
     pub workers: WorkerRange,
-    /// How many of them have a live lease.
+    /// How many of the pool's worker IDs have a live lease.
     pub leased: u16,
-    /// How many of them have a window that hasn't ended: the leased ones, and those that were released early.
+    /// How many of the pool's worker IDs are unavailable: leased, or released before the end of their lease.
     pub blocked: u16,
-    /// If worker IDs that the pool had before are still blocked: the Unix millisecond from which none is.
+    /// After a resize: the Unix millisecond at which the last lease outside the new range ends. `None` if all have
+    /// ended.
     pub former_until_ms: Option<u64>,
 }
 
@@ -54,17 +55,17 @@ pub struct PoolStatus {
 pub struct PoolLease {
     /// The worker ID.
     pub worker: WorkerId,
-    /// The holder's name for people.
+    /// The holder's display name, such as a host name.
     pub label: String,
-    /// The first Unix millisecond of the window.
+    /// The first Unix millisecond of the lease.
     pub not_before_ms: u64,
-    /// One past the window's last Unix millisecond.
+    /// One past the lease's last Unix millisecond.
     pub lease_until_ms: u64,
-    /// Whether it was released before its end.
+    /// Whether the lease was released before its end.
     pub is_released: bool,
 }
 
-/// The part of the state that has no place in snapshots of older versions.
+/// The pools of worker IDs and the epoch. Snapshots before version 5 don't have them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pools {
     /// The worker IDs of `snowflake`, if they were ever set.
@@ -81,7 +82,7 @@ impl State {
         WorkerPools { pools: pools.collect(), epochs: self.pools.epochs.clone() }
     }
 
-    /// The last lease of each worker ID of a pool, if its window hasn't ended at `now_ms`, sorted by worker ID. `None`
+    /// The last lease of each worker ID of a pool, if its lease hasn't expired at `now_ms`, sorted by worker ID. `None`
     /// if there is no such pool.
     pub fn pool_leases(&self, pool: &NamespaceName, now_ms: u64) -> Option<Vec<PoolLease>> {
         let now_ms = now_ms.max(self.clock_ms);
@@ -135,7 +136,7 @@ impl State {
         }
     }
 
-    /// Ends the leases of all pools. Their windows stay blocked.
+    /// Ends the leases of all pools. Each worker ID stays blocked until its lease would have expired.
     pub(super) fn end_all_leases(&mut self) {
         for workers in self.pools.others.values_mut().map(|(_, workers)| workers).chain([&mut self.workers]) {
             workers.end_all(self.clock_ms);
@@ -193,7 +194,7 @@ impl Pools {
         Reply::Pool { created: false }
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check(&self, now_ms: u64) -> Result<(), &'static str> {
         if self.others.len() > MAX_POOLS as usize || self.others.keys().any(NamespaceName::is_snowflake) {
             return Err("there are too many pools, or two are called `snowflake`");
@@ -206,8 +207,8 @@ impl Pools {
 }
 
 impl PoolStatus {
-    /// From this share of blocked worker IDs on, in percent, a pool may soon have none left. The alert
-    /// `StintWorkerIdsLow` has the same limit.
+    /// Above this percentage of blocked worker IDs, a pool is nearly exhausted. The alert `StintWorkerIdsLow` has the
+    /// same limit.
     const NEARLY_BLOCKED: u32 = 85;
 
     fn new(name: NamespaceName, range: WorkerRange, workers: &Workers, now_ms: u64) -> Self {

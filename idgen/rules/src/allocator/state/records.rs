@@ -32,7 +32,7 @@ pub(super) struct Records {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NamespaceRecords {
     live: BTreeMap<GrantId, RecordedGrant>,
-    /// Sorted by the order in which they ended.
+    /// The returned and lost grants, in the order in which they ended.
     ended: BTreeMap<u64, EndedGrant>,
     /// Live and ended grants, by their first counter.
     #[serde(skip)]
@@ -44,7 +44,8 @@ pub(super) struct NamespaceRecords {
 pub(super) struct RecordedGrant {
     pub(super) range: IdRange,
     pub(super) holder: HolderId,
-    /// It is 0 if unknown, which happens only for grants from snapshots of version 1.
+    /// The time of the grant, in Unix milliseconds. It is 0 if unknown, which happens only for grants from snapshots of
+    /// version 1.
     pub(super) granted_at_ms: u64,
 }
 
@@ -53,7 +54,7 @@ pub(super) struct RecordedGrant {
 struct EndedGrant {
     id: GrantId,
     grant: RecordedGrant,
-    /// `None` if the grant was lost.
+    /// One past the last used counter. `None` if the grant was lost.
     used_to: Option<u64>,
 }
 
@@ -64,7 +65,6 @@ enum Place {
 }
 
 impl Records {
-    /// The number of live grants.
     pub(super) fn live_len(&self) -> usize {
         self.live.len()
     }
@@ -99,8 +99,8 @@ impl Records {
         self.live.insert(id, name.clone());
     }
 
-    /// Ends a live grant: returned, with `used_to`, or lost. This adds one ended grant, so each limit removes at most
-    /// one.
+    /// Ends a live grant: returned, with `used_to`, or lost. Evicts the oldest ended grant if the namespace's limit or
+    /// the total limit is exceeded.
     pub(super) fn end(&mut self, id: GrantId, used_to: Option<u64>) -> Option<(NamespaceName, RecordedGrant)> {
         let name = self.live.remove(&id)?;
         let records = self.namespaces.get_mut(&name)?;
@@ -127,7 +127,7 @@ impl Records {
         }
     }
 
-    /// Replaces all later times with `now_ms`.
+    /// Caps all stored timestamps at `now_ms`, after the state's clock was set back.
     pub(super) fn reset_time(&mut self, now_ms: u64) {
         for NamespaceRecords { live, ended, .. } in self.namespaces.values_mut() {
             for grant in live.values_mut().chain(ended.values_mut().map(|ended| &mut ended.grant)) {

@@ -14,15 +14,16 @@ use super::workers::MAX_WAIT_MS;
 use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{Loss, NamespaceName, Refusal, Reply};
 
-/// The part of the state that has no place in snapshots before version 6.
+/// What restores, imports, raised limits and clock resets leave behind. Snapshots before version 6 don't have it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Recovery {
     pub(super) paused: BTreeSet<NamespaceName>,
-    /// For each namespace whose limit was raised, the one that it was created with.
+    /// The original limit of each namespace whose limit was raised.
     pub(super) first_limits: BTreeMap<NamespaceName, u64>,
-    /// Worker IDs may have been leased at times up to this one, even if the clock is earlier.
+    /// The latest time at which a worker ID may have been leased. After a clock reset or an import, it can be ahead of
+    /// the state's clock.
     pub(super) leased_at_ms: u64,
-    /// No new window of a worker ID begins before this Unix millisecond.
+    /// No new worker lease begins before this Unix millisecond.
     pub(super) leases_from_ms: u64,
     pub(super) import: Option<Import>,
 }
@@ -43,7 +44,7 @@ impl State {
         self.restores.at_ms
     }
 
-    /// A version of log entries that all members can read, because the state shows that the log had such an entry.
+    /// The highest version of log entries whose features this state uses. All members can therefore read that version.
     pub fn used_entry_version(&self) -> u8 {
         match (self.recovery == Recovery::default(), self.pools == super::Pools::default()) {
             _ if !self.compact.is_empty() => 10,
@@ -58,7 +59,7 @@ impl State {
         !(self.shaped.is_empty() && self.patterns.is_empty())
     }
 
-    /// Ends the pause of a namespace, or begins one that only a floor can end.
+    /// Resumes or pauses a namespace. A pause set here needs an operator's floor: a new period doesn't end it.
     pub(super) fn set_paused(&mut self, name: &NamespaceName, is_paused: bool) {
         if is_paused {
             self.recovery.paused.insert(name.clone());
@@ -74,7 +75,8 @@ impl State {
         if self.is_paused(name) { Err(Refusal::Paused(name.clone())) } else { Ok(()) }
     }
 
-    /// `last_ms` is the timestamp of the previous entry.
+    /// After a loss of log entries, makes each namespace skip ahead or pause. `last_ms` is the timestamp of the
+    /// previous entry.
     pub(super) fn recover(&mut self, last_ms: u64, loss: Loss) -> Reply {
         let of_age = Gap::of_age(match loss {
             Loss::Rollback { since_ms } => self.age_ms(since_ms),
@@ -101,7 +103,8 @@ impl State {
         Reply::Skipped
     }
 
-    /// Lets new windows begin only after those that nodes may hold without the state knowing. These last a minute.
+    /// Delays the start of new worker leases by a minute. Nodes may hold leases that the state has lost, and those
+    /// leases last that long.
     pub(super) const fn delay_leases(&mut self) {
         self.recovery.leases_from_ms = self.clock_ms.saturating_add(MAX_WAIT_MS);
     }
@@ -121,8 +124,8 @@ impl State {
         Ok(reply)
     }
 
-    /// Sets the clock back to `now_ms`, and with it all later times except the ends of windows. So the windows of a
-    /// worker ID still never overlap, even if `now_ms` is wrong too.
+    /// Sets the state's clock back to `now_ms`, and caps stored timestamps at it. The ends of worker leases stay, so
+    /// the leases of a worker ID never overlap, even if `now_ms` is wrong too.
     pub(super) fn reset_time(&mut self, now_ms: u64) -> Reply {
         let by_ms = self.clock_ms - now_ms;
         if by_ms <= MAX_DRIFT_MS {
@@ -136,7 +139,8 @@ impl State {
             self.delay_leases();
         }
         self.restores.at_ms = self.restores.at_ms.min(now_ms);
-        // A restore at a wrong time says nothing about the periods of the lost numbers.
+        // If a restore happened while the clock was ahead, the periods of the lost numbers are unknown. Then a new
+        // period must not end the pause.
         for shaped in self.shaped.values_mut() {
             shaped.lost_before_ms.take_if(|lost_ms| *lost_ms > now_ms);
         }
@@ -146,7 +150,7 @@ impl State {
         Reply::TimeReset { by_ms }
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check_recovery(&self) -> Result<(), &'static str> {
         let Recovery { paused, first_limits, leases_from_ms, .. } = &self.recovery;
         if !paused.iter().chain(first_limits.keys()).all(|name| self.namespaces.contains_key(name)) {

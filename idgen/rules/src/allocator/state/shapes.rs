@@ -1,7 +1,7 @@
 //! Creates periodic and scrambled namespaces, and takes numbers of a period.
 //!
-//! **Invariant: only the commands for a shape get counters of a namespace that has it.** A node that knows no shapes
-//! would issue the counters as they are.
+//! **Invariant: a periodic or scrambled namespace gives counters only to the commands for its shape.** A node that
+//! knows no shapes would issue the counters as they are.
 //!
 //! A periodic namespace has one floor for all periods, which only rises. So no clock can make it repeat a number.
 
@@ -13,11 +13,11 @@ use crate::allocator::stamp::MAX_DRIFT_MS;
 use crate::allocator::{NamespaceName, NamespaceSpec, Period, Periodic, Refusal, Reply, Shape};
 use crate::scramble::ScrambleKey;
 
-/// What a namespace with a shape has besides its [`Namespace`].
+/// The additional state of a periodic or scrambled [`Namespace`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Shaped {
     pub(super) shape: Shape,
-    /// Only scrambled namespaces have one.
+    /// The secret of a scrambled namespace. `None` for a periodic namespace.
     pub(super) key: Option<ScrambleKey>,
     /// For a periodic namespace that is paused: the Unix millisecond before which all lost numbers were issued, if that
     /// is known. The pause ends in the first period that begins later.
@@ -51,7 +51,7 @@ impl State {
         self.shaped.get(name)?.key
     }
 
-    /// Whether the period has begun after the loss for which a periodic namespace is paused.
+    /// Whether `period` ends the pause of a periodic namespace, because it began after the loss of log entries.
     pub fn period_ends_pause(&self, name: &NamespaceName, period: Period) -> bool {
         let lost_before_ms = self.shaped.get(name).and_then(|shaped| shaped.lost_before_ms);
         lost_before_ms.is_some_and(|lost_ms| period.begins_ms > lost_ms.saturating_add(MAX_DRIFT_MS))
@@ -71,7 +71,8 @@ impl State {
         refusal(name.clone())
     }
 
-    /// A repeated request has another random key. The namespace keeps its first one.
+    /// Creates a periodic or scrambled namespace. A retry carries a new random key, but the namespace keeps its first
+    /// key.
     pub(super) fn create_shaped(
         &mut self,
         name: &NamespaceName,
@@ -143,7 +144,7 @@ impl State {
         }
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check_shapes(&self) -> Result<(), &'static str> {
         for (name, shaped) in &self.shaped {
             let is_periodic = shaped.is_periodic();

@@ -15,15 +15,15 @@ use crate::allocator::{NamespaceName, Reply};
 /// repeated, provided that nodes reserved at most a thousand IDs for each second. One block can be far more.
 pub(super) const PER_MS: u64 = 1;
 
-/// The longest time that counts: 100 days. If a clock is decades ahead, this costs only 1 % of the seven-character
-/// codes.
+/// The longest downtime for which a normal start skips IDs: 100 days. If a clock is decades ahead, this costs only 1 %
+/// of the seven-character codes.
 const LONGEST_MS: u64 = 100 * DAY_MS;
 
 /// A normal start skips at most this fraction (1/1,024) of the remaining IDs, so that a small namespace lasts for many
 /// starts.
 const PART_PER_START: u64 = 1_024;
 
-/// Additional IDs skipped for links: more than are created in half a minute. Users can't see gaps in codes.
+/// Additional link keys skipped at each start: more than are created in half a minute. Users can't see gaps in codes.
 const LINKS_PER_START: u64 = 1 << 20;
 
 /// IDs skipped in each namespace if the data is known to be a copy: a fixed number, plus some for each millisecond
@@ -34,12 +34,13 @@ pub(super) const RESTORED_PER_MS_AT_FIRST: u64 = 100_000;
 pub(super) const RESTORED_PER_MS: u64 = 1_000;
 pub(super) const HOUR_MS: u64 = 60 * 60 * 1_000;
 
-/// The same for links, in the first week after the last entry. After that, [`PER_MS`] is enough, because no database
-/// keeps growing faster for longer. A year-old backup costs 6 % of the seven-character codes.
+/// Link keys that a restore skips for each millisecond of the first week after the last entry. After that, [`PER_MS`]
+/// is enough, because no database keeps growing faster for longer. A year-old backup costs 6 % of the seven-character
+/// codes.
 const RESTORED_LINKS_PER_MS: u64 = 32;
 const WEEK_MS: u64 = 7 * DAY_MS;
 
-/// The longest time that counts if the data is known to be a copy: a century. This can't use up a 53-bit namespace.
+/// The highest age of a backup for which a restore skips IDs: a century. This can't use up a 53-bit namespace.
 const LONGEST_RESTORED_MS: u64 = 36_500 * DAY_MS;
 
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -52,7 +53,7 @@ const OLDEST_COPY_MS: u64 = 1_767_225_600_000;
 pub(super) struct Restores {
     /// The timestamp of the last restore.
     pub(super) at_ms: u64,
-    /// The IDs that were skipped for the age of the copies.
+    /// How many IDs restores have skipped, based on the age of their backups.
     pub(super) skipped: u64,
     /// The IDs that repairs have skipped in addition.
     pub(super) repaired: u64,
@@ -61,13 +62,13 @@ pub(super) struct Restores {
 /// How many IDs may have been granted in a part of the log that is lost.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Gap {
-    /// In each namespace that isn't `links`.
+    /// The number of IDs to skip in each namespace other than `links`.
     pub(super) ids: u64,
     pub(super) links: u64,
 }
 
 impl Gap {
-    /// What a copy of this age lacks.
+    /// How many IDs may have been granted since a backup of this age was made.
     pub(super) fn of_age(age_ms: u64) -> Self {
         Self { ids: forgotten_ids(age_ms, true), links: forgotten_links(age_ms, true) }
     }
@@ -92,13 +93,14 @@ impl State {
     pub(super) fn skip_ahead(&mut self, last_ms: u64, restored: bool) -> Reply {
         let since_ms = self.clock_ms.saturating_sub(last_ms);
         let links = NamespaceName::links();
-        // An operator will name the floor of these. Other paused namespaces still skip, as stored commands made them.
+        // Paused namespaces with a shape or pattern don't skip, because an operator will set their floor. Other paused
+        // namespaces still skip, so that existing log entries replay with the same result.
         let is_new_kind = |name: &&NamespaceName| self.shaped.contains_key(*name) || self.covering(name).is_some();
         let unskipped: BTreeSet<_> =
             self.paused().iter().filter(is_new_kind).chain(&self.compact.namespaces).cloned().collect();
         for (name, namespace) in self.namespaces.iter_mut().filter(|(name, _)| !unskipped.contains(*name)) {
             let forgotten = if *name == links { forgotten_links } else { forgotten_ids };
-            // A skip would take a large part of a period, or lead into a later one.
+            // Periodic namespaces don't skip: that would use up much of a period, or reach into a later period.
             if self.shaped.get(name).is_none_or(|shaped| !shaped.is_periodic()) {
                 namespace.skip(forgotten(since_ms, restored), restored);
             }
@@ -113,7 +115,7 @@ impl State {
         Reply::Skipped
     }
 
-    /// Skips ahead in a copy, and remembers how far for the namespaces that the copy doesn't have.
+    /// Skips IDs after a restore, and records how many, so that namespaces created later skip them too.
     pub(super) fn restore(&mut self, last_ms: u64) -> Reply {
         // Before the first entry there is no time from which to count.
         let last_ms = if last_ms == 0 { self.clock_ms } else { last_ms };
@@ -121,8 +123,8 @@ impl State {
         self.skip_ahead(last_ms, true)
     }
 
-    /// An older copy skips more than a newer one, and the newer one can't know that the older one was restored. So
-    /// this also skips as far as the oldest possible copy would.
+    /// Skips like a restore, and in addition as far as the oldest possible backup would. An older backup skips further
+    /// than a newer backup, whose data can't show that the older backup was restored before.
     pub(super) fn repair(&mut self, last_ms: u64) -> Reply {
         let reply = self.restore(last_ms);
         let ids = forgotten_ids(self.clock_ms.saturating_sub(OLDEST_COPY_MS), true);
@@ -148,14 +150,14 @@ impl Namespace {
         self.skip_if_there_is_room(restores.skipped) & self.skip_if_there_is_room(restores.repaired)
     }
 
-    /// Skips the gap. Returns `false` if the namespace has no room for that, and stays as it is.
+    /// Skips the IDs that a restore may have lost. Returns `false` and changes nothing if too few IDs are left.
     pub(super) fn skip_gap(&mut self, name: &NamespaceName, gap: Gap) -> bool {
         if name.is_links() {
-            // No operator could name the floor of `links`.
+            // `links` always skips and never pauses, because no operator could know a safe floor for it.
             self.skip(gap.links, true);
             return true;
         }
-        // Even the smallest gap would take a large part of 32 bits.
+        // With at most 2^32 counters left, even the smallest skip would use up a large part of them.
         self.spec.counter_limit().saturating_sub(self.floor) > 1 << 32 && self.skip_if_there_is_room(gap.ids)
     }
 
@@ -200,7 +202,7 @@ pub fn repaired_links(now_ms: u64) -> u64 {
     forgotten_links(now_ms.saturating_sub(OLDEST_COPY_MS), true)
 }
 
-/// The same as [`forgotten_links`], for any other namespace.
+/// Like [`forgotten_links`], for namespaces other than `links`: how many granted IDs the data may lack.
 fn forgotten_ids(since_ms: u64, restored: bool) -> u64 {
     if restored {
         RESTORED

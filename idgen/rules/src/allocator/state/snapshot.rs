@@ -14,17 +14,17 @@ use v1::StateV1;
 /// The version of snapshots. Raise it when you change the state's fields. Older versions must always remain readable.
 const STATE_VERSION: u8 = 8;
 
-/// The version without compact namespaces. It is written until there is one, so that older members can read it.
+/// The snapshot version written while nothing is compact, so that older members can read it.
 const UNCOMPACT_VERSION: u8 = 7;
-/// The version without shapes and patterns. It is written until there is one, so that older members can read it.
+/// The snapshot version written while there are no shapes or patterns, so that older members can read it.
 const UNSHAPED_VERSION: u8 = 6;
-/// The version without [`Recovery`]. It is written while that is empty, so that older members can read it.
+/// The snapshot version written while [`Recovery`] is empty, so that older members can read it.
 const UNRECOVERED_VERSION: u8 = 5;
-/// The version without pools and epochs. It is written until one is set, so that older members can read it.
+/// The snapshot version written while no pool or epoch is set, so that older members can read it.
 const UNPOOLED_VERSION: u8 = 4;
-/// The version without restores. It is written until there is one, so that older members can read it.
+/// The snapshot version written until the first restore, so that older members can read it.
 const UNRESTORED_VERSION: u8 = 3;
-/// The version without ordered namespaces. It is written until there is one, so that older members can read it.
+/// The snapshot version written while no namespace is ordered, so that older members can read it.
 const UNORDERED_VERSION: u8 = 2;
 
 impl State {

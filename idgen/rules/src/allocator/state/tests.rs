@@ -285,7 +285,7 @@ fn sample_with_workers_and_members() -> State {
     state
 }
 
-/// The same state as a snapshot of version 1, which had no worker leases.
+/// The state of `sample()` as a snapshot of version 1, which had no worker leases.
 const SAMPLE_V1: &[u8] = b"\x01\xf0.\x03\x02\x01\x05linksd\xc8\x01\x1ex\x14\n\x04\x06\x00\x02\x01\x01a\
     \x88'\x02\x05links\n\x01\x02\x05linksnx\x01\xb8\x17\x02\x01a\xa0\x1f\x01\x04gone\x01\x05\x00\x04gone\x01\x02\x05linksnx\x01";
 

@@ -26,8 +26,8 @@ pub const MAX_WORKER_LEASE: Duration = Duration::from_hours(1);
 /// A client that repeatedly leases and releases could also push all windows far into the future.
 pub const MAX_WORKER_WAIT: Duration = Duration::from_mins(1);
 
-/// How many holders' last requests the pool `snowflake` remembers. Above this, the one that was silent longest is
-/// forgotten. There are more than worker IDs, so that refused requests are remembered too.
+/// How many holders' last requests the pool `snowflake` remembers. Above this, the least recently seen holder is
+/// forgotten. The limit exceeds the number of worker IDs, so that refused requests are remembered too.
 pub const MAX_WORKER_HOLDERS: usize = 4 * WORKERS as usize;
 
 const MIN_LEASE_MS: u64 = MIN_WORKER_LEASE.as_secs() * 1_000;
@@ -59,11 +59,11 @@ pub struct WorkerStatus<'a> {
     pub lease: LeaseId,
     /// The holder.
     pub holder: HolderId,
-    /// The holder's name for people.
+    /// The holder's display name, such as a host name.
     pub label: &'a str,
-    /// The first Unix millisecond of the window.
+    /// The first Unix millisecond of the lease.
     pub not_before_ms: u64,
-    /// One past the window's last Unix millisecond.
+    /// One past the lease's last Unix millisecond.
     pub lease_until_ms: u64,
 }
 
@@ -73,16 +73,17 @@ pub(in crate::allocator) struct Workers {
     last_lease: u64,
     renewed: u64,
     released: u64,
-    /// Indexed by worker ID, up to the highest that was ever leased. The others have [`Slot::UNUSED`].
+    /// The last lease of each worker ID, indexed by worker ID. IDs that were never leased have [`Slot::UNUSED`], or lie
+    /// beyond the end.
     slots: Vec<Slot>,
     requests: BTreeMap<HolderId, LastRequest>,
 }
 
-/// What decides a request, besides the earlier leases.
+/// The current time and the pool's settings, with which a request for a lease is decided.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Terms {
     pub(super) now_ms: u64,
-    /// No new window begins before this Unix millisecond.
+    /// No new worker lease begins before this Unix millisecond.
     pub(super) earliest_ms: u64,
     pub(super) range: WorkerRange,
     pub(super) epoch: Epoch,
@@ -96,7 +97,7 @@ struct Slot {
     holder: HolderId,
     label: String,
     not_before_ms: u64,
-    /// It only rises, over all leases of the worker ID.
+    /// The end of the lease, in Unix milliseconds. It never decreases, even with a new lease of the worker ID.
     lease_until_ms: u64,
     released: bool,
 }
@@ -302,12 +303,13 @@ impl Workers {
         }
     }
 
-    /// Checking all holders is cheap, because their number is limited and a process sends only one request per start.
+    /// Forgets the holders that sent no request for [`HOLDER_TTL`]. Scanning all holders is cheap, because their number
+    /// is limited and a process sends only one request per start.
     fn forget_silent(&mut self, now_ms: u64) {
         self.requests.retain(|_, last| now_ms.saturating_sub(last.seen_ms) < HOLDER_TTL_MS);
     }
 
-    /// Checks the rules that the commands keep. The error names the broken rule.
+    /// Checks the invariants of decoded data. The error names the broken invariant.
     pub(super) fn check(&self, now_ms: u64, most_holders: usize) -> Result<(), &'static str> {
         if self.slots.len() > usize::from(WORKERS) || self.requests.len() > most_holders {
             return Err("there are too many worker IDs or holders");
@@ -345,7 +347,7 @@ impl Workers {
 }
 
 impl Terms {
-    /// The reply with a lease. With the default epoch it is `plain`, which all versions can read.
+    /// Wraps a lease in a reply. With the default epoch, uses the variant `plain`, which all versions can read.
     fn reply(self, lease: WorkerLease, plain: fn(WorkerLease) -> Reply) -> Reply {
         if self.epoch == Epoch::default() { plain(lease) } else { Reply::WorkerWithEpoch { lease, epoch: self.epoch } }
     }

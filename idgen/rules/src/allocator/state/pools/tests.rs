@@ -5,7 +5,7 @@ use crate::allocator::{Auditor, HolderId, Stamped, WorkerLease};
 
 const MINUTE: u64 = 60_000;
 
-/// A state whose every entry passes through its bytes, a snapshot and the audit.
+/// A state for tests. Each entry is encoded and decoded, audited, and followed by a snapshot round trip.
 #[derive(Default)]
 struct Cluster {
     state: State,
@@ -54,7 +54,7 @@ impl Cluster {
         std::iter::from_fn(|| self.lease(pool)).map(|lease| lease.worker.get()).collect()
     }
 
-    /// What is leased and blocked in the last pool, and until when its former worker IDs are.
+    /// The last pool's `leased`, `blocked` and `former_until_ms`.
     fn counts(&self, now_ms: u64) -> (u16, u16, Option<u64>) {
         let status = self.state.worker_pools(now_ms).pools.pop().unwrap();
         (status.leased, status.blocked, status.former_until_ms)

@@ -124,7 +124,7 @@ fn the_latest_ended_grants_of_each_namespace_are_remembered() {
     }
     assert_eq!(fate(&state, "orders", 4), Some((5, returned(4))));
     assert_eq!(State::decode(&state.encode()), Ok(state.clone()));
-    // This is one more than can be remembered. The number of ended grants is otherwise correct.
+    // Forge a snapshot with one ended grant above the limit. The count of ended grants is otherwise correct.
     let grant = RecordedGrant { range: range(1, 2), holder: HolderId(1), granted_at_ms: 2 };
     records(&mut state).ended.insert(1, EndedGrant { id: GrantId(2), grant, used_to: Some(1) });
     assert!(matches!(State::decode(&state.encode()), Err(DecodeError::Corrupt { .. })));
@@ -148,7 +148,7 @@ fn the_latest_ended_grants_of_all_namespaces_are_remembered() {
     }
     let bytes = state.encode();
     assert_eq!(State::decode(&bytes), Ok(state.clone()));
-    // This is one more than can be remembered. The number of ended grants is otherwise correct.
+    // Forge a snapshot with one ended grant above the limit. The count of ended grants is otherwise correct.
     let mut forged = state;
     let records = forged.records.namespaces.get_mut(&name("n0")).unwrap();
     let grant = RecordedGrant { range: range(0, 1), holder: HolderId(1), granted_at_ms: 1 };

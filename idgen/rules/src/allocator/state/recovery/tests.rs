@@ -24,7 +24,7 @@ impl Group {
         Self { state: State::default(), auditor: Auditor::new(), now_ms }
     }
 
-    /// Each of its namespaces has granted the IDs up to 100.
+    /// Creates a group in which each namespace has granted the IDs up to 100.
     fn new() -> Self {
         let mut group = Self::empty(1_800_000_000_000);
         for (holder, (text, spec)) in (1..).zip([("small", INT32), ("large", INT64), ("links", INT64)]) {
@@ -51,7 +51,7 @@ impl Group {
         }
     }
 
-    /// A new group that has imported this one's export, as it travels between processes.
+    /// A new group that has imported this group's export, after a round trip through its encoding.
     pub(in crate::allocator::state) fn imported_at(&self, now_ms: u64) -> Self {
         let export = self.state.export(self.now_ms).unwrap();
         let sent: crate::allocator::Export = postcard::from_bytes(&postcard::to_allocvec(&export).unwrap()).unwrap();

@@ -19,7 +19,7 @@ fn scrambled(text: &str, digits: u8, key: ScrambleKey) -> Command {
     Command::CreateShapedNamespace { name: name(text), shape, key: Some(key), quota: None, max_block: 1_000 }
 }
 
-/// At noon on January 1.
+/// A group with one periodic and two scrambled namespaces, at noon on January 1.
 fn group() -> Group {
     let mut group = Group::empty(NEW_YEAR_MS + DAY_MS / 2);
     for command in [daily(), scrambled("short", 6, KEY), scrambled("long", 18, KEY)] {
