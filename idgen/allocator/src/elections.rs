@@ -26,7 +26,7 @@ const WRITES_PER_HAND_OVER: u32 = 4;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// How long to let a rival candidate go first, not counting disk writes: its election timeout, plus round trips.
-const RIVALS_TURN: Duration = Duration::from_millis(400);
+const RIVAL_HEAD_START: Duration = Duration::from_millis(400);
 /// A warning is logged after this many elections within this time, even if some had a winner.
 const FREQUENT: (u64, Duration) = (3, Duration::from_mins(1));
 /// If a disk write takes longer than this, the warning about frequent elections blames the disk.
@@ -72,8 +72,8 @@ impl Elections {
         self.log_if_frequent(term, write_time);
         backoff.update(term, working_term, write_time);
         if self.split_term.lock().take() == Some(term) && term > working_term {
-            let turn = self.round_trip.scale(RIVALS_TURN) + write_time.min(STALLED_AFTER) * WRITES_PER_HAND_OVER;
-            backoff.until = backoff.until.map(|until| until + turn);
+            let delay = self.round_trip.scale(RIVAL_HEAD_START) + write_time.min(STALLED_AFTER) * WRITES_PER_HAND_OVER;
+            backoff.until = backoff.until.map(|until| until + delay);
         }
         backoff.until.is_none_or(|until| Instant::now() >= until) && self.disk.waiting() <= STALLED_AFTER
     }
