@@ -1,8 +1,9 @@
 //! Keeps a member from starting an election while the previous one is still being written to slow disks.
 //!
-//! An election takes five writes, one after the other: the candidate's vote, a voter's, the winner's result, the same on
-//! a follower, and the first entry. openraft's timer is fixed, and would start over before they have ended. So after an
-//! election, the member holds back its pre-votes: the slower its disk and the more elections have failed, the longer.
+//! An election takes five writes, one after the other: the candidate's vote, a voter's, the winner's result, the same
+//! on a follower, and the first entry. openraft's timer is fixed, and would start over before they have ended. So after
+//! an election, the member holds back its pre-votes: the slower its disk and the more elections have failed, the
+//! longer.
 //!
 //! Guarantees: the first election after a working leader isn't delayed. This only ever prevents a candidacy, so it
 //! affects neither safety nor the members that `group::recovery` keeps out of elections.

@@ -16,7 +16,8 @@ const ROUNDS: u8 = 10;
 /// is cheap.
 ///
 /// This is FF1 for numbers whose halves fit into 32 bits, so that each round takes one AES block and 64-bit arithmetic.
-/// Every redirect needs it. Tests compare it with NIST's samples and with the general implementation of the crate `fpe`.
+/// Every redirect needs it. Tests compare it with NIST's samples and with the general implementation of the crate
+/// `fpe`.
 #[derive(Clone)]
 pub(crate) struct Permutation<const RADIX: u32 = 62> {
     cipher: Arc<Aes128Enc>,
@@ -25,7 +26,8 @@ pub(crate) struct Permutation<const RADIX: u32 = 62> {
 /// What all rounds for one length have in common.
 struct Rounds<'a> {
     cipher: &'a Aes128Enc,
-    /// How many values the higher and the lower half can have. If the length is odd, the higher half is the shorter one.
+    /// How many values the higher and the lower half can have. If the length is odd, the higher half is the shorter
+    /// one.
     spans: [u64; 2],
     /// How many bytes a half takes in a block: `b` in the standard.
     half_bytes: u32,

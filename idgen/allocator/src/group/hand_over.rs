@@ -1,8 +1,8 @@
-//! Replaces a leader that sends heartbeats but can't serve. If its disk hangs, it hands over. If the others can't connect
-//! to it, they stop following it.
+//! Replaces a leader that sends heartbeats but can't serve. If its disk hangs, it hands over. If the others can't
+//! connect to it, they stop following it.
 //!
-//! Guarantees: the leader writes nothing to hand over. It is replaced only if the healthy members are a majority without
-//! it, so a stall of shared storage causes neither an election nor an exit.
+//! Guarantees: the leader writes nothing to hand over. It is replaced only if the healthy members are a majority
+//! without it, so a stall of shared storage causes neither an election nor an exit.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

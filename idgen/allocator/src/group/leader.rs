@@ -1,8 +1,8 @@
 //! Finds the group's leader, and forwards the calls that only the leader can answer. A member forwards a call once: if
 //! it fails, the caller must try again.
 //!
-//! Without this, a node would get no IDs while the leader isn't in its list of addresses, for example after a member was
-//! replaced, or while it can reach only followers.
+//! Without this, a node would get no IDs while the leader isn't in its list of addresses, for example after a member
+//! was replaced, or while it can reach only followers.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
 //! Sends a call to one member after the other, and decides how long to wait for each.
 //!
 //! A member that is dead or cut off must be given up quickly. One that is only slow must not: sending the command again
-//! would add to its load, and leave a gap. So while a call waits, the client asks the same member whether it has a leader.
+//! would add to its load, and leave a gap. So while a call waits, the client asks the same member whether it has a
+//! leader.
 
 use std::time::Duration;
 

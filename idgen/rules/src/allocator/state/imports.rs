@@ -25,7 +25,8 @@ pub(super) struct Import {
 }
 
 impl State {
-    /// Exports the state at `now_ms`, in Unix milliseconds. A state that lags behind the leader's gives an older export.
+    /// Exports the state at `now_ms`, in Unix milliseconds. A state that lags behind the leader's gives an older
+    /// export.
     ///
     /// # Errors
     /// [`Refusal::ImportUnfinished`]

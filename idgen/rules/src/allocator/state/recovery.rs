@@ -1,7 +1,7 @@
 //! Continues safely after a part of the log was lost, or after the clock was far ahead.
 //!
-//! **Invariant: after a loss, a namespace has skipped all IDs that it may have granted, or is paused.** Only an operator
-//! can end the pause, because only the users of a namespace know its highest ID.
+//! **Invariant: after a loss, a namespace has skipped all IDs that it may have granted, or is paused.** Only an
+//! operator can end the pause, because only the users of a namespace know its highest ID.
 
 use std::collections::{BTreeMap, BTreeSet};
 

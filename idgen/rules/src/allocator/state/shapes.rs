@@ -134,8 +134,8 @@ impl State {
         Ok(Reply::Taken(range))
     }
 
-    /// Pauses all periodic namespaces after a loss, because they have no room to skip. If `knows_time`, the clock can be
-    /// trusted, so the lost numbers belong to no later period than the current one.
+    /// Pauses all periodic namespaces after a loss, because they have no room to skip. If `knows_time`, the clock can
+    /// be trusted, so the lost numbers belong to no later period than the current one.
     pub(super) fn pause_periodic(&mut self, knows_time: bool) {
         for (name, shaped) in self.shaped.iter_mut().filter(|(_, shaped)| shaped.is_periodic()) {
             let needs_floor = !self.recovery.paused.insert(name.clone()) && shaped.lost_before_ms.is_none();
