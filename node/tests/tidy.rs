@@ -18,7 +18,6 @@ use std::sync::LazyLock;
 
 use files::Source;
 
-/// A violation of a rule.
 #[derive(Debug, PartialEq, Eq)]
 struct Violation {
     /// The path from the repository's root.

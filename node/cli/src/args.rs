@@ -201,7 +201,6 @@ impl Invocation {
 }
 
 impl RoleArgs {
-    /// The role.
     pub const fn get(self) -> Role {
         self.role
     }

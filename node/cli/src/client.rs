@@ -68,7 +68,7 @@ pub struct Console<'a> {
     pub stdout: &'a mut (dyn Write + Send),
     /// For notes and progress messages.
     pub stderr: &'a mut (dyn Write + Send),
-    /// Whether to show the progress on stderr. True if it is a terminal.
+    /// Whether to show the progress on stderr. True if stderr is a terminal.
     pub progress: bool,
 }
 
@@ -86,7 +86,7 @@ impl Connection {
         Self { url, key, place: format!("the data directory {}", dir.display()), from_key: None }
     }
 
-    /// The same connection, for an import from another shortener with this key.
+    /// A copy of this connection, with the API key of the shortener that `--from` reads.
     #[must_use]
     pub fn with_from_key(&self, from_key: Option<Secret>) -> Self {
         Self { from_key, ..self.clone() }
@@ -103,7 +103,8 @@ impl Console<'_> {
         self.progress && std::io::IsTerminal::is_terminal(&std::io::stdin())
     }
 
-    /// Asks, and returns the typed line. The runtime's own threads would keep an interrupted process from ending.
+    /// Prompts, and returns the typed line. Uses its own thread, since tokio's blocking pool would delay
+    /// exit on Ctrl-C.
     async fn ask(&mut self, question: &str) -> anyhow::Result<String> {
         write!(self.stderr, "{question} ").and_then(|()| self.stderr.flush())?;
         let (sender, answer) = tokio::sync::oneshot::channel();
@@ -129,7 +130,7 @@ impl Console<'_> {
         let _ = writeln!(self.stderr, "{line}").and_then(|()| self.stderr.flush());
     }
 
-    /// Replaces the progress on a terminal. Print an empty text before other lines.
+    /// Overwrites the progress line on a terminal. Call it with an empty text before printing other lines.
     fn show_progress(&mut self, text: impl Display) {
         if self.progress {
             let _ = write!(self.stderr, "\r\x1b[K{text}").and_then(|()| self.stderr.flush());

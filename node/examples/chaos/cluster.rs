@@ -19,7 +19,7 @@ use crate::pace::until;
 pub(crate) const SEATS: usize = 3;
 /// The host of the first allocator.
 pub(crate) const FIRST_HOST: u8 = 11;
-/// The seat whose disk is small.
+/// The index of the allocator with a small disk, for the full-disk fault.
 pub(crate) const SMALL_DISK: usize = 2;
 
 /// How long it may take until all members are up to date again.
@@ -29,7 +29,6 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const PORT: u16 = 7101;
 const SECRET: &str = "a-secret-for-this-run-alone";
 
-/// The allocators.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) network: Network,
@@ -39,7 +38,7 @@ pub(crate) struct Cluster {
     last_node_id: u64,
 }
 
-/// A place for an allocator.
+/// One of the three allocator machines. It outlives the processes and members that run on it.
 #[derive(Debug)]
 pub(crate) struct Seat {
     pub(crate) host: u8,
@@ -47,13 +46,13 @@ pub(crate) struct Seat {
     pub(crate) node_id: u64,
     pub(crate) data: PathBuf,
     pub(crate) log: PathBuf,
-    /// Its environment variables, except the secret.
+    /// The allocator's environment variables, except the cluster secret.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) process: Option<Process>,
 }
 
 impl Cluster {
-    /// Three seats below `dir`. No member runs yet.
+    /// Prepares three allocators with their data below `dir`, without starting them.
     pub(crate) fn new(network: Network, stint: PathBuf, dir: &Path, logs: &Path) -> Self {
         let addresses = (0..SEATS).map(|seat| address(&network, seat)).collect();
         let seat = |seat: usize| Seat {
@@ -68,12 +67,12 @@ impl Cluster {
         Self { control: client(addresses), network, seats, stint, last_node_id: SEATS as u64 }
     }
 
-    /// A separate client, as each holder has one.
+    /// A new client of the allocators with its own connections, like a node's.
     pub(crate) fn client(&self) -> RemoteAllocator {
         client((0..SEATS).map(|seat| address(&self.network, seat)).collect())
     }
 
-    /// The allocators' addresses, in the format of the flag.
+    /// The allocators' addresses, as the value of `--allocators`.
     pub(crate) fn addresses(&self) -> String {
         (0..SEATS).map(|seat| address(&self.network, seat)).collect::<Vec<_>>().join(",")
     }
@@ -150,7 +149,7 @@ impl Cluster {
         self.seats.iter().position(|seat| seat.node_id == leader).context("the leader is an unknown member")
     }
 
-    /// A seat that does not lead.
+    /// The seat of a follower.
     pub(crate) async fn follower(&self) -> anyhow::Result<usize> {
         Ok((self.leader().await? + 1) % SEATS)
     }
@@ -192,7 +191,7 @@ impl Cluster {
         .map(drop)
     }
 
-    /// Returns a number that no member has had.
+    /// Returns a node ID that no member has had.
     pub(crate) const fn new_number(&mut self) -> u64 {
         self.last_node_id += 1;
         self.last_node_id

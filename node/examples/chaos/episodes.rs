@@ -20,13 +20,13 @@ const WITHOUT_ALLOCATORS: Duration = Duration::from_secs(4);
 /// How long it may take until the headroom is used up, or until IDs can be drawn again.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 
-/// The repetitions and times of a run.
+/// Which faults a run injects, how often, and for how long.
 #[derive(Debug)]
 struct Plan<'a> {
     only: Option<&'a str>,
     /// How often faults whose effect depends on timing are repeated.
     times: u32,
-    /// How often the other faults are repeated.
+    /// How often faults whose effect doesn't depend on timing are repeated.
     others: u32,
     /// How long a fault lasts: longer than a leader's lease, but shorter than the holders' headroom.
     lasts: Duration,
@@ -47,7 +47,7 @@ pub(crate) async fn run(world: &mut World, options: &Options) -> anyhow::Result<
         quiet(world, &plan).await?;
     }
     if world.cluster.network.is_separate() {
-        // First, while the log file is small and must still grow. Later, it reuses its own free space.
+        // Fill the disk first, while the Raft log's file must still grow. Later, the file reuses its free space.
         disk::full(world, &plan).await?;
     }
     for _ in 0..plan.times {

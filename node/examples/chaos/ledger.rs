@@ -31,7 +31,6 @@ pub(crate) struct Failure {
     pub(crate) drawn_before: u64,
     /// Whether the answer was a 503 with `Retry-After`, as it must be when the headroom is used up.
     pub(crate) is_503_with_retry_after: bool,
-    /// The answer.
     pub(crate) answer: String,
 }
 

@@ -20,15 +20,15 @@ use crate::cluster::Cluster;
 use crate::ledger::{Failure, Ledger, Range};
 use crate::pace::{until, wait};
 
-/// How many holders there are.
+/// How many nodes hold blocks and issue IDs.
 pub(crate) const HOLDERS: usize = 4;
 /// The host of the first holder.
 pub(crate) const FIRST_HOST: u8 = 21;
-/// The namespace from which they draw.
+/// The namespace from which the clients draw IDs.
 pub(crate) const NAMESPACE: &str = "orders";
-/// Its first ID.
+/// The namespace's first ID.
 pub(crate) const FIRST_ID: u64 = 1;
-/// One more than its last ID, as in namespaces created with the API.
+/// One more than the namespace's last ID, as in namespaces created with the API.
 pub(crate) const LIMIT: u64 = 1 << 63;
 
 /// The size of a holder's blocks. At least half of it is reserved at any time.
@@ -39,9 +39,9 @@ const IDS_PER_DRAW: u64 = 20_000;
 const LARGEST_DRAW: u64 = 100_000;
 /// The pause between two draws of a client. The result is 200,000 IDs a second for each holder.
 const PAUSE: Duration = Duration::from_millis(100);
-/// The pause while the headroom must be used up.
+/// The pause between draws while the test exhausts the nodes' reserved IDs.
 const SHORT_PAUSE: Duration = Duration::from_millis(1);
-/// Longer than a node lets any request wait.
+/// The request timeout. It is longer than a node lets any request wait.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(15);
 const STARTED_WITHIN: Duration = Duration::from_secs(20);
 pub(crate) const KEY: &str = "0123456789abcdef0123456789abcdef";

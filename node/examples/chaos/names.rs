@@ -21,7 +21,7 @@ pub(crate) struct NameServers {
 }
 
 impl NameServers {
-    /// Starts them, if the run has its own network and mounts.
+    /// Starts the name servers, if the run has its own network and mounts.
     pub(crate) async fn start(network: &Network, dir: &Path) -> anyhow::Result<Self> {
         let mut servers = Self::default();
         if !network.is_separate() {
@@ -44,7 +44,7 @@ impl NameServers {
         Ok(servers)
     }
 
-    /// While the first one is silent, each lookup takes 2 s.
+    /// Makes the first name server drop queries, so that each lookup takes 2 s.
     pub(crate) fn silence_first(&self, is_silent: bool) {
         self.first_is_silent.store(is_silent, Ordering::Relaxed);
     }
@@ -61,7 +61,7 @@ async fn serve(socket: UdpSocket, is_silent: Arc<AtomicBool>) {
 
 /// The query, marked as an answer. A question for an IPv4 address also gets a record (RFC 1035).
 fn answer(query: &[u8]) -> Option<Vec<u8>> {
-    // The lengths between the labels are no digits.
+    // Split the name at the labels' length bytes, which are never ASCII digits here.
     let labels = query.get(HEADER..)?.split(|byte| !byte.is_ascii_digit());
     let address: Vec<u8> = labels.filter_map(|label| str::from_utf8(label).ok()?.parse().ok()).collect();
     let mut answer = query.to_vec();

@@ -22,7 +22,7 @@ pub(crate) enum Cut {
     Sending,
 }
 
-/// The hosts.
+/// The virtual network that connects the nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     separate: bool,
@@ -61,7 +61,6 @@ impl Network {
         self.separate
     }
 
-    /// The address of a host.
     pub(crate) fn address(&self, host: u8) -> String {
         format!("{}.{host}", self.prefix)
     }

@@ -17,7 +17,7 @@ use crate::pace::wait;
 
 /// The namespace from which the probe draws.
 pub(crate) const NAMESPACE: &str = "probe";
-/// One more than its last ID.
+/// One more than the last ID of the probe's namespace.
 pub(crate) const LIMIT: u64 = 1 << 40;
 
 /// How many requests are in progress at any time.
@@ -53,12 +53,11 @@ impl Probe {
             let gaps = Arc::clone(&gaps);
             asking.spawn(ask(Arc::clone(&allocators), name.clone(), ledger.clone(), gaps));
         }
-        // As in a node. Otherwise, a member that has failed once would be avoided for good.
+        // Check the members in the background, as a node does. Otherwise, one failure would exclude a member for good.
         asking.spawn(async move { allocators.watch().await });
         Ok(Self { gaps, asking })
     }
 
-    /// Stops the requests.
     pub(crate) async fn stop(&mut self) {
         self.asking.shutdown().await;
     }
@@ -69,7 +68,7 @@ impl Probe {
         *gaps = Gaps { last: Instant::now(), longest: Duration::ZERO };
     }
 
-    /// The longest time without a grant since the episode began, including the current one.
+    /// The longest gap between grants since the episode began, including the ongoing gap.
     pub(crate) fn longest(&self) -> Duration {
         let gaps = self.gaps.lock();
         gaps.longest.max(gaps.last.elapsed())

@@ -20,7 +20,7 @@ const UNSHARED: [&str; 7] = ["unshare", "--net", "--mount", "--pid", "--fork", "
 /// Lets some users without root permissions create the namespaces.
 const AS_ROOT_INSIDE: [&str; 2] = ["--user", "--map-root-user"];
 
-/// What the run needs in its namespaces, tried in temporary ones.
+/// A script that tests, in temporary namespaces, whether mounts, bridges and packet filters are available.
 const TRIAL: &str = "mount -t tmpfs tmpfs /run && ip netns add trial && ip link add bridge type bridge && \
                      ip link add port type veth peer name eth0 netns trial && \
                      nsenter --net=/run/netns/trial nft add table inet cut";
@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
         inside.args(&words[1..]).arg(std::env::current_exe()?).args(std::env::args_os().skip(1));
         inside.arg("--inside").arg(dir.path()).args(separate.then_some("--separate"));
         let mut inside = inside.stdin(Stdio::null()).kill_on_drop(true).spawn().context("the run can't be started")?;
-        // The run has its own time limit. This one ends a run that hangs.
+        // The inner process has its own timeout. This longer timeout ends it if it hangs.
         let limit = options.patience() + Duration::from_secs(30);
         let code = tokio::select! {
             ended = tokio::time::timeout(limit, inside.wait()) => match ended {

@@ -16,7 +16,7 @@ use crate::probe::{self, Probe};
 use crate::report::{Row, table};
 use crate::{Options, say};
 
-/// The size of a disk in memory: several times what a member needs.
+/// The size of an allocator's tmpfs: several times what it needs.
 const SMALL_DISK_SIZE: &str = "64m";
 /// How long it may take until everything works again after a fault.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(30);
@@ -230,13 +230,11 @@ impl World {
         Ok(())
     }
 
-    /// Records a problem.
     pub(crate) fn add_problem(&mut self, problem: String) {
         say(&format!("FAILED: {problem}"));
         self.problems.push(problem);
     }
 
-    /// Whether there were no problems.
     pub(crate) const fn has_passed(&self) -> bool {
         self.problems.is_empty()
     }

@@ -8,51 +8,48 @@ use std::str::FromStr;
 pub enum Field {
     /// The target.
     Url,
-    /// A name.
+    /// A name of the link, such as `summer1`.
     Alias,
     /// Short URLs, whose paths are names.
     ShortUrl,
-    /// Further names.
+    /// Additional names of the link.
     FormerCodes,
     /// The generated code of a link that has an alias too.
     DrawnCode,
     /// A secret that follows the name in its short URL.
     SecretKey,
-    /// The host of its short URL.
+    /// The host of the link's short URL.
     Domain,
-    /// The title.
     Title,
-    /// The notes.
     Notes,
-    /// The tags.
     Tags,
     /// When the link was created.
     CreatedAt,
-    /// How often it was followed.
+    /// How often the link was followed.
     Clicks,
-    /// When it begins to work.
+    /// When the link begins to work.
     ValidFrom,
-    /// When it expires.
+    /// When the link expires.
     ExpiresAt,
-    /// How often it can be followed.
+    /// How often the link may be followed.
     MaxVisits,
-    /// How much of that is used.
+    /// How many of the link's `max_visits` are used.
     Visits,
-    /// Its password, the hash of it, or whether it has one.
+    /// The link's password, its hash, or whether the link has a password.
     Password,
-    /// Whether it is disabled, banned or archived.
+    /// Whether the link is disabled, banned or archived.
     Disabled,
-    /// The opposite.
+    /// Whether the link is active: the opposite of `Disabled`.
     Enabled,
-    /// Whether it was deleted.
+    /// Whether the link was deleted.
     Deleted,
     /// A word such as `active` or `deleted`.
     Status,
-    /// Whether it passes on the visitor's query.
+    /// Whether the link passes the visitor's query on to the target.
     ForwardQuery,
-    /// Whether it passes on a longer path.
+    /// Whether the link appends the rest of the requested path to the target.
     ForwardPath,
-    /// Its rules, as JSON.
+    /// The link's redirect rules, as JSON.
     Rules,
     /// The length of a random name, for a row without a name.
     AliasLength,
@@ -70,9 +67,9 @@ pub enum Field {
     AndroidUrl,
     /// A UTM parameter for the target. The heading says which.
     Utm,
-    /// Whether it has options that the table lacks.
+    /// Whether the link has options, such as a password, for which the table has no column.
     HasOptions,
-    /// Nothing that is imported.
+    /// The column isn't imported.
     Ignore,
 }
 
@@ -118,8 +115,8 @@ const FIELDS: [(Field, &str); 34] = [
     (Field::Ignore, "ignore"),
 ];
 
-/// The [`plain`] names of columns. Every column with one of the first names gets the field. Otherwise only one does:
-/// that with the earliest of the second names. So `url` is the target, unless there is also a `long_url`.
+/// Each field with two lists of [`plain`] headings. Every column in the first list gets the field. If there is none,
+/// the earliest match in the second list gets it. So `url` is the target, unless there is also a `long_url`.
 pub(crate) const NAMES: [(Field, &str, &str); 33] = [
     (
         Field::Url,
@@ -186,12 +183,11 @@ pub(crate) const NAMES: [(Field, &str, &str); 33] = [
 ];
 
 impl Field {
-    /// All fields.
     pub fn all() -> impl Iterator<Item = Self> {
         FIELDS.into_iter().map(|(field, _)| field)
     }
 
-    /// What a column with this name contains if it is alone.
+    /// The field for a column with this heading, without regard to the other columns.
     pub(crate) fn named(name: &str) -> Option<Self> {
         let name = plain(name);
         let has = |names: &str| names.split_ascii_whitespace().any(|known| known == name);
@@ -231,7 +227,7 @@ pub(crate) fn plain(name: &str) -> String {
         .collect()
 }
 
-/// What the user has chosen for a column.
+/// The field that the user has chosen for the column `name`. The last choice wins.
 pub(crate) fn chosen(choices: &[(String, Field)], name: &str) -> Option<Field> {
     choices.iter().rfind(|(chosen, _)| plain(chosen) == plain(name)).map(|(_, field)| *field)
 }

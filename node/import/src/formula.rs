@@ -10,7 +10,7 @@ pub fn begins_formula(text: &str) -> bool {
     text.trim_start_matches(|c: char| c.is_whitespace() || c == '"').starts_with(FORMULA)
 }
 
-/// Whether a text gets a quote. One that seems to have such a quote gets another, so that its own isn't removed.
+/// Whether a text must be escaped with a leading `'`. `'=1` is escaped too, so that an import keeps its own `'`.
 pub fn needs_quote(text: &str) -> bool {
     begins_formula(text.trim_start_matches('\''))
 }

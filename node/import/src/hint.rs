@@ -1,6 +1,6 @@
 //! Messages that end with a hint at a setting. The command and the page each have their own words for the hints.
 
-/// The end of a message, which tells of a setting.
+/// Advice at the end of a message, which names an import option that would help.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hint {
     DetectFormat,
@@ -26,7 +26,7 @@ pub struct Message {
 }
 
 impl Hint {
-    /// The [`Wording`] of the command.
+    /// The hint as the command line words it, with the names of flags.
     pub const fn as_flags(self) -> &'static str {
         match self {
             Self::DetectFormat => "; leave out --format",
@@ -65,7 +65,7 @@ impl From<&str> for Message {
     }
 }
 
-/// In the words of the command.
+/// Words the hint for the command line.
 impl std::fmt::Display for Message {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.worded(Hint::as_flags))

@@ -12,7 +12,6 @@ use serde_json::Value;
 pub struct Record(IndexMap<String, Value>);
 
 impl Record {
-    /// A field's value.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.0.get(name)
     }
@@ -38,7 +37,7 @@ impl Record {
         self.get("alias").into_iter().chain(self.restored("drawn_code")).chain(further).filter_map(Value::as_str)
     }
 
-    /// The same create request, which the server only checks.
+    /// A copy of this create request that the server only validates.
     #[must_use]
     pub fn as_dry_run(&self) -> Self {
         let mut request = self.clone();
@@ -52,7 +51,6 @@ impl Record {
         self.set("mode", mode);
     }
 
-    /// Removes a field.
     pub fn take(&mut self, name: &str) -> Option<Value> {
         self.0.shift_remove(name)
     }
@@ -62,7 +60,7 @@ impl Record {
         self.0.insert(name.to_owned(), value.into());
     }
 
-    /// Removes all other fields.
+    /// Keeps only the fields for which `keep` returns true.
     pub fn retain(&mut self, keep: impl Fn(&str, &Value) -> bool) {
         self.0.retain(|field, value| keep(field, value));
     }

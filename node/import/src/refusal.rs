@@ -17,13 +17,13 @@ const QUOTED: usize = 60;
 pub struct Refusal {
     /// The status that the API has for this problem.
     pub status: u16,
-    /// The `type` that the API has for it.
+    /// The API's problem `type`, such as `/docs/problems/invalid-url`.
     pub kind: String,
     /// The name of the column.
     pub column: Option<String>,
     /// What is wrong.
     pub cause: Message,
-    /// The choice that settles it.
+    /// The decision of the user that would fix the problem.
     pub remedy: Option<Remedy>,
     /// Whether the link exists all the same, and only lacks a further name.
     pub link_exists: bool,
@@ -32,23 +32,21 @@ pub struct Refusal {
 /// What a user has to choose so that a row can be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Remedy {
-    /// The order of dates.
     Dates,
-    /// The decimal mark.
     DecimalMark,
     /// Whether the folder of short URLs belongs to their names.
     Folder,
-    /// A list of URLs, or a table.
+    /// Whether the input is a list of URLs or a table.
     Format,
-    /// What the column with this name contains. The fields are the likely ones, the likeliest first.
+    /// What the column with this heading contains. Lists the likely fields, the likeliest first.
     Column(String, &'static [Field]),
-    /// Doing without the column with this name.
+    /// Ignoring the column with this heading.
     Drop(String),
-    /// Which column has the targets. It is probably the one with this name.
+    /// Which column has the targets. Holds the heading of the likeliest column.
     Target(Option<String>),
-    /// What the columns of a table without headings contain. These choices are the likely ones.
+    /// What the columns of a table without headings contain. Holds the likely field for each column number.
     Numbers(Vec<(String, Field)>),
-    /// Another API key, or doing without the column with this name.
+    /// Using another API key, or ignoring the column with this heading.
     Key(String),
     /// Registering the short domain with this host, or doing without the domains of the input.
     Domain(String),
@@ -58,7 +56,7 @@ pub enum Remedy {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {refusal}")]
 pub struct Stop {
-    /// The first row that shows it, such as `line 3`.
+    /// The first row with the problem, such as `line 3`.
     pub place: String,
     /// What is wrong there.
     pub refusal: Refusal,
@@ -67,13 +65,12 @@ pub struct Stop {
 /// Why an input can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// Its bytes can't be read.
     #[error("cannot read the input")]
     Io(#[from] io::Error),
-    /// It is damaged, too large, or of another kind.
+    /// The input is damaged, too large, or in an unsupported format.
     #[error("{0}")]
     Unreadable(Message),
-    /// It can be read in several ways.
+    /// The input is ambiguous, so the user must decide how to read it.
     #[error("{0}")]
     Unclear(Box<Stop>),
 }
@@ -142,7 +139,7 @@ impl fmt::Display for Refusal {
 }
 
 impl Remedy {
-    /// The choices that probably settle it. Empty if only the user can know.
+    /// The column choices that probably fix the problem. Empty if only the user can know.
     pub fn suggestion(&self) -> Vec<(String, Field)> {
         match self {
             Self::Column(name, [field, ..]) => vec![(name.clone(), *field)],
@@ -162,7 +159,7 @@ fn column_flag(name: &str, field: impl fmt::Display) -> String {
     format!("--column '{}={field}'", name.replace('\'', r"'\''"))
 }
 
-/// In the words of the command.
+/// Words the remedy for the command line, with the names of flags.
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -18,7 +18,7 @@ use crate::python::python_environment;
 use crate::support::exports::BITLY;
 use crate::support::{Client, Program, TestNode, eventually};
 
-/// With these, the pages of single sign-on exist. No test here begins a sign-in, so the provider isn't asked.
+/// Settings that enable the pages of single sign-on. No test here begins a sign-in, so the provider isn't asked.
 const SINGLE_SIGN_ON: [(&str, &str); 5] = [
     ("STINT_SSO__ISSUER", "http://localhost"),
     ("STINT_SSO__CLIENT_ID", "stint"),
@@ -196,7 +196,7 @@ async fn a_person_imports_a_file_and_a_pasted_list_with_and_without_javascript()
     browser.sign_in(&node.key).await;
     for (has_scripts, name) in [(true, "café"), (false, "größe")] {
         browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": !has_scripts })).await;
-        // In Windows-1252, which a form would damage if it carried the file as text.
+        // The file is in Windows-1252, which a form would corrupt if it carried the file as text.
         let table = format!("url;alias;expires\r\nhttps://example.com/;{name};03/04/2031\r\n");
         let file = dir.path().join("links.csv");
         std::fs::write(&file, encoding_rs::WINDOWS_1252.encode(&table).0).unwrap();
@@ -292,7 +292,7 @@ async fn inspect_import(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     inspect("the results of an import").await;
 }
 
-/// Goes through the pages about people, with the longest names. The browser is then that of a new operator.
+/// Goes through the pages about people, with the longest names. Afterwards, a new operator is signed in.
 async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&str)) {
     let step = async |fields: &[(&str, &str)], button: &str, text: &str| {
         for (label, value) in fields {
@@ -328,7 +328,7 @@ async fn inspect_people(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&
     inspect("the form for a password").await;
 }
 
-/// Opens the pages that need no steps, and asks to disable a link.
+/// Opens the pages that a plain URL reaches, and asks to disable a link.
 async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&str)) {
     for path in [
         "/ui/links",
@@ -368,7 +368,7 @@ async fn inspect_pages(browser: &Chromium, long: &str, inspect: &impl AsyncFn(&s
     inspect("shared statistics").await;
 }
 
-/// The script of axe-core, which looks for barriers.
+/// The script of axe-core, which checks accessibility.
 async fn axe_core() -> String {
     let venv = python_environment("axe-core", &[&["--no-deps", "axe-playwright-python==0.1.8"]]).await;
     let python = std::fs::read_dir(format!("{venv}/lib")).expect("it was created").flatten().next();

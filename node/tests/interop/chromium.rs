@@ -7,7 +7,7 @@ use tokio::process::{Child, Command};
 
 use crate::support::{Client, DEADLINE, eventually, free_address};
 
-/// Without this, the visits of a Chromium without a window would count as those of a program.
+/// An ordinary user agent, because the visits of headless Chromium would count as a bot's.
 const USER_AGENT: &str = "--user-agent=Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) \
                           Chrome/142.0.0.0 Safari/537.36";
 
@@ -129,8 +129,8 @@ impl Chromium {
         self.command("/goog/cdp/execute", &json!({ "cmd": method, "params": parameters })).await;
     }
 
-    /// Ends Chromium. Returns the warnings and errors in its console, and the addresses on other computers that it
-    /// requested. Leaves out that these paths can't be loaded, which is expected.
+    /// Ends Chromium. Returns the warnings and errors in its console, and the external URLs that it requested. Load
+    /// failures for the `expected` paths are ignored.
     pub(crate) async fn end(self, expected: &[&str]) -> Vec<String> {
         let console = self.log("browser").await;
         let problems = console.iter().filter(|entry| entry["level"] == "SEVERE" || entry["level"] == "WARNING");

@@ -24,7 +24,7 @@ const FILLED_WITHIN: Duration = Duration::from_secs(90);
 const FIRES_WITHIN: Duration = Duration::from_secs(90);
 /// Half of Prometheus's scrape interval in this test.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// An operator's rule that fails if there are several targets, because it doesn't say which ones belong together.
+/// A recording rule that fails if there are several targets, because its vector match is many-to-many.
 const FAILING_RULE: &str = "groups: [{name: own, rules: [{record: own, expr: up + on () up}]}]";
 /// The alerts that the faults of a whole fleet trigger, and their severity.
 const EXPECTED: [(&str, &str); 29] = [
@@ -285,7 +285,7 @@ async fn alerts_fire_for_faults_that_a_fleet_survives() {
         }
     };
     create_some("first").await;
-    // An increase shows only where the value before it is known.
+    // Prometheus only sees an increase if it has scraped the counter before.
     let none = "stint_id_source_repairs_total{source=\"redis\"} == 0".to_owned();
     wait_for_data(&watched.prometheus, vec![("repairs".to_owned(), none)]).await;
     watched.fleet.redis.flush();
@@ -343,7 +343,7 @@ async fn alerts_fire_for_faults_that_do_not_affect_each_other() {
         ("nginx", vec![address]),
     ];
     let prometheus = Prometheus::start_with(&jobs, FAILING_RULE).await;
-    // An increase shows only where the value before it is known.
+    // Prometheus only sees an increase if it has scraped the counter before.
     let are_up = "count(up == 1) == 7 and on () max(pg_settings_max_connections) == 20".to_owned();
     wait_for_data(&prometheus, vec![("targets".to_owned(), are_up)]).await;
 

@@ -15,7 +15,7 @@ use crate::support::{Cluster, DEADLINE, TestNode, create_orders, eventually, fre
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../idgen/clients/test");
 pub(crate) const LANGUAGES: [&str; 5] = ["python", "javascript", "java", "go", "rust"];
 
-/// What draws at the same time: a language and a command for 400 IDs.
+/// The concurrent clients: each has a language, and a command that draws 400 IDs.
 const DRAWING: [(&str, &str); 6] = [
     ("python", "next 400"),
     ("python", "fork 200"),

@@ -195,9 +195,9 @@ async fn compare(
     comes_to((fault, "the overview"), uses, async || (overview::uses(prometheus).await, String::new())).await;
     overview::check_causes(prometheus, fault).await;
     let of_new_node = match fault {
-        // It would have no reserved IDs, and nobody would confirm its primary.
+        // A new node would have no reserved IDs, and no allocator would confirm its Postgres primary.
         Fault::AllocatorsDown | Fault::IdsUsedUp => json!([ONLY_READS, finding]),
-        // Postgres tells only those who write.
+        // These faults only show on a write, which the doctor doesn't make.
         Fault::DiskFull | Fault::Locked => json!([ALL, ""]),
         _ => json!([uses, finding]),
     };
@@ -206,6 +206,6 @@ async fn compare(
         (gist(&said), said.to_string())
     })
     .await;
-    // The requests come last, because all of the above must be known without them.
+    // Send requests last, because the diagnosis must be right without any traffic.
     comes_to((fault, "requests"), uses, async || (scene.try_out(&client, fault).await, String::new())).await;
 }

@@ -49,7 +49,7 @@ impl Load {
         }
     }
 
-    /// Whether each node has confirmed ten links since then.
+    /// Whether each node has confirmed ten links after `since`.
     fn went_on(&self, since: Instant) -> bool {
         let confirmed = self.confirmed.lock();
         (0..SOURCES.len())
@@ -61,7 +61,7 @@ impl Load {
         patroni.wait_for("new links on each node", || async { self.went_on(since).then_some(()) }).await;
     }
 
-    /// The longest time for which a node confirmed nothing, among those that ended since then.
+    /// The longest gap between a node's confirmed links, among the gaps that ended after `since`.
     fn longest_pause(&self, since: Instant) -> Duration {
         let confirmed = self.confirmed.lock();
         let of_node = |node| {
@@ -99,7 +99,7 @@ async fn no_confirmed_link_is_lost_in_a_switchover_a_kill_of_the_leader_and_its_
     let since = Instant::now();
     kill_with_unsent_commits(&mut patroni, second, &load).await;
     patroni.replaced(second).await;
-    // It returns as early as possible, with commits that the new leader doesn't have.
+    // The old leader restarts as early as possible, with commits that the new leader doesn't have.
     patroni.launch(second);
     load.goes_on(&patroni).await;
     println!("creates paused for {:.1?} after the kill", load.longest_pause(since));

@@ -20,7 +20,7 @@ async fn migrations_through_pgbouncer_wait_for_each_other_and_leave_no_lock() {
         server.execute(&format!("CREATE DATABASE {mode}"));
         let pooler = PgBouncer::start(&server, mode).await;
         let url = format!("{}?schema=public", pooler.url(mode));
-        // Holds both back, so that both have seen an empty database.
+        // Hold the migration lock, so that both migrations see an empty database before either proceeds.
         let mut gate = PgConnection::connect(&server.url(mode)).await.unwrap();
         sqlx::raw_sql("SELECT pg_advisory_lock(495874305652)").execute(&mut gate).await.unwrap();
         let open = async {

@@ -32,7 +32,7 @@ for protocol in (2, 3):
     print(ids.pipeline().setnx("orders", 0).set("orders", 0, nx=True).incr("orders").incr("orders").execute())
 "#;
 
-/// This version doesn't tell its name, so Stint can't know that it rounds.
+/// A script for node-redis. This version doesn't send its name, so Stint can't know that it rounds large IDs.
 const NODE_REDIS: &str = r"
 const client = require('redis').createClient({ url: process.argv[1] });
 const many = (ask) => Promise.all(Array.from({ length: 200 }, async () => String(await ask())));
@@ -83,7 +83,7 @@ async fn node_redis_repeats_large_ids_with_incr_but_not_with_nextid_or_int53() {
     create(&node, json!({ "name": "large", "start": LARGE })).await;
     create(&node, json!({ "name": "small", "start": SMALL, "int53": true })).await;
     let url = format!("redis://:{}@{address}", node.key);
-    // Only Debian's own build of Node.js looks for libraries there.
+    // Set `NODE_PATH`, because only Debian's own build of Node.js searches `/usr/share/nodejs`.
     let output = output_of("env", &["NODE_PATH=/usr/share/nodejs", "node", "-e", NODE_REDIS, &url]).await;
     let ids: Value = serde_json::from_str(&output).unwrap();
     let from = |start: u64| (start..start + 200).map(|id| id.to_string()).collect::<Value>();

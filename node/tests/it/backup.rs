@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::support::fleet::{Fleet, FleetOptions, create, followed};
 use crate::support::{Client, Program, TestNode, in_parallel, open, shell};
 
-/// The commands of the page's block with this name.
+/// The commands of the block with this name in `docs/running/backup.md`.
 fn commands(name: &str) -> String {
     crate::support::commands("running/backup.md", name)
 }
@@ -97,7 +97,7 @@ async fn no_code_or_id_is_issued_again_whichever_way_a_backup_is_restored() {
     }
 }
 
-/// Stops every shortener, as the page says.
+/// Stops every shortener, as the backup guide says.
 async fn stop_nodes(fleet: &mut Fleet) {
     for node in fleet.nodes.drain(..) {
         assert_eq!(node.terminate().await, Some(0));
@@ -110,7 +110,7 @@ async fn start_node(fleet: &mut Fleet, source: &str) {
     fleet.all_ready().await;
 }
 
-/// Runs the page's commands for a fleet.
+/// Runs commands of the backup guide against a fleet.
 async fn shell_for(fleet: &Fleet, commands: &str) {
     let (port, redis) = (fleet.primary.port().to_string(), fleet.redis.url());
     let environment =

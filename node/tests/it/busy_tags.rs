@@ -1,4 +1,4 @@
-//! Tags and teams with many links and a past.
+//! Statistics of tags and teams with many links and many days of clicks.
 
 use std::sync::Arc;
 
@@ -92,10 +92,10 @@ async fn the_page_and_the_api_read_the_sums_of_a_busy_tag_until_its_clicks_chang
     has(14_400, "14,400").await;
     all_days_are_summed(&fleet).await;
     let change = |to| format!("UPDATE click_days SET clicks = {to} WHERE day = (SELECT min(day) FROM click_days)");
-    // Without triggers, only a reader of the links' own rows sees the change.
+    // With triggers off, the rollups stay as they are. So an unchanged total shows that the rollups are read.
     fleet.primary.execute_on("stint", &format!("SET session_replication_role = replica; {}", change(1)));
     has(14_400, "14,400").await;
-    // A node of an earlier release knows nothing of the sums either.
+    // A node of an earlier release also writes without updating the rollups, but the triggers notice that.
     fleet.primary.execute_on("stint", &change(100));
     has(12_000, "12,000").await;
     assert_eq!(shop.patch("/api/v1/links/link-0", &json!({ "tags": [] })).await.status, 200);

@@ -153,7 +153,7 @@ async fn after_a_restart_of_all_members_ids_continue_above_the_earlier_ones() {
     }
     shortener.kill().await;
     for node_id in 1..=3 {
-        // The flag of the first start does no harm later.
+        // `--bootstrap` does no harm on later starts.
         cluster.start(node_id, &["--bootstrap"]).await;
     }
     cluster.wait_for_leader().await;

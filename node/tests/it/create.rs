@@ -198,7 +198,7 @@ async fn a_whole_number_may_be_written_with_a_fraction_of_zero() {
         node.client().post("/api/v1/links", &json!({ "url": "https://example.com/", "max_visits": visits })).await
     };
     assert_eq!(create(60.0).await.json()["max_visits"], 60);
-    // The last one may have been rounded.
+    // A float as large as 1e15 may have been rounded, so it is refused too.
     for visits in [60.5, -1.0, 1e15] {
         create(visits).await.problem(422, "invalid-field");
     }

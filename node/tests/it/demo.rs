@@ -49,7 +49,7 @@ impl Demo {
         String::from_utf8(shell(line, self.temporary.path(), &[]).await.stdout).unwrap()
     }
 
-    /// A process that nobody has waited for yet has no command line.
+    /// Whether any member still runs. A zombie process has an empty command line.
     fn has_members(&self) -> bool {
         self.pids.iter().any(|pid| std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty()))
     }

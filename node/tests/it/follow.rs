@@ -17,7 +17,7 @@ async fn head_is_answered_like_get_without_a_body() {
     assert!(head.body.is_empty());
 }
 
-/// With a slash at the end, a request takes the way through the router.
+/// With a trailing slash, a request skips the fast path and goes through the router.
 #[tokio::test]
 async fn a_redirect_from_memory_is_answered_and_counted_like_any_other() {
     let node = TestNode::start().await;

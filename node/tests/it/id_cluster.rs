@@ -143,7 +143,7 @@ async fn a_port_in_use_of_either_part_ends_the_process_with_its_setting() {
 
 #[tokio::test]
 async fn an_allocator_that_fails_after_the_start_ends_the_process_with_its_reason() {
-    // The member's own task finds this mistake, so the ports for IDs are opened all the same.
+    // A wrong cluster ID is only noticed by the allocator's background task, after the ports for IDs are open.
     let zeros = "0".repeat(32);
     let line = error_of_member(&[(); 3].map(|()| free_address()), &[("STINT_CLUSTER__ID", zeros.as_str())]).await;
     assert!(line.contains(&format!("cluster {zeros} (cluster.id) was founded before")), "{line}");

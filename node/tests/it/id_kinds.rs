@@ -26,7 +26,7 @@ struct TwoNodes {
     resp: String,
 }
 
-/// `stint dev` with a wall clock that stands where the test puts it.
+/// `stint dev` with a frozen wall clock that the test sets.
 struct Dev {
     home: TempDir,
     program: Program,
@@ -77,7 +77,7 @@ impl Dev {
         fs::rename(new, self.home.path().join("clock")).unwrap();
     }
 
-    /// A running program doesn't follow a clock that jumps ahead.
+    /// Restarts with the clock at `time`, because a running program doesn't follow a clock that jumps ahead.
     async fn restart_at(self, time: &str) -> Self {
         self.set_clock(time);
         self.restart(":", &[]).await
@@ -90,7 +90,7 @@ impl Dev {
         Self::start_in(self.home, flags).await
     }
 
-    /// Runs commands of the documentation against it, and returns their output.
+    /// Runs commands of the documentation against this node, and returns their output.
     async fn shell(&self, commands: &str) -> String {
         let environment = [("STINT_SERVER", self.program.base.as_str()), ("STINT_KEY", self.program.key.as_str())];
         String::from_utf8(shell(commands, self.home.path(), &environment).await.stdout).unwrap()

@@ -13,14 +13,14 @@ use serde_json::{Map, Value, json};
 use crate::support::{TestNode, command};
 
 const KEY: &str = "the-secret-of-the-source";
-/// More than fit on one page.
+/// More links than fit on one page of the API.
 const LINKS: usize = 1100;
 
 type Shared = Arc<Mutex<Shortener>>;
 /// Runs before a page is answered, with its start and size. It can change the links, or answer with an error.
 type Hook = Box<dyn FnMut(&mut Vec<usize>, usize, usize) -> Option<StatusCode> + Send>;
 
-/// The part of both products' APIs that lists links.
+/// A mock of the endpoints with which Shlink and YOURLS list links.
 struct Shortener {
     /// The numbers of its links, newest first.
     links: Vec<usize>,

@@ -79,7 +79,7 @@ fn results(page: &Response) -> String {
     String::from_utf8(STANDARD.decode(after(page, ";base64,")).unwrap()).unwrap()
 }
 
-/// Also checks that the page names no option of the command.
+/// Checks a page's status and text, and that it mentions no command-line flag.
 #[track_caller]
 fn says(page: &Response, status: u16, text: &str) {
     let html = decode_html_entities(page.text());
@@ -147,7 +147,7 @@ async fn the_rest_of_an_import_can_follow_when_the_rate_limit_allows_it() {
     let partly = person.confirm(&person.submit(&[("list", list)]).await, &[]).await;
     says(&partly, 200, "1 link couldn’t be imported yet");
     assert_eq!(person.links().await, 2);
-    // Each key has its own allowance.
+    // Each API key has its own rate limit.
     let later = Person::of(&node.client(), &LINKS).await;
     says(&later.confirm(&partly, &[]).await, 200, "Imported 3 links");
     assert_eq!(person.links().await, 3);

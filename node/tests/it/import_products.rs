@@ -132,7 +132,7 @@ async fn an_import_that_an_earlier_release_began_creates_no_link_twice() {
     let node = TestNode::start().await;
     let file = "url,title,created,password\nhttps://example.net/a,A,2020-01-01,yes\nhttps://example.net/b,B,2020-01-01,\n\
                 https://example.net/c,C,2020-01-01,\n";
-    // That release sent the first two rows, and was killed before it saved their results.
+    // The earlier release sent the first two rows, and was killed before it saved their results.
     let sent =
         json!([{ "url": "https://example.net/a", "title": "A" }, { "url": "https://example.net/b", "title": "B" }]);
     let answer = node.client().post_with("/api/v1/links/bulk", &[("idempotency-key", "import-7-2")], &sent).await;

@@ -1,4 +1,4 @@
-//! `stint links import --update` corrects the team's links, and opens none that was closed.
+//! `stint links import --update` corrects the team's links, and doesn't remove their protection by accident.
 
 use serde_json::json;
 

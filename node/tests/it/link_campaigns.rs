@@ -1,4 +1,4 @@
-//! A link's campaign reaches all its visitors and its statistics, and a pasted target keeps its own.
+//! A link's UTM parameters apply to all its visitors and its statistics, and a pasted target keeps its own parameters.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Names that forgive: punctuation, case, slashes and other scripts, renaming, and getting a deleted link back.
+//! Lenient matching of names (punctuation, case, slashes, non-Latin scripts), renaming, and undeleting a link.
 
 use std::time::Duration;
 

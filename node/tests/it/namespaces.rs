@@ -131,7 +131,7 @@ async fn a_namespace_shows_its_next_id_and_what_is_left() {
     assert_eq!((number("used"), number("live")), (500, 0), "{shown}");
 }
 
-/// The names on all pages after `after`, which have two each.
+/// The namespace names after `after`, read in pages of two.
 async fn listed(client: &Client, after: &str) -> String {
     let (mut names, mut after) = (Vec::new(), after.to_owned());
     loop {
@@ -219,7 +219,7 @@ async fn an_ordered_namespace_has_an_exact_quota_and_stays_ordered() {
         .post("/api/v1/namespaces", &json!({ "name": "events", "quota": 20 }))
         .await
         .problem(409, "namespace-differs");
-    // Requests that are too large don't take the others of their batch with them.
+    // A request that is too large doesn't fail the other requests in its batch.
     let ask = async |count| client.post("/api/v1/ids", &json!({ "namespace": "events", "count": count })).await.json();
     let answers = in_parallel(40, [1, 21].repeat(20), ask).await;
     let ids: HashSet<_> = answers.iter().filter_map(|answer| answer["ids"][0].as_u64()).collect();

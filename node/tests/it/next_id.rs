@@ -1,4 +1,4 @@
-//! One ID as text, the short path that it shares with `POST /api/v1/ids`, and what a 503 does to the connection.
+//! One ID as text, the fast path that it shares with `POST /api/v1/ids`, and what a 503 does to the connection.
 
 use axum::body::Body;
 use axum::http::Method;
@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use crate::support::{Client, Cluster, DEADLINE, Response, TestNode, draw};
 
 const SITE: &str = "https://shop.example";
-/// A request without this header can take the short path. One with it goes through the router.
+/// Headers for both code paths: a request without `Origin` can take the fast path, and one with it uses the router.
 const BOTH_PATHS: [&[(&str, &str)]; 2] = [&[], &[("origin", SITE)]];
 
 async fn next(client: &Client, namespace: &str, headers: &[(&str, &str)]) -> Response {

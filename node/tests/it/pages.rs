@@ -80,7 +80,7 @@ async fn a_form_on_another_site_changes_nothing() {
     }
     assert_eq!(node.client().get("/api/v1/links?owner=all").await.json()["links"], json!([]));
 
-    // In the API, a session counts for requests of own pages only.
+    // The API accepts a session cookie only in requests from Stint's own pages.
     let (cookie, body) = (("cookie", signed_in.cookie.as_str()), json!({ "name": "new", "scopes": ["ids"] }));
     for header in foreign.into_iter().chain([("user-agent", "curl/8")]) {
         let refused = node.visitor().post_with("/api/v1/keys", &[cookie, header], &body).await;

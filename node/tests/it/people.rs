@@ -164,7 +164,7 @@ async fn people_switch_between_their_teams_and_operators_to_any() {
     assert_eq!(switched.header("location"), "/ui/links");
     let stale = [("url", "https://example.com/"), ("csrf", between(&front, "name=\"csrf\" value=\"", '"'))];
     says(&person.send("/", &[("sec-fetch-site", "same-origin")], &stale).await, 403, "switched teams");
-    // The refused form has counted too.
+    // The refused form has counted against the rate limit too.
     assert!(creates(&mut person).await && creates(&mut in_shop.clone()).await);
     assert_eq!(person.submit("/", &stale[..1]).await.status, 429, "all sessions of a person share a rate limit");
     assert_eq!(press.open("/api/v1/links").await.json()["links"], json!([]));

@@ -12,7 +12,7 @@ async fn create_ordered(node: &Program) {
     assert_eq!(created.status, 201);
 }
 
-/// The process is paused meanwhile, so that no file changes while it is read.
+/// Copies the data directory while the process is paused, so that no file changes while it is read.
 async fn back_up(program: &Program, data: &Path) {
     program.signal("STOP").await;
     shell(r#"cp -a . "$PWD.backup""#, data, &[]).await;

@@ -249,7 +249,7 @@ async fn restored_links_keep_their_codes_on_a_further_domain_and_take_none_from_
     for (number, domain) in [Some(GO), None, Some(GO), None].into_iter().enumerate() {
         links.push((domain, old.client().create(&link(domain, None, &number.to_string())).await));
     }
-    // The new node would draw the same keys again, in their first order.
+    // Restore in reverse order. In the original order, the new node would draw the same link keys anyway.
     for (domain, made) in links.iter().rev() {
         let restore = json!({ "drawn_code": made["drawn_code"] });
         new.client()

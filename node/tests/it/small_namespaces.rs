@@ -106,7 +106,7 @@ async fn regions_with_different_remainders_share_no_id_whatever_their_starts() {
     for (settings, remainder, first) in [
         (json!({ "stride": 8, "remainder": 0 }), 0, 8),
         (json!({ "stride": 8, "remainder": 1, "start": 123 }), 1, 129),
-        // With offsets, these two would share their IDs.
+        // Different offsets, but the same remainder: these two namespaces would issue the same IDs.
         (json!({ "stride": 8, "offset": 0 }), 1, 1),
         (json!({ "stride": 8, "offset": 1, "start": 120 }), 1, 121),
     ] {

@@ -16,7 +16,7 @@ const SITES: [&str; 2] = ["https://a.example", "https://b.example"];
 /// What follows the first segment, in names and in the URLs that are visited.
 const NAMES: [&str; 5] = ["", "", "/x", "/X", "/x/y"];
 const URLS: [&str; 6] = ["", "/x", "/X", "/x/y", "/X/y", "/x/y/z"];
-/// How many steps a history takes without `ignore_case`, and with it.
+/// How many random steps a test history takes without `ignore_case`, and then again with it.
 const STEPS: usize = 8;
 
 /// Two nodes with one database. The second one ignores case.
@@ -64,7 +64,7 @@ async fn a_new_name_in_another_case_takes_no_path_of_an_older_link() {
     assert_eq!(a.location("team/other").await, "https://a.example/other");
     fleet.client(0).get("/team/wiki/x").await.problem(404, "link-not-found");
 
-    // An owner's word for a link's age doesn't make it the older one, not even after a change.
+    // A backdated `created_at` doesn't give a link priority over an older link, not even after a change.
     b.create(&forwarding(1, Some("Shop/Cart"))).await;
     let mut backdated = forwarding(0, Some("shop"));
     backdated["restore"] = json!({ "created_at": "2001-01-01T00:00:00Z" });
@@ -132,7 +132,7 @@ struct History {
     roots: [String; 2],
     /// The owner and a name of each link.
     links: Vec<(usize, String)>,
-    /// To whom each URL has led.
+    /// The owner to whose link each URL has redirected.
     published: HashMap<String, usize>,
     /// The requests that succeeded.
     log: Vec<String>,
@@ -222,7 +222,7 @@ async fn begin(seeds: Range<u64>, admin: &Client) -> Vec<History> {
     in_parallel(4, seeds, async |seed| History::begin(seed, &owners).await.run(&owners).await).await
 }
 
-/// Continues histories on a node that ignores case, and adds some that know nothing else.
+/// Continues test histories on a node that ignores case, and starts new histories there from `seeds`.
 async fn finish(mut histories: Vec<History>, seeds: Range<u64>, admin: &Client) {
     histories.extend(begin(seeds, admin).await);
     let owners = owners(admin).await;

@@ -45,7 +45,7 @@ async fn a_tag_that_is_added_later_has_the_earlier_clicks_of_its_links() {
 async fn among_over_a_thousand_links_the_best_of_the_period_are_found_and_counted_exactly() {
     on_both_databases(async |admin| {
         let (browser, shop) = Browser::of_shop(&admin).await;
-        // These have more clicks of all time than the new ones will get.
+        // The old links have more all-time clicks than the new links will get.
         let old = |n| json!({ "url": "https://example.com/", "alias": format!("old-{n}"), "tags": ["old"], "restore": { "clicks": 9 } });
         assert_eq!(shop.post("/api/v1/links/bulk", &(0..1100).map(old).collect()).await.status, 200);
         in_parallel(8, 0..150, async |n| click(&shop, &format!("/old-{n}"), 1).await).await;

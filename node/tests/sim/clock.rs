@@ -11,7 +11,7 @@ pub(crate) const BEGIN_UNIX_MS: i64 = 1_767_225_594_000;
 /// Clocks that follow the simulation's time. They continue while the host is down.
 #[derive(Debug)]
 pub(crate) struct SimClock {
-    /// How much too fast they run, in parts per million.
+    /// How much too fast the clocks run, in parts per million.
     drift_ppm: i64,
     /// How far the wall clock is ahead.
     offset_ms: AtomicI64,

@@ -1,7 +1,7 @@
 //! A member's simulated disk: the Raft log, the vote and the snapshot, written through one ordered queue.
 //!
 //! A write becomes durable, and is acknowledged, after a delay. A crash keeps all durable writes. Of the writes in
-//! progress, it keeps the first few, or none or all. This disk replaces `cluster::log_store`, which has its own tests.
+//! progress, it keeps the first few, or none or all. It replaces the real `log_store`, which has its own tests.
 
 mod log;
 
@@ -27,7 +27,7 @@ use crate::random::Random;
 const QUEUE: usize = 1_024;
 /// How long a flush takes.
 const FLUSH_MS: std::ops::RangeInclusive<u64> = 1..=8;
-/// How long it takes while the disk is slow.
+/// How long a flush takes while the disk is slow.
 const SLOW_FLUSH_MS: std::ops::RangeInclusive<u64> = 20..=120;
 
 /// A machine's disk. Its data survives the processes that use it.
@@ -46,9 +46,9 @@ struct Contents {
     /// When the current flush began, in the simulation's time.
     flushing_since: Option<Duration>,
     last_flush: Duration,
-    /// Whether it is a copy of another disk and was not marked as the original yet.
+    /// Whether this disk is a copy of another disk, and was not marked as the original yet.
     is_copy: bool,
-    /// Whether it was ever one.
+    /// Whether this disk was ever a copy of another disk.
     was_copied: bool,
     random: Random,
     history: History,
@@ -98,7 +98,7 @@ impl Platter {
         Self(Arc::new(Mutex::new(Contents::new(identity, random, history))))
     }
 
-    /// A backup of its durable data.
+    /// A backup of the disk's durable data.
     pub(crate) fn copy(&self) -> Self {
         let mut contents = self.contents();
         let empty = Contents::new(contents.identity.clone(), contents.random.fork(), &contents.history);

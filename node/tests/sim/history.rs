@@ -20,7 +20,6 @@ use crate::invariants::{self, Invariant};
 /// How many of the last events are printed when an invariant is violated.
 const SHOWN: usize = 60;
 
-/// An event of a run.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// A raw client is about to send a request for the first time.

@@ -34,7 +34,7 @@ use crate::network::SimDialer;
 use crate::plan::Plan;
 use crate::random::{Random, SeededEntropy};
 
-/// What a holder requests.
+/// The labels under which the history records that a holder was served.
 pub(crate) const IDS: &str = "ids";
 pub(crate) const SNOWFLAKES: &str = "snowflakes";
 
@@ -67,7 +67,7 @@ pub(crate) fn allocators(plan: &Plan, random: &mut Random, connections: &Connect
     let first = random.between(0..=addresses.len() as u64 - 1);
     addresses.rotate_left(usize::try_from(first).expect("it is below a length"));
     let secret = Some(ClusterSecret::of(SECRET));
-    // Clients that give up early cause more retries. Liveness needs the patience of a real node.
+    // Short timeouts cause more retries. Runs that check liveness need the timeout of a real node.
     let patience = if plan.sickness.is_some() { Duration::from_secs(5) } else { random.ms(600..=2_500) };
     let options = RemoteOptions { addresses, secret, cluster_id: None, patience };
     RemoteAllocator::new(options, &(Arc::new(SimDialer) as _), connections)
@@ -167,7 +167,7 @@ impl HolderHost {
         }
     }
 
-    /// Draws IDs of the other kinds; never returns.
+    /// Draws IDs of the periodic, compact, scrambled and pattern namespaces; never returns.
     async fn draw_kinds(&self, process: u64, ids: &RaftIds, mut random: Random) {
         for what in kinds::ALL.into_iter().cycle() {
             self.pause(&mut random).await;

@@ -20,7 +20,7 @@ use crate::history::Event;
 
 /// A condition that must hold in every run.
 pub(crate) trait Invariant: Send {
-    /// The name of its file.
+    /// The invariant's name, which is also the name of its source file.
     fn name(&self) -> &'static str;
 
     /// Checks an event. The error says what is wrong.

@@ -14,10 +14,10 @@ pub(crate) const SCRAMBLED: &str = "scrambled";
 pub(crate) const COMPACT: &str = "compact";
 /// The prefix of the pattern.
 pub(crate) const TENANTS: &str = "tenant.";
-/// What a holder requests, one after the other.
+/// The kinds of namespaces from which a holder draws, round-robin.
 pub(crate) const ALL: [&str; 4] = [PERIODIC, COMPACT, SCRAMBLED, TENANTS];
 
-/// The numbers of the two days of a run.
+/// The ranges of periodic IDs for the two days of a run.
 pub(crate) const DAYS: [Range<u64>; 2] =
     [20_251_231_000_001..20_251_232_000_000, 20_260_101_000_001..20_260_102_000_000];
 /// Fifteen digits leave room for the skips of all restores.
@@ -31,7 +31,7 @@ pub(crate) fn name(text: &str) -> NamespaceName {
     text.parse().expect("the name is plain")
 }
 
-/// The commands that create them.
+/// The commands that create the periodic, scrambled and compact namespaces and the pattern.
 pub(crate) fn create(random: &mut Random) -> [Command; 4] {
     let key = ScrambleKey::from_bytes(u128::from(random.next()).to_le_bytes());
     let max_block = random.between(5..=60);
@@ -53,7 +53,7 @@ pub(crate) fn create(random: &mut Random) -> [Command; 4] {
     ]
 }
 
-/// A namespace of this kind. Those of the pattern come into use one after the other, so that backups lack some.
+/// A namespace of this kind. The pattern's namespaces come into use one by one, so that backups lack some.
 pub(crate) fn pick(kind: &str, random: &mut Random) -> NamespaceName {
     if kind != TENANTS {
         return name(kind);

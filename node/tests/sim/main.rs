@@ -20,7 +20,7 @@ mod raw;
 mod seeds;
 mod world;
 
-/// How many seeds run, unless `STINT_SIM_SEEDS` is set. As many more check liveness.
+/// How many seeds check safety, and how many check liveness, unless `STINT_SIM_SEEDS` is set.
 const SEEDS: u64 = 25;
 /// How many seeds run twice.
 const REPLAYED: u64 = 2;

@@ -23,14 +23,14 @@ use crate::world::World;
 
 /// By how much a clock can be set wrong, in milliseconds.
 const STEP_MS: u64 = 3_000;
-/// The same in a world with wild clocks.
+/// By how much a clock can be set wrong in a run with `wild_clocks`, in milliseconds.
 const WILD_STEP_MS: u64 = 3_600_000;
 /// By how much a corrected clock may still be wrong.
 const RIGHT_MS: u64 = 30;
 
 /// How long an allocator is down after a crash, in milliseconds.
 const DOWN_MS: RangeInclusive<u64> = 30..=3_000;
-/// The same after a power cut that hits all allocators, when the cluster can't do anything.
+/// How long all allocators are down after a power cut, in milliseconds. The cluster can't do anything meanwhile.
 const DARK_MS: RangeInclusive<u64> = 30..=800;
 
 /// Injects the faults and ends them.
@@ -116,7 +116,7 @@ impl Nemesis {
         }
     }
 
-    /// Only continues a change of members.
+    /// Continues a membership change in progress, without injecting faults.
     pub(crate) fn finish_member_change(&mut self, world: &World, sim: &mut Sim<'_>) {
         self.member_changes.go_on(world, sim);
     }

@@ -53,7 +53,7 @@ impl Operator {
         self.ready.load(Ordering::Relaxed)
     }
 
-    /// Says that no further restore follows. Before one, a floor that arrives late would be too low.
+    /// Lets the operator resume paused namespaces. No restore may follow, or a delayed floor could be too low.
     pub(crate) fn allow_resuming(&self) {
         self.may_resume.store(true, Ordering::Relaxed);
     }
@@ -107,7 +107,7 @@ impl Operator {
         }
     }
 
-    /// Names a floor whenever the periodic or the compact namespace is paused; never returns.
+    /// Resumes the periodic or the compact namespace with a new floor whenever it is paused; never returns.
     async fn resume(&self, allocator: &dyn Allocator) {
         for namespace in [kinds::PERIODIC, kinds::COMPACT].map(kinds::name).into_iter().cycle() {
             sleep(Duration::from_millis(125)).await;
@@ -137,7 +137,7 @@ impl Operator {
     }
 }
 
-/// Repeats a command until it is answered. A member that is still starting counts as an older one.
+/// Retries a command until it is answered, also after `MemberIsOlder`, which a starting member can cause.
 async fn submit_until_answered(allocator: &dyn Allocator, command: Command) {
     while let Err(_) | Ok(Reply::Refused(Refusal::MemberIsOlder(_))) = allocator.submit(command.clone()).await {
         sleep(Duration::from_millis(50)).await;

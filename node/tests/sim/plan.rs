@@ -10,7 +10,6 @@ use crate::invariants::progress_after_healing;
 use crate::network::address;
 use crate::random::Random;
 
-/// The plan for one run.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the faults are independent")]
 pub(crate) struct Plan {
@@ -39,9 +38,9 @@ pub(crate) struct Plan {
     pub(crate) restores: bool,
     /// Whether single members start from older copies of their disks.
     pub(crate) losses: bool,
-    /// By how many milliseconds the clock of the first allocator is wrong from start to end. Nobody may notice that.
+    /// The constant error of the first allocator's clock, in milliseconds. It must not affect any client.
     pub(crate) wrong_clock_ms: Option<i64>,
-    /// In a run that checks liveness: what is wrong until its end. Such a run has none of the faults above.
+    /// The permanent fault of a run that checks liveness. That run has none of the plan's other faults.
     pub(crate) sickness: Option<Sickness>,
 }
 

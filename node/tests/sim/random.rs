@@ -12,7 +12,7 @@ const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
 #[derive(Clone, Debug)]
 pub(crate) struct Random(u64);
 
-/// The same, as the source of randomness for a process.
+/// A seeded random stream as the entropy source of a simulated process.
 #[derive(Debug)]
 pub(crate) struct SeededEntropy(Mutex<Random>);
 

@@ -16,7 +16,7 @@ use crate::holders::allocators;
 use crate::plan::Plan;
 use crate::random::Random;
 
-/// What a raw client requests.
+/// The label under which the history records that a raw client was served.
 pub(crate) const GRANTS: &str = "grants";
 
 /// How long a raw client's leases last.

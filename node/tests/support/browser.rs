@@ -45,12 +45,11 @@ impl Browser {
         Self::new(&self.client)
     }
 
-    /// This browser, if a load balancer sends its requests to another node.
+    /// A browser with the same session that talks to another node, as behind a load balancer.
     pub(crate) fn on(&self, client: &Client) -> Self {
         Self { cookie: self.cookie.clone(), ..Self::new(client) }
     }
 
-    /// Opens a page.
     pub(crate) async fn open(&self, path: &str) -> Response {
         self.client.get_with(path, &[PAGES, ("cookie", self.cookie.as_str())]).await
     }

@@ -120,7 +120,7 @@ impl Cluster {
         self.serve_links_with(&[], number, settings).await
     }
 
-    /// The same with flags.
+    /// Starts a shortener with additional flags. `number` is only used for the name of its log.
     pub(crate) async fn serve_links_with(&self, flags: &[&str], number: u64, settings: &[(&str, &str)]) -> Program {
         let allocators = self.allocators();
         let ports = ["serve", "--allocators", &allocators];
@@ -135,7 +135,7 @@ impl Cluster {
         Program::start_role(&arguments, &environment, &self.log_file(&format!("serve-{number}"))).await
     }
 
-    /// Replaces the names of a page's machines (`a`, `b`, `c`) and directories in its commands with those of this test.
+    /// Replaces the machines (`a`, `b`, `c`) and directories in commands from the docs with those of this test.
     pub(crate) fn adapt(&self, commands: &str) -> String {
         let listens = format!("0.0.0.0:{}", self.addresses[&3].rsplit(':').next().expect("there is a port"));
         let data = self.dir.path().join("new").display().to_string();
@@ -144,13 +144,13 @@ impl Cluster {
         commands.replace("0.0.0.0:7101", &listens).replace("/var/lib/stint", &data)
     }
 
-    /// Runs such commands and returns their output.
+    /// Adapts commands from the docs to this cluster, runs them, and returns their output.
     pub(crate) async fn shell(&self, commands: &str) -> String {
         let output = super::shell(&self.adapt(commands), self.dir.path(), &self.environment()).await;
         String::from_utf8(output.stdout).expect("it prints text")
     }
 
-    /// Starts the allocator with a command of a page.
+    /// Starts an allocator with a command from the docs.
     pub(crate) async fn start_with_command(&mut self, node_id: u64, command: &str) {
         let command = self.adapt(command);
         let words: Vec<&str> = command.split_whitespace().skip_while(|word| *word != "stint").skip(1).collect();
@@ -177,7 +177,6 @@ impl Cluster {
         self.dir.path().join(format!("{name}.log"))
     }
 
-    /// The log of a process.
     pub(crate) fn log(&self, name: &str) -> String {
         std::fs::read_to_string(self.log_file(name)).unwrap_or_default()
     }

@@ -33,7 +33,7 @@ impl Default for FleetOptions {
 }
 
 impl Fleet {
-    /// Starts all of them, and waits until the nodes are ready.
+    /// Starts the servers and the nodes, and waits until the nodes are ready.
     pub(crate) async fn start(wanted: FleetOptions) -> Self {
         let mut fleet = Self::without_nodes(wanted).await;
         for number in 1..=wanted.nodes {
@@ -73,7 +73,7 @@ impl Fleet {
         self.serve_with(&[], number, settings).await
     }
 
-    /// The same with flags.
+    /// Starts a node with additional flags. `settings` override the fleet's defaults.
     pub(crate) async fn serve_with(&self, flags: &[&str], number: u64, settings: &[(&str, &str)]) -> Program {
         let (database, redis) = (self.database_url(), self.redis.url());
         let common = [("DATABASE_URL", database.as_str()), ("REDIS_URL", redis.as_str())];

@@ -24,7 +24,7 @@ impl Site {
         cluster.environment.retain(|(name, _)| name != "STINT_ADMIN_KEY");
         let cluster = if count > 0 { cluster.start_all().await } else { cluster };
         let database = tokio::task::spawn_blocking(fresh_database).await.unwrap();
-        // The directory that stands for `/var/lib/stint` in pages.
+        // This directory stands for `/var/lib/stint` in the docs.
         Self { data: cluster.dir.path().join("new"), cluster, database }
     }
 
@@ -42,7 +42,7 @@ impl Site {
         self.cluster.dir.path()
     }
 
-    /// `stint move`. `settings` replace the right ones.
+    /// The command `stint move`. `settings` override the working defaults.
     pub(crate) fn mover(&self, settings: &[(&str, &str)]) -> tokio::process::Command {
         let mut mover = command(&["move", "--data-dir", self.data.to_str().unwrap()]);
         mover.current_dir(self.home()).env("TMPDIR", self.home()).env("DATABASE_URL", &self.database);
@@ -57,7 +57,7 @@ impl Site {
         said(&self.mover(settings).output().await.unwrap())
     }
 
-    /// Starts a node with the keys of the directory. `settings` replace the right ones.
+    /// Starts a node with the code key and admin key of the data directory. `settings` override the working defaults.
     pub(crate) async fn serve(&self, settings: &[(&str, &str)]) -> Program {
         let [code_key, admin_key] = ["code.key", "admin.key"].map(|name| self.read(name));
         let right = [("DATABASE_URL", &*self.database), ("STINT_CODE_KEY", &code_key), ("STINT_ADMIN_KEY", &admin_key)];
@@ -89,13 +89,13 @@ impl Site {
         hashes.lines().map(|line| (line[66..].to_owned(), line[..64].to_owned())).collect()
     }
 
-    /// The commands of the page, with this test's directories and addresses.
+    /// A block of commands from `docs/running/move-to-fleet.md`, with this test's directories and addresses.
     pub(crate) fn page(&self, name: &str) -> String {
         let commands = self.cluster.adapt(&super::commands("running/move-to-fleet.md", name));
         commands.replace("/etc/stint", self.home().join("etc").to_str().unwrap())
     }
 
-    /// Starts a node with the command of the page.
+    /// Starts a node with the command from `docs/running/move-to-fleet.md`.
     pub(crate) async fn serve_as_written(&self) -> Program {
         let line = self.page("start a node");
         let (variables, arguments) = line.split_once("stint serve").unwrap();

@@ -45,7 +45,7 @@ impl TestNode {
         self.restart_with(&[]).await
     }
 
-    /// The same with some settings.
+    /// Stops the node cleanly, and starts it again with the same directory and these settings.
     pub(crate) async fn restart_with(self, settings: &[(&'static str, &str)]) -> Self {
         let Self { node, dir, key } = self;
         assert!(node.stop().await, "the node stops cleanly");

@@ -79,7 +79,7 @@ pub(crate) async fn is_open(browser: &Browser, token: &str) -> bool {
     browser.open(&format!("/ui/invitation?token={token}")).await.status == 200
 }
 
-/// The names beside the boxes of a person's page, and the values of these.
+/// The label and the value of each checkbox on a person's page.
 pub(crate) fn boxes(page: &Response) -> Vec<(String, String)> {
     let one = |rest: &str| {
         let name = rest.split_once("<bdi>").unwrap().1.split('<').next().unwrap();

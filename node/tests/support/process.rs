@@ -14,7 +14,7 @@ pub(crate) struct Program {
     child: Child,
     pub(crate) base: String,
     pub(crate) admin: String,
-    /// Its output until it was ready.
+    /// What the program printed until it was ready.
     pub(crate) banner: String,
     pub(crate) key: String,
 }
@@ -44,20 +44,20 @@ impl Program {
         Self::start_dev(command(&[]), data, &[]).await
     }
 
-    /// The same with more flags, and with settings.
+    /// Starts `stint dev` with additional flags and environment variables.
     pub(crate) async fn start_with_flags(data: &Path, flags: &[&str], environment: &[(&str, &str)]) -> Self {
         let mut command = command(&[]);
         command.envs(environment.iter().copied());
         Self::start_dev(command, data, flags).await
     }
 
-    /// The same with a disk that is soon full: no file may have more than 4,096 blocks of 512 bytes.
+    /// Starts `stint dev` with a disk that is soon full: no file may have more than 4,096 blocks of 512 bytes.
     pub(crate) async fn start_on_small_disk(data: &Path) -> Self {
         // Without this trap, a signal would end the process at the first write beyond the limit.
         Self::start_after("trap '' XFSZ; ulimit -f 4096", data).await
     }
 
-    /// The same with a limit for the memory that it can reserve. Above it, the program ends.
+    /// Starts `stint dev` with a memory limit (`ulimit -d`). The program ends if it exceeds the limit.
     pub(crate) async fn start_with_memory(data: &Path, bytes: u64) -> Self {
         Self::start_after(&format!("ulimit -d {}", bytes >> 10), data).await
     }
@@ -118,7 +118,7 @@ impl Program {
         Client::new(self.base.clone(), Some(&self.key))
     }
 
-    /// The most memory that it has used so far, in bytes.
+    /// The most memory that the process has used so far, in bytes.
     pub(crate) fn peak_memory(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id().expect("it runs")));
         let status = status.expect("Linux describes each process");
@@ -126,25 +126,25 @@ impl Program {
         peak.trim_end_matches("kB").trim().parse::<u64>().expect("it is a number") << 10
     }
 
-    /// Kills it (SIGKILL) and waits until it has ended.
+    /// Kills the process (SIGKILL) and waits until it has ended.
     pub(crate) async fn kill(mut self) {
         self.child.kill().await.expect("it can be killed");
     }
 
-    /// Waits until it has ended by itself, and returns its exit code.
+    /// Waits until the process has ended by itself, and returns its exit code.
     pub(crate) async fn ended(mut self) -> Option<i32> {
         let ended = tokio::time::timeout(DEADLINE, self.child.wait()).await.expect("it ends");
         ended.expect("it can be waited for").code()
     }
 
-    /// Sends it a signal, such as `STOP`.
+    /// Sends the process a signal, such as `STOP`.
     pub(crate) async fn signal(&self, name: &str) {
         let pid = self.child.id().expect("it runs").to_string();
         let kill = Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status().await.expect("kill runs");
         assert!(kill.success());
     }
 
-    /// Stops it with SIGTERM and returns its exit code.
+    /// Stops the process with SIGTERM and returns its exit code.
     pub(crate) async fn terminate(self) -> Option<i32> {
         self.signal("TERM").await;
         self.ended().await

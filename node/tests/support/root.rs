@@ -39,7 +39,7 @@ pub(crate) fn real_urls() -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// Every fortieth of these URLs, beginning with the one at `offset`. `make test LONG=1` gives all of them.
+/// Every fortieth URL of `real_urls`, from `offset` on. `make test LONG=1` gives all of them.
 pub(crate) fn some_real_urls(offset: usize) -> Vec<String> {
     #[expect(clippy::disallowed_methods, reason = "a switch of the tests")]
     let is_long = std::env::var("TEST_ALL_URLS").is_ok_and(|value| !value.is_empty());

@@ -40,7 +40,7 @@ pub(crate) fn link(domain: Option<&str>, alias: Option<&str>, target: &str) -> V
     json!({ "url": format!("https://example.com/{target}"), "alias": alias, "domain": domain })
 }
 
-/// Links of the first domain that are in the way of `GO`.
+/// Creates links on the first domain that conflict with registering the host `GO`.
 pub(crate) async fn make_conflicts(admin: &Client) {
     admin.of_owner("hr", &LINKS).await.create(&link(None, Some("jobs"), "hr")).await;
     admin.create(&json!({ "url": "https://go.example/promo", "alias": "promo" })).await;

@@ -39,7 +39,7 @@ pub(crate) fn editor() -> Value {
     person("editor@example.com", &["/writers"])
 }
 
-/// The plan with one more entry.
+/// Adds an entry to `plan`, the JSON that tells the test provider how to behave.
 fn with(mut plan: Value, name: &str, value: Value) -> Value {
     plan[name] = value;
     plan
@@ -83,7 +83,7 @@ async fn a_person_is_known_by_subject_and_not_by_address(site: &Site) {
     assert_eq!(before.open("/ui/cluster").await.status, 200, "the first person has kept their rights");
 }
 
-/// Zitadel sends them like this, and by default only from the userinfo endpoint.
+/// Zitadel sends roles as the keys of an object, and by default only from the userinfo endpoint.
 async fn roles_can_be_the_keys_of_an_object(site: &mut Site) {
     const CLAIM: &str = "urn:zitadel:iam:org:project:2231:roles";
     site.restart(&[("STINT_SSO__GROUPS_CLAIM", CLAIM)]).await;
@@ -147,7 +147,7 @@ async fn a_callback_works_once_and_only_in_its_own_browser(site: &Site) {
         site.refused(&site.open(&format!("/ui/sso/callback?{query}"), cookie).await, status, title, reason);
     }
     assert_eq!(site.plan(&editor()).await["/o/token/"], Value::Null, "the provider wasn't asked");
-    // PKCE: a code is useless in another attempt.
+    // PKCE: an authorization code doesn't work for another sign-in attempt.
     let swapped = Return { path: other.path.replace(&parameter(&other, "code"), &code), ..other.clone() };
     site.refused(&site.arrive(&swapped).await, 400, INVALID, "invalid_grant");
     let path = format!("/ui/sso/callback?code={code}&state={state}&iss={}/o/", site.provider_url);
@@ -158,7 +158,7 @@ async fn a_callback_works_once_and_only_in_its_own_browser(site: &Site) {
 
 async fn a_new_key_of_the_provider_is_fetched(site: &Site) {
     site.plan(&with(editor(), "rotate", true.into())).await;
-    // The node may have fetched the keys a moment ago, and then waits.
+    // Retry, because the node doesn't fetch the provider's keys again right after a fetch.
     eventually("the new key is accepted", || async {
         site.arrive(&site.visit_provider("editor").await).await.status == 303
     })

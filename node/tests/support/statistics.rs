@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Client, eventually};
 
-/// Waits until as many people and programs are counted at `path`, and returns the statistics.
+/// Waits until the statistics at `path` have this many people and bots, and returns them.
 pub(crate) async fn wait_for(client: &Client, path: &str, people: u64, bots: u64) -> Value {
     let read = async || client.get(path).await.json();
     eventually("the visits are counted", || async {

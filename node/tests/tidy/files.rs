@@ -92,7 +92,7 @@ pub(crate) fn forbidden(source: &Source) -> Vec<Violation> {
     violations
 }
 
-/// A crate embeds no files from outside its folder. Its package would lack them, and an edit of the docs would compile it.
+/// A crate embeds no files from outside its folder. Its package would lack them, and editing docs would rebuild it.
 pub(crate) fn embedded(source: &Source) -> Vec<Violation> {
     // The number of folders between the crate's and the file.
     let depth = source

@@ -35,7 +35,7 @@ pub struct ClientArgs {
 pub enum Target {
     /// A running server.
     Server {
-        /// Its public URL.
+        /// The server's public URL.
         url: WebUrl,
         /// The API key, if there is one.
         key: Option<Secret>,

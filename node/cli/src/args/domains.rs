@@ -55,7 +55,7 @@ pub struct CheckHostArgs {
     /// The new host
     #[arg(value_parser = host)]
     pub host: String,
-    /// Names or short URLs that it has had on another shortener, at most 1,000
+    /// Names or short URLs that the host had on another shortener, at most 1,000
     pub names: Vec<String>,
     /// The short domain that would get it as another host [default: it would be a new domain]
     #[arg(long, value_name = "DOMAIN", value_parser = host)]
@@ -71,14 +71,14 @@ pub struct CheckHostArgs {
 /// `stint domains add-host`
 #[derive(Debug, Args)]
 pub struct AddHostArgs {
-    /// The other host
+    /// The additional host
     #[arg(value_parser = host)]
     pub host: String,
-    /// The short domain that gets it
+    /// The short domain to add the host to
     #[arg(long, value_name = "DOMAIN", value_parser = host)]
     pub to: String,
-    /// Whether the names that the first domain has now answer on it; false if it has never served Stint [default: true,
-    /// unless there are conflicts]
+    /// Whether the first domain's current names also work on this host; false if the host has never served Stint
+    /// [default: true, unless there are conflicts]
     #[arg(long, value_name = "BOOL")]
     pub inherits_names: Option<bool>,
     /// Print the domain as JSON
@@ -98,7 +98,7 @@ pub struct DomainArgs {
     /// The name on its visitors' pages [default: the host]
     #[arg(long)]
     pub name: Option<String>,
-    /// The logo on those pages: SVG, PNG, JPEG, WebP or GIF, at most 64 KiB
+    /// The logo on the pages that visitors see: SVG, PNG, JPEG, WebP or GIF, at most 64 KiB
     #[arg(long, value_name = "FILE", value_parser = |path: &str| Ok::<_, String>(PathBuf::from(path)))]
     pub logo: Option<PathBuf>,
     /// The numbers of the teams that can create links on it, separated by commas, or `all` [default: all]
@@ -122,8 +122,8 @@ pub struct DomainArgs {
     /// The port in its short URLs, or 0 for that of the scheme [default: 0]
     #[arg(long)]
     pub port: Option<u16>,
-    /// For a new domain: whether the names that the first domain has now answer on it; false if it has never served
-    /// Stint [default: true, unless a name could be in the way]
+    /// For a new domain: whether the first domain's current names also work on it; false if the host has never served
+    /// Stint [default: true, unless a name could conflict]
     #[arg(long, value_name = "BOOL")]
     pub inherits_names: Option<bool>,
     /// Print the domain as JSON
@@ -137,7 +137,7 @@ pub struct DomainArgs {
 /// `stint domains remove`
 #[derive(Debug, Args)]
 pub struct RemoveDomainArgs {
-    /// Its host
+    /// The host to remove
     #[arg(value_parser = host)]
     pub host: String,
     /// The server to connect to.

@@ -49,7 +49,7 @@ pub enum NamespacesCommand {
     Counters(CountersArgs),
 }
 
-/// What all commands for one namespace have.
+/// The arguments that all commands for one namespace share.
 #[derive(Debug, Args)]
 pub struct NamespaceArgs {
     /// The namespace: 1 to 64 of a-z, 0-9, `.`, `_` and `-`, beginning with a letter
@@ -124,7 +124,7 @@ pub struct SettingsArgs {
     /// For numbers that people read: ordered, and no jump at a restart; a restore pauses the namespace instead
     #[arg(long)]
     pub compact: bool,
-    /// It issued no IDs before a restore, so it needn't begin paused; not for scripts that run again after one
+    /// Don't begin paused after a restore, since this name never issued IDs; not for scripts that rerun after restores
     #[arg(long)]
     pub never_existed: bool,
 }
@@ -134,7 +134,7 @@ pub struct SettingsArgs {
 pub struct CountersArgs {
     /// The scrambled namespace
     pub name: NamespaceName,
-    /// Its IDs [default: those of the standard input]
+    /// The scrambled IDs [default: read from standard input]
     #[arg(value_name = "ID")]
     pub ids: Vec<u64>,
     /// Print the floor instead of the counters

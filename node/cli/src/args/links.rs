@@ -257,7 +257,7 @@ impl LinksCommand {
 }
 
 impl ImportArgs {
-    /// Each update is a transaction of its own, and a request must be answered within 30 s.
+    /// The batch size. Updates get at most 200: each is a transaction, and a request must be answered within 30 s.
     pub(crate) fn rows_per_request(&self) -> usize {
         if self.update { self.jobs.min(200) } else { self.jobs }
     }

@@ -32,7 +32,7 @@ pub enum PatternsCommand {
     Set(SetPatternArgs),
 }
 
-/// What all commands for patterns have.
+/// The arguments that all pattern commands share.
 #[derive(Debug, Args)]
 pub struct PatternOutputArgs {
     /// Print each pattern as a line of JSON
@@ -99,7 +99,7 @@ impl PatternsCommand {
     }
 }
 
-/// Checks a pattern, which can then stand in a URL as it is.
+/// Validates a pattern. A valid pattern needs no escaping in a URL.
 fn parse_pattern(text: &str) -> Result<String, String> {
     if text.contains(':') {
         return Err(format!("a `:` in a Redis key is a `.` in a namespace, so write `{}`", text.replace(':', ".")));

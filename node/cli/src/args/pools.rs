@@ -29,7 +29,7 @@ pub enum PoolsCommand {
     Set(SetPoolArgs),
 }
 
-/// What all commands for pools have.
+/// The arguments that all pool commands share.
 #[derive(Debug, Args)]
 pub struct PoolOutputArgs {
     /// Print each pool or lease as a line of JSON

@@ -10,7 +10,7 @@ use stint_import::{DateOrder, DecimalMark, Field, Folder};
 use stint_model::domain::target_url::TargetUrl;
 use stint_model::domain::time_zone;
 
-/// How to read what an input leaves open.
+/// Flags that resolve ambiguities in the input.
 #[derive(Debug, Clone, Args)]
 pub struct ReadingArgs {
     /// What a column contains, such as 'Poster code=alias' or 'Status=ignore'; without a header row, NAME is its number
@@ -57,7 +57,7 @@ impl ReadingArgs {
     }
 }
 
-/// The same text for the same arguments. It is saved with the progress of an import.
+/// A stable text, saved with an import's progress to detect changed arguments when the import resumes.
 impl fmt::Display for ReadingArgs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { column, dates, time_zone, decimal_mark, encoding, folder, sheet, site } = self;

@@ -19,7 +19,7 @@ impl AtomicFile {
         Self::create_with_mode(path, 0o666)
     }
 
-    /// The same for secrets: only the owner can read the file.
+    /// Creates a file that only its owner can read, for secrets.
     pub(super) fn create_private(path: &Path) -> io::Result<Self> {
         Self::create_with_mode(path, 0o600)
     }
@@ -34,7 +34,7 @@ impl AtomicFile {
         let mut temporary = target.clone().into_os_string();
         temporary.push(".tmp");
         let temporary = PathBuf::from(temporary);
-        // What a killed command has left would keep its mode.
+        // Remove a temporary file left by a killed command, because it would keep its old permissions.
         let _ = fs::remove_file(&temporary);
         let file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
         Ok(Self { writer: BufWriter::new(file), paths: Some((temporary, target)) })

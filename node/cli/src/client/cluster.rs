@@ -115,7 +115,7 @@ async fn status(json: bool, access: &GroupAccess, console: &mut Console<'_>) -> 
     if json { console.print(shown) } else { console.print_lines(layout::lines(&cluster)) }
 }
 
-/// The status of the group, and the same as JSON.
+/// The status of the group, both parsed and as JSON text.
 async fn read_status(access: &GroupAccess) -> anyhow::Result<(Cluster, String)> {
     Ok(match access {
         GroupAccess::Allocators(allocators) => {

@@ -15,7 +15,7 @@ use super::ids::write_lines;
 use super::table::printable;
 use crate::args::CountersArgs;
 
-/// The IDs of one request. They take at most 40 kB, far below the default limit of a body.
+/// How many IDs one request has. They take at most 40 kB, far below the default limit of a body.
 const PER_REQUEST: usize = 2_000;
 /// The longest line, in bytes.
 const MAX_LINE: usize = 1_024;
@@ -34,14 +34,14 @@ struct Counters {
     floor: u64,
 }
 
-/// Finds the IDs in a text of one column, which arrives in pieces.
+/// A streaming parser for text with one ID on each line.
 struct IdLines {
     decoder: encoding_rs::Decoder,
-    /// The beginning of the next line.
+    /// The incomplete last line of the bytes read so far.
     rest: String,
     /// How many lines were read.
     number: u64,
-    /// Whether a line wasn't empty. Only the first such line can be the column's name.
+    /// Whether a non-empty line was read. Only the first non-empty line can be a heading.
     has_begun: bool,
 }
 
@@ -64,7 +64,7 @@ pub(super) async fn run(args: &CountersArgs, client: &ApiClient, console: &mut C
     Ok(())
 }
 
-/// Converts the standard input, as [`convert`] does.
+/// Reads IDs from standard input, and passes them to [`convert`] in batches. Returns the highest floor.
 async fn convert_input(
     args: &CountersArgs,
     client: &ApiClient,
@@ -109,11 +109,11 @@ async fn convert(
 
 impl IdLines {
     fn new() -> Self {
-        // This decoder follows a byte order mark: PowerShell saves output as UTF-16.
+        // This decoder honours a byte order mark: PowerShell saves output as UTF-16.
         Self { decoder: encoding_rs::UTF_8.new_decoder(), rest: String::new(), number: 0, has_begun: false }
     }
 
-    /// The IDs of the lines that these bytes complete. No bytes mean the end of the text.
+    /// Parses the next bytes, and returns the IDs of the completed lines. An empty slice ends the input.
     fn read(&mut self, bytes: &[u8]) -> anyhow::Result<Vec<u64>> {
         let mut text = std::mem::take(&mut self.rest);
         text.reserve(self.decoder.max_utf8_buffer_length(bytes.len()).context("the input is too large")?);
@@ -149,7 +149,7 @@ impl IdLines {
     }
 }
 
-/// Whether this is the line below the heading, or the count of rows at the end.
+/// Whether the line is psql's decoration: the `-----` below the heading, or the final `(2 rows)`.
 pub(super) fn is_frame_of_psql(line: &str) -> bool {
     let count =
         line.strip_prefix('(').and_then(|rest| rest.strip_suffix(" rows)").or_else(|| rest.strip_suffix(" row)")));

@@ -1,4 +1,4 @@
-//! `stint doctor`: gets a diagnosis from a running node, and prints one.
+//! `stint doctor`: gets a diagnosis from a running node, and prints it.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -70,7 +70,7 @@ impl Diagnosis {
             lines.push(format!("  Next:  {}", finding.text("action")));
             lines.push(format!("  More:  docs/runbook.md#{}", finding.text("section")));
         }
-        // The errors of other servers must not control the terminal.
+        // The lines quote errors of other servers, so replace control characters before they reach the terminal.
         lines.iter().map(|line| printable(line)).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! `stint domains`: lists, adds, changes and removes short domains. Other commands ask here which hosts are such.
+//! `stint domains`: lists, adds, changes and removes short domains. Other commands look up short domains here.
 
 mod hosts;
 
@@ -27,12 +27,12 @@ pub(super) const TOO_OLD: &str = "the server has only one short domain, because 
 #[derive(Debug, Deserialize)]
 pub(super) struct Listed {
     pub(super) first_host: String,
-    /// An earlier release doesn't tell it.
+    /// `None` if the server is an older version that doesn't report its public URL.
     pub(super) public_url: Option<String>,
     pub(super) domains: Vec<Record>,
 }
 
-/// `None` if the server is of a release without short domains.
+/// Lists the short domains. `None` if the server is too old to support them.
 pub(super) async fn list(client: &ApiClient) -> Result<Option<Listed>, ClientError> {
     match client.json(&Call::get(PATH)).await {
         Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(None),
@@ -51,8 +51,8 @@ pub(super) fn other_hosts(domain: &Record) -> Vec<String> {
     hosts.filter_map(|other| other["host"].as_str().map(str::to_owned)).collect()
 }
 
-/// Whether the host is a short domain, even one that [`list`] leaves out. A list of links refuses other hosts before it
-/// checks the key's scopes, and earlier releases refuse the parameter.
+/// Whether the host is a short domain, even one that [`list`] hides from this team. It lists links with `domain=host`:
+/// an unknown host gets 400 before the key's scopes are checked. Servers without short domains answer 400 too.
 pub(super) async fn is_registered(client: &ApiClient, host: &str) -> Result<bool, ClientError> {
     let call = Call::get(format!("/api/v1/links?limit=1&domain={}", encode(host)));
     match client.send(&call, Answer::success).await {
@@ -92,7 +92,7 @@ pub(super) async fn run(
             return print(console, hosts::add(&client, args, is_new).await?, args.json);
         }
         DomainsCommand::Add(args) => {
-            // Adding it again finishes a registration that was cut off.
+            // Adding a domain that isn't ready finishes its interrupted registration.
             let exists = find(&args.host).is_some_and(|domain| domain.get("ready") == Some(&json!(true)));
             ensure!(!exists, "{} is a short domain already; change it with `stint domains set`", args.host);
             if args.inherits_names.is_none() {

@@ -64,7 +64,7 @@ pub(super) async fn run(args: &ExportArgs, connection: &Connection, console: &mu
 }
 
 fn write_lines(writer: &mut dyn Write, links: &[Record]) -> std::io::Result<()> {
-    // Stdout would write each line separately.
+    // Buffer the lines, because stdout flushes after each one.
     let mut text = Vec::new();
     for link in links {
         writeln!(text, "{link}")?;

@@ -27,7 +27,7 @@ fn ask(
     let number = |name: &str| current.get(name).and_then(Value::as_u64).unwrap_or(0);
     let size = 10_u64.saturating_pow(u32::try_from(number("digits"))?);
     let (limit, of_what) = match current.get("kind").and_then(Value::as_str) {
-        // Its floor counts the IDs from 1, and none has a leading zero.
+        // A scrambled namespace's floor is a counter from 1, and its IDs have no leading zero.
         Some("scrambled") => (size - size / 10 + 1, ""),
         Some("periodic") => ((number("floor") / size + 1) * size, " of this period"),
         _ => (number("limit").max(new_max.map_or(0, |max| max.saturating_add(1))), ""),

@@ -29,9 +29,9 @@ use tokio_rustls::rustls::RootCertStore;
 use super::error::{ApiProblem, ClientError};
 use super::table::printable;
 
-/// How long to repeat a request while the server restarts.
+/// How long to retry a request while the server restarts.
 pub(super) const PATIENT: Duration = Duration::from_mins(1);
-/// How long to repeat a request while a user waits at the terminal.
+/// How long to retry a request while a user waits at the terminal.
 pub(super) const BRIEF: Duration = Duration::from_secs(3);
 /// The time limit for opening a connection.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ pub(super) struct ApiClient {
     server: String,
     authorization: Option<HeaderValue>,
     patience: Duration,
-    /// Whether the server has responded before. If it hasn't, it probably isn't restarting, but has another address.
+    /// Whether the server has ever responded. If not, the address is probably wrong, so retries stop sooner.
     answered: AtomicBool,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Call {
     body: Bytes,
     content_type: &'static str,
     idempotency_key: Option<String>,
-    /// The API key of a server that doesn't take it as `Authorization`.
+    /// The `X-Api-Key` header, which Shlink expects instead of `Authorization`.
     api_key: Option<HeaderValue>,
     /// Whether it does no harm if the server carries the request out twice.
     is_repeatable: bool,
@@ -83,7 +83,7 @@ pub(super) struct Answer {
 }
 
 impl ApiClient {
-    /// Creates a client that repeats a request for at most as long as `patience`.
+    /// Creates a client that retries each request for at most `patience`.
     pub(super) fn new(url: &str, key: Option<&Secret>, patience: Duration) -> Result<Self, ClientError> {
         let authorization = key.map(|key| {
             let mut value =
@@ -145,7 +145,7 @@ impl ApiClient {
                 url,
                 status: head.status,
                 location: text(header::LOCATION).map(str::to_owned),
-                // The other format, a date, requires a clock that agrees with the server's.
+                // A date in `Retry-After` is ignored, because it would need a clock that agrees with the server's.
                 retry_after: text(header::RETRY_AFTER).and_then(|value| value.parse().ok()).map(Duration::from_secs),
                 body: body.to_bytes(),
                 anonymous: self.authorization.is_none(),
@@ -220,7 +220,7 @@ impl Call {
         Self { is_repeatable: true, ..Self::post(path, json, None) }
     }
 
-    /// A POST request with a form that only asks for something.
+    /// A form-encoded POST request that only reads, so it is safe to retry.
     pub(super) fn asking_form(path: &str, fields: &[(&str, &str)]) -> Self {
         let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         let content_type = "application/x-www-form-urlencoded";
@@ -239,7 +239,6 @@ impl Call {
         Self { method: Method::PATCH, body: json.to_string().into(), ..Self::get(path) }
     }
 
-    /// A PUT request.
     pub(super) fn put(path: String, content_type: &'static str, body: impl Into<Bytes>) -> Self {
         Self { method: Method::PUT, body: body.into(), content_type, ..Self::get(path) }
     }
@@ -307,8 +306,7 @@ fn connector(is_encrypted: bool) -> io::Result<HttpsConnector<HttpConnector>> {
     Ok(tls.https_or_http().enable_http1().wrap_connector(http))
 }
 
-/// How long to wait after `tried` repetitions in `elapsed`. `None` to give up. The pause doubles each time, and is
-/// never shorter than the server requests.
+/// The exponential backoff after `tried` retries, at least `retry_after`. `None` if waiting would exceed `patience`.
 fn pause(tried: u32, elapsed: Duration, retry_after: Option<Duration>, patience: Duration) -> Option<Duration> {
     let doubled = FIRST_PAUSE.saturating_mul(1 << tried.min(16)).min(LONGEST_PAUSE);
     let pause = doubled.max(retry_after.unwrap_or_default());

@@ -11,7 +11,7 @@ use super::http::{Answer, BRIEF, Call, PATIENT};
 use super::{Connection, Console};
 use crate::args::IdsArgs;
 
-/// The most that a request can get of every namespace, including `snowflake`. A closed pipe wastes no more than this.
+/// The most IDs per request that all namespaces allow, including `snowflake`. A closed pipe wastes at most this many.
 const PER_REQUEST: u64 = 100_000;
 
 #[derive(Debug, Deserialize)]
@@ -45,7 +45,7 @@ fn read(answer: Answer, count: u64) -> Result<Vec<u64>, ClientError> {
 }
 
 pub(super) fn write_lines(output: &mut dyn Write, ids: &[u64]) -> std::io::Result<()> {
-    // Stdout would write each line separately.
+    // Buffer the lines, because stdout flushes after each one.
     let mut output = BufWriter::new(output);
     ids.iter().try_for_each(|id| writeln!(output, "{id}"))?;
     output.flush()

@@ -108,7 +108,7 @@ async fn run_on_input(
     import.finish(end, console)
 }
 
-/// How a command goes on after it has looked at its input.
+/// The result of preparing an import: it is ready to run, or it was a dry run and has ended.
 enum Begun {
     Import(Box<(Import, Rows)>),
     DryRun(ExitCode),
@@ -239,7 +239,7 @@ impl Import {
     /// Reports the result. `end` is `None` if the import was interrupted.
     fn finish(self, end: Option<anyhow::Result<()>>, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
         let Self { state: State { line, mut tally, .. }, state_path, resumed, layout, .. } = self;
-        // They were listed before the import began.
+        // The undeleted links were already listed before the import began.
         tally.first_returns.clear();
         if line > 0 {
             tally.report(&layout).iter().for_each(|line| console.note(printable(line)));

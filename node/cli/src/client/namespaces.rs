@@ -203,19 +203,19 @@ fn applies(namespace: &Record, name: &str) -> bool {
     namespace.text("kind") != "periodic" || !NOT_FOR_PERIODIC.contains(&name)
 }
 
-/// A field for people. They get `max`, as in the flag, where the API has `limit`, which is one more.
+/// Formats a field for display. `max` is computed from the API's exclusive `limit`, to match the flag `--max`.
 pub(super) fn text(namespace: &Record, name: &str) -> String {
     match namespace.get("limit").and_then(Value::as_u64) {
         _ if !applies(namespace, name) => "-".to_owned(),
         Some(limit) if name == "max" => limit.saturating_sub(1).to_string(),
         _ if name == "compact" && namespace.get(name).is_none() => "-".to_owned(),
-        // Older servers have only this kind.
+        // Older servers send no `kind`, and only have counters.
         _ if name == "kind" && namespace.get(name).is_none() => "counter".to_owned(),
         _ => namespace.text(name),
     }
 }
 
-/// Makes a refusal name flags and commands, where the server names fields and routes.
+/// Rewrites a server error to name flags and commands instead of API fields and routes.
 pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
     if let Some(ClientError::Refused(problem)) = error.downcast_mut() {
         let mut detail = problem.detail.replace("POST /api/v1/namespaces", "`stint namespaces create`");
@@ -224,7 +224,7 @@ pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
             detail = format!("{before}`stint namespaces set {name} --quota N`");
         }
         if let Some(field) = problem.field.as_deref().filter(|field| FLAGS.contains(field)) {
-            // Other details quote the namespace, which may have the name of a flag.
+            // Other kinds of errors quote the namespace's name, which could be `max` or another flag's name.
             if problem.kind.ends_with("/invalid-field") {
                 detail = FLAGS.iter().fold(detail, |text, name| text.replace(&format!("`{name}`"), &flag(name)));
             }

@@ -9,7 +9,7 @@ use crate::pace::wait;
 use crate::say;
 use crate::world::{Quorum, World};
 
-/// The leader logs this when its clock has jumped further ahead than stamps may.
+/// The leader logs this when its clock jumps ahead by more than the group's timestamps may advance.
 const LOGGED: &str = "the wall clock jumped ahead";
 
 pub(super) async fn jumps(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! Machines that are sick, not dead. Each fault lasts until the group has shown that it works in spite of it.
+//! Gray failures: slow or hung disks, DNS timeouts and clock steps. Each lasts until the group works in spite of it.
 
 use std::fs;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ const HUNG_DISK: &str = "leader's disk hangs";
 const SILENT_NAME_SERVER: &str = "silent name server, restarts";
 const CORRECTED_CLOCKS: &str = "all clocks set ahead 10 min";
 
-/// The group follows its clocks after 30 s.
+/// The timeout for Snowflake IDs after a clock step. The group accepts the new time after 30 s.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(45);
 
 pub(super) async fn run(world: &mut World, plan: &Plan<'_>) -> anyhow::Result<()> {

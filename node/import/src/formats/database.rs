@@ -1,4 +1,4 @@
-//! The other tables of a database than that of the links. Kutt and Shlink have their domains there, and Shlink visits.
+//! The tables of a dump that don't hold links. Kutt and Shlink keep their domains there, and Shlink also its visits.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -11,10 +11,10 @@ pub(crate) const MAX_TABLES: usize = 1000;
 const MAX_DOMAINS: usize = 10_000;
 /// For how many links visits are counted. Each takes up to 50 bytes.
 const MAX_VISITED: usize = 5_000_000;
-/// The columns that are read.
+/// The columns that are read from the tables of domains and visits.
 pub(crate) const COLUMNS: [&str; 5] = ["id", "address", "authority", "short_url_id", "count"];
 
-/// What other parts of an input say about a row.
+/// Data about a link that is outside its row: the hosts and visit counts of a dump, or wildcard redirects.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Related {
     hosts: HashMap<u64, String>,
@@ -55,7 +55,7 @@ impl Related {
 }
 
 impl OtherTables {
-    /// What a table tells about the links, if anything. That it exists says something even if it has no rows.
+    /// Recognises a table of domains or visits. Even an empty table of visits matters: it means that all counts are 0.
     pub(crate) fn announce(&mut self, name: &str, has_column: impl Fn(&str) -> bool) -> Option<Kind> {
         let kind = match () {
             () if name.ends_with("domains") && (has_column("address") || has_column("authority")) => Kind::Domains,

@@ -8,9 +8,9 @@ use crate::field::Field;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) names: Vec<String>,
-    /// The fields that the user has chosen, or that the cells of a table without a header row show.
+    /// The fields that the user has chosen for columns. Without a header row, they can be inferred from the cells.
     pub(crate) choices: Vec<(String, Field)>,
-    /// The options that all links of the format have.
+    /// The options that are on for all links of this format, such as `forward_query` in a `_redirects` file.
     pub(crate) implied: &'static [Field],
 }
 
@@ -20,7 +20,7 @@ impl Header {
     }
 }
 
-/// Each heading on one line. A column without a heading is named by its number.
+/// The headings, trimmed and without line breaks. A column without a heading is named by its number.
 pub(crate) fn column_names(headings: &[impl AsRef<str>]) -> Vec<String> {
     let name = |(at, heading): (usize, &str)| {
         if heading.is_empty() { (at + 1).to_string() } else { heading.replace(LINE_BREAK, " ") }

@@ -17,11 +17,11 @@ use crate::refusal::ReadError;
 /// The fields in which APIs have their lists of links.
 const LISTS: [&str; 10] =
     ["links", "redirects", "data", "shortUrls", "short_urls", "urls", "items", "results", "records", "rows"];
-/// Where pages have the number of all links.
+/// JSON pointers to the total number of links in a page of an API.
 const TOTALS: [&str; 4] = ["/total", "/pagination/total", "/pagination/totalItems", "/stats/total_links"];
-/// Where they point to the next page.
+/// JSON pointers to the cursor or URL of the next page.
 const NEXT: [&str; 3] = ["/pagination/next", "/pagination/search_after", "/next_cursor"];
-/// How deep a list of links can be.
+/// The maximum nesting depth of a list of links.
 const MAX_DEPTH: usize = 16;
 /// How many bytes of a table's name are kept.
 const MAX_TABLE_NAME: usize = 256;
@@ -33,12 +33,12 @@ pub(super) struct Document {
     open: Vec<Open>,
     /// The links that were found and not yet taken, each with the offset of its end.
     ready: VecDeque<(Vec<u8>, u64)>,
-    /// The table of phpMyAdmin whose rows come next, and whether it has links, once a row has shown that.
+    /// In a phpMyAdmin export: the current table's name, and whether it holds links (`None` before its first row).
     table: Option<(String, Option<bool>)>,
     pub(super) others: OtherTables,
     /// How many links were found.
     pub(super) count: u64,
-    /// How many links the pages say that there are.
+    /// The total number of links that the API's pages report.
     total: u64,
     has_next_page: bool,
 }
@@ -51,21 +51,21 @@ enum Open {
 
 #[derive(Default)]
 struct Object {
-    /// Its fields so far, without lists of links.
+    /// The JSON text of the fields read so far, except lists of links.
     fields: Vec<u8>,
-    /// Whether it has a list of links. Then it is no link itself.
+    /// Whether the object contains a list of links. Then it isn't a link itself.
     is_page: bool,
     has_target: bool,
     keys: Keys,
 }
 
-/// What the keys of an object are.
+/// Whether the keys of an object are fields of one link (`"url"`), or names of links (`"fair"`).
 #[derive(Default)]
 enum Keys {
     #[default]
     Fields,
     Names,
-    /// Not known yet. It has the links that it would have as a map.
+    /// Not known yet. Buffers the entries as links, in case the object turns out to map names to targets.
     Undecided(Vec<(Vec<u8>, u64)>),
 }
 
@@ -87,12 +87,12 @@ pub(super) fn is_document(head: &[u8]) -> bool {
     line.starts_with('{') && (line.ends_with(['{', '[', ',']) || LISTS.iter().any(has_list))
 }
 
-/// Whether an object with these fields is one of those that phpMyAdmin writes before its tables.
+/// Whether these are the fields of a metadata object, which phpMyAdmin writes before its tables.
 fn is_about_export(fields: &[u8]) -> bool {
     fields.starts_with(br#""type":"header","version":"#) || fields.starts_with(br#""type":"database","name":"#)
 }
 
-/// The name of phpMyAdmin's table that has these fields before its rows.
+/// The table's name, if these are the first fields of a table object in a phpMyAdmin export.
 fn table_name(fields: &[u8]) -> Option<String> {
     let name = fields.strip_prefix(br#""type":"table","name":""#)?.split(|byte| *byte == b'"').next()?;
     Some(String::from_utf8_lossy(&name[..name.len().min(MAX_TABLE_NAME)]).to_lowercase())
@@ -166,7 +166,7 @@ impl Document {
         false
     }
 
-    /// Says so if the input is only a part of what the API has.
+    /// A warning if the input has only some of the API's pages.
     pub(super) fn remark(&self) -> Option<String> {
         let Self { count, total, .. } = self;
         if total > count {
@@ -199,7 +199,7 @@ impl Document {
         match keys {
             Keys::Names => return Ok(None),
             Keys::Undecided(links) if !is_page && is_map(&fields) => {
-                // Several such objects are links with unknown fields.
+                // If another object follows, this isn't a map of names, but a link with unknown fields.
                 self.scanner.skip_while(|byte| byte.is_ascii_whitespace())?;
                 if self.scanner.peek()? != Some(b'{') {
                     self.ready.extend(links);
@@ -268,7 +268,7 @@ impl Document {
             {
                 push_bounded(&mut text, byte);
             }
-            // Python writes this for a missing number.
+            // Python writes `NaN` for a missing number.
             let text = if text == b"NaN" { b"null".to_vec() } else { text };
             return if text.is_empty() { Err(self.invalid()) } else { Ok(text) };
         }

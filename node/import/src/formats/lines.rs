@@ -6,13 +6,13 @@ use std::io::{self, BufRead};
 use super::text::{BYTE_ORDER_MARK, Input};
 use crate::refusal::MAX_ROW;
 
-/// How much of a line is kept. The rest only shows that it is too long.
+/// How many bytes of a line are kept: a few more than `MAX_ROW`, so that callers can tell that it is too long.
 const KEPT: usize = MAX_ROW + 8;
 
 /// A line without its line ending, or a row of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
-    /// The number of the line in the input, starting with 1. For a row, that of its first line.
+    /// The line number, starting with 1. A row that spans several lines has the number of the first.
     pub(super) number: u64,
     /// The size of the input up to the end of this line, in bytes.
     pub(super) end: u64,
@@ -22,7 +22,7 @@ pub(super) struct Line {
 /// Reads lines and skips blank ones.
 pub(super) struct LineReader {
     input: Input,
-    /// Whether a carriage return alone ends a line. It does if it ends the first one.
+    /// Whether a lone `\r` ends a line. True if the first line of the input ends that way.
     ends_at_return: bool,
     /// Lines that were put back.
     ahead: VecDeque<Line>,
@@ -74,7 +74,7 @@ impl LineReader {
                 self.consume(1);
             }
             if ending.is_some() {
-                // Python on Windows writes two of them.
+                // Python on Windows can end lines with `\r\r\n`.
                 while bytes.len() < KEPT && bytes.pop_if(|last| *last == b'\r').is_some() {}
                 return Ok(bytes);
             }

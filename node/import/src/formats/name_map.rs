@@ -6,17 +6,17 @@ use serde_json::{Deserializer, Value};
 
 use crate::field::{Field, has_part, plain};
 
-/// How many entries decide.
+/// How many entries are sampled to decide whether an object maps names to targets.
 pub(super) const SAMPLE: usize = 16;
 
-/// The next value of the text, and what follows it and its separator.
+/// Parses the JSON value at the start of `text`. Also returns the text after the following `separator`.
 fn take<T: DeserializeOwned>(text: &str, separator: char) -> Option<(T, &str)> {
     let mut values = Deserializer::from_str(text).into_iter();
     let value = values.next()?.ok()?;
     Some((value, text[values.byte_offset()..].trim_start().trim_start_matches(separator)))
 }
 
-/// Whether an object whose text begins so after its brace is such a map, and not one link.
+/// Whether an object maps names to targets, instead of being one link. `fields` is the text after its `{`.
 pub(super) fn is_map(fields: &[u8]) -> bool {
     let is_url = |value: &Value| value.as_str().is_some_and(|text| text.contains("://"));
     let text = String::from_utf8_lossy(fields);
@@ -35,7 +35,7 @@ pub(super) fn is_map(fields: &[u8]) -> bool {
     urls > 0 && (urls + paths) * 3 > entries * 2 && headings * 3 < entries
 }
 
-/// The link of an entry, from the texts of its key and its value.
+/// Converts the JSON texts of a map's key and value to the JSON object of a link.
 pub(super) fn link(key: &[u8], value: &[u8]) -> Vec<u8> {
     let start = b"{\"custom_alias\":";
     match value.strip_prefix(b"{").map(<[u8]>::trim_ascii_start) {

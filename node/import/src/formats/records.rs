@@ -21,11 +21,11 @@ use crate::field::plain;
 use crate::hint::{Hint, Message};
 use crate::refusal::{MAX_ROW, ReadError, Refusal, Remedy};
 
-/// The records of an input. It reads no further than it must, so those of a slow stream don't wait for later ones.
+/// Streams the records of an input. It reads ahead as little as possible, so a slow pipe doesn't delay records.
 pub(crate) struct Records {
     source: Source,
     charset: Charset,
-    /// The sheet of a workbook, and the names of the others.
+    /// For a workbook: the name of the imported sheet, and the names of the other sheets.
     sheets: Option<(String, Vec<String>)>,
 }
 
@@ -35,7 +35,7 @@ enum Source {
     Sql(Dump),
 }
 
-/// What a record has. `Columns` is a [`Header`] here, and the mapping of that header in the next stage.
+/// The content of a record. `Columns` is a [`Header`] in `formats`, and a column-to-field `Mapping` in `plan`.
 pub(crate) enum Content<'a, Columns = Header> {
     Cells {
         columns: &'a Arc<Columns>,
@@ -52,21 +52,21 @@ pub(crate) enum Content<'a, Columns = Header> {
 /// Where a record is in the input.
 #[derive(Clone, Copy)]
 pub(crate) struct Position {
-    /// Its first line. In JSON and SQL, the number of the link.
+    /// The number of the record's first line. In JSON and SQL, the number of the link.
     pub(crate) number: u64,
-    /// The offset of its end, and its size, in bytes.
+    /// The byte offset of the record's end.
     pub(crate) end: u64,
     pub(crate) size: usize,
 }
 
-/// The format in words.
+/// The detected format, described for the user.
 pub(crate) struct Description {
     pub(crate) format: Format,
     pub(crate) kind: String,
     /// What [`Position::number`] counts.
     pub(crate) unit: &'static str,
     pub(crate) remarks: Vec<Message>,
-    /// Unless it is UTF-8.
+    /// The input's encoding, or `None` for UTF-8.
     pub(crate) encoding: Option<&'static Encoding>,
 }
 
@@ -147,7 +147,7 @@ impl Records {
         Description { format, kind, unit, remarks, encoding: self.charset.used() }
     }
 
-    /// The encoding that all records together show, if some were read with another one.
+    /// The encoding for a second pass, if the whole input shows that some records may have been decoded wrongly.
     pub(crate) fn settled_encoding(&self) -> Option<&'static Encoding> {
         self.charset.settled()
     }
@@ -194,7 +194,7 @@ impl Records {
     }
 }
 
-/// [`Format::Auto`] for an input of lines.
+/// Detects JSON and SQL from the first bytes. Returns [`Format::Auto`] for line-based input, such as CSV.
 fn detect(head: &[u8]) -> Result<Format, ReadError> {
     if head.starts_with(b"PGDMP") {
         return Err(ReadError::unreadable(

@@ -50,15 +50,15 @@ pub(crate) struct Settings {
     pub(crate) max_unpacked: Option<u64>,
     /// The fields that the user has chosen for columns.
     pub(crate) columns: Vec<(String, Field)>,
-    /// The server's own hosts, which a column of targets doesn't have.
+    /// The server's own hosts. A column with URLs on these hosts isn't suggested as the target.
     pub(crate) short_hosts: Vec<String>,
-    /// What an earlier reading has found.
+    /// The hosts, visit counts and wildcard redirects that an earlier pass over the input has found.
     pub(crate) related: Arc<Related>,
     /// Tells a header row from a title, and a table of links from the other tables of a dump.
     pub(crate) recognise: Recognise,
 }
 
-/// Takes headings, and the fields that the user has chosen.
+/// Classifies a table from its headings and the fields that the user has chosen for columns.
 pub(crate) type Recognise = fn(&[String], &[(String, Field)]) -> Recognised;
 
 /// What a list of headings says about its table.

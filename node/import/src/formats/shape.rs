@@ -19,10 +19,10 @@ use crate::refusal::{ReadError, Refusal, Remedy, Stop, quote};
 
 /// How many bytes to examine at most.
 const SAMPLE: usize = 64 << 10;
-/// How many lines a title can have if one of its cells is a URL.
+/// How many lines of text can precede the header row, if that text looks like data or like a header itself.
 const TITLE_LINES: usize = 10;
 
-/// How lines are read.
+/// The format of a line-based input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Shape {
     /// One URL per line; `#` begins a comment.
@@ -133,7 +133,7 @@ fn is_yaml(line: &str) -> bool {
     })
 }
 
-/// The shape of lines with spaces between their cells, if they are such.
+/// Detects space-separated lines, and refuses YAML and web server configurations. `None` for other input.
 fn with_spaces(rows: &[Sampled<'_>], is_table: bool, settings: &Settings) -> Option<Result<Shape, (u64, Refusal)>> {
     let spaced = |is_redirects| Some(Ok(Shape::Spaced(Spaced::new(is_redirects, settings))));
     let mut with_urls = rows.iter().filter(|(_, row)| row.contains("://"));
@@ -154,7 +154,7 @@ fn with_spaces(rows: &[Sampled<'_>], is_table: bool, settings: &Settings) -> Opt
         let cause = "the input is YAML; convert it to JSON, for example with `yq -o json`";
         return Some(Err((*line, Refusal::invalid(cause))));
     }
-    // A name after a URL can be the rest of that URL, so that needs the user's word.
+    // A word after a URL may be part of that URL, so it is only read as a name if the user has asked for a table.
     let is_named = |row: &str| may_have_name(row) && !row.contains(is_delimiter);
     let is_spaced =
         pair(first).is_some_and(|(_, url)| first.ends_with(url)) || is_table && with_urls.any(|(_, row)| is_named(row));
@@ -231,7 +231,7 @@ fn widest_delimiter(row: &str) -> u8 {
     DELIMITERS.into_iter().rev().max_by_key(|delimiter| cells(row, *delimiter).len()).unwrap_or(b',')
 }
 
-/// Why a header row isn't enough. `first` is the row below it.
+/// The refusal for a header row without a known target column. `first`, the next row, is used to suggest one.
 fn unknown_header(header: &str, first: &str, short_hosts: &[String]) -> Refusal {
     let delimiter = widest_delimiter(header);
     let names = cells(header, delimiter);
@@ -291,7 +291,7 @@ fn is_delimiter(character: char) -> bool {
     DELIMITERS.map(char::from).contains(&character)
 }
 
-/// Whether the URL is one of a well-known shortener. For other shorteners, the table needs a header row.
+/// Whether the URL belongs to a well-known shortener. For other shorteners, the table needs a header row.
 fn is_short_url(text: &str) -> bool {
     let host = text.split_once("://").and_then(|(_, rest)| rest.split('/').next());
     host.is_some_and(is_shortener)

@@ -17,14 +17,14 @@ const REDIRECTS: [&str; 5] = ["301", "302", "303", "307", "308"];
 const MAX_SPLATS: usize = 10_000;
 const MAX_SPLAT_BYTES: usize = 2048;
 
-/// How to read such lines.
+/// The parser for space-separated lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Spaced {
     pub(super) is_redirects: bool,
     pub(super) header: Arc<Header>,
-    /// See [`Related::splats`](super::database::Related).
+    /// The target of each name that has a rule `/name/*`.
     pub(super) splats: HashMap<String, String>,
-    /// The number and the target of the first line with each of these names.
+    /// For each name in `splats`: the number and the target of the first line with that name.
     first_lines: HashMap<String, (u64, String)>,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn is_redirect(line: &str) -> bool {
     }
 }
 
-/// The name and the URL of a line that has just these, in any order. Tabs make a table.
+/// Splits `NAME URL` or `URL NAME` into the name and the URL. `None` if the line has a tab, since it is then CSV.
 pub(super) fn pair(line: &str) -> Option<(&str, &str)> {
     let (first, second) = line.trim().split_once(' ').filter(|_| !line.contains('\t'))?;
     let (name, url) = if is_one_url(first) { (second.trim_start(), first) } else { (first, second.trim_start()) };
@@ -94,7 +94,7 @@ fn named(line: &str) -> Result<[&str; 3], Refusal> {
     }
 }
 
-/// The name, the target, and whether longer paths are passed on.
+/// Parses a `_redirects` line into the cells name, target and `forward_path`, and whether a wildcard is lost.
 fn redirect(line: &str) -> Result<([&str; 3], bool), Refusal> {
     let words = before_comment(line);
     let (from, to) = match words[..] {

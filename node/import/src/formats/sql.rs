@@ -53,7 +53,7 @@ pub(super) struct Dump {
     tables: HashMap<String, Vec<String>>,
     /// The columns of the latest `INSERT`, and whether its table has links.
     last: Option<(Arc<Header>, bool)>,
-    /// How the rows that come next are written, if any do.
+    /// The syntax of the statement whose rows are being read. `None` between statements.
     rows: Option<Syntax>,
     has_links: bool,
     pub(super) others: OtherTables,
@@ -70,7 +70,7 @@ pub(super) fn is_dump(head: &[u8]) -> bool {
         || !line.contains(&b',') && head.split(|byte| *byte == b'\n').any(is_statement)
 }
 
-/// Whether the dump is one of Postgres or SQLite, judged by its first statement and the comments above it.
+/// Whether backslashes in strings are literal, as in Postgres and SQLite. Judged by the start of the dump.
 fn has_standard_strings(head: &[u8]) -> bool {
     let text = String::from_utf8_lossy(head).to_lowercase();
     let mut comments =
@@ -106,7 +106,6 @@ impl Dump {
         })
     }
 
-    /// The next link.
     pub(super) fn next(&mut self) -> Result<Option<Values>, ReadError> {
         loop {
             if let Some((cells, size)) = self.next_row()?
@@ -155,7 +154,7 @@ impl Dump {
         Ok(())
     }
 
-    /// The last name before `(`, `VALUES` or the end of the statement, and that token.
+    /// Reads up to `(`, `VALUES` or the end of the statement. Returns the table's name and the token that ended it.
     fn table_name(&mut self) -> Result<(String, Token), ReadError> {
         let mut name = String::new();
         loop {
@@ -202,7 +201,7 @@ impl Dump {
         self.skip_statement(token)
     }
 
-    /// Reads a statement up to its rows. Unless they are links, it reads them too.
+    /// Reads an `INSERT` or `COPY` up to its rows. If the table doesn't hold links, this consumes the rows too.
     fn begin_rows(&mut self, syntax: Syntax) -> Result<(), ReadError> {
         let (name, mut token) = self.table_name()?;
         let columns = if token == Token::Mark(b'(') {

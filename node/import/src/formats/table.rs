@@ -12,7 +12,7 @@ use crate::refusal::{MAX_ROW, Refusal};
 
 /// Possible separators for cells.
 pub(super) const DELIMITERS: [u8; 4] = [b'\t', b'|', b';', b','];
-/// How many line breaks in a row a cell keeps.
+/// The most consecutive line breaks that a cell keeps.
 const MAX_BREAKS: u64 = 100;
 
 /// How to read the rows of a table.
@@ -75,7 +75,8 @@ impl Table {
         }
     }
 
-    /// Whether text follows the quote that would close a cell of an earlier line. Then that quote opens another cell.
+    /// Whether the line's first unescaped quote is followed by text. Then it opens a new cell, and doesn't close the
+    /// quoted cell of an earlier line.
     fn opens_cell(&self, line: &[u8]) -> bool {
         let mut bytes = line.iter().peekable();
         while let Some(byte) = bytes.next() {

@@ -33,7 +33,7 @@ pub(super) type Input = BufReader<Box<dyn Read + Send>>;
 /// An input, after a look at its beginning. Nothing of it is consumed.
 pub(super) enum Opened {
     Zip(Input),
-    /// The second part is its beginning.
+    /// The input, and a copy of its first bytes.
     Text(Input, Vec<u8>),
 }
 
@@ -93,7 +93,7 @@ pub(super) fn first_line(head: &[u8]) -> (&[u8], bool) {
 /// Converts UTF-16 to UTF-8 while it is read.
 struct Utf16 {
     input: Input,
-    /// `None` after the end.
+    /// `None` after the end of the input.
     decoder: Option<Decoder>,
     text: VecDeque<u8>,
 }
@@ -133,7 +133,8 @@ impl Charset {
         Self { chosen, utf8: 0, others: 0, sample: Vec::new() }
     }
 
-    /// Without a choice, a line that isn't UTF-8 is Windows-1252, unless earlier ones have shown that it is damaged.
+    /// Decodes a line. Unless the user has chosen an encoding, invalid UTF-8 is read as Windows-1252. But it is refused
+    /// as damaged if an earlier line had non-ASCII UTF-8.
     pub(super) fn decode<'a>(&mut self, bytes: &'a [u8]) -> Result<Cow<'a, str>, Refusal> {
         // Text in an encoding with several bytes for a character can be valid UTF-8 by chance.
         let is_wide = self.chosen.is_some_and(|chosen| chosen != UTF_8 && !chosen.is_single_byte());
@@ -166,7 +167,7 @@ impl Charset {
         Some(self.encoding()).filter(|encoding| self.others > 0 && *encoding != UTF_8)
     }
 
-    /// The encoding that all lines together show, if some were read with another one.
+    /// The encoding for a second pass, if the whole input shows that some lines may have been decoded wrongly.
     pub(super) fn settled(&self) -> Option<&'static Encoding> {
         if self.others == 0 {
             return None;

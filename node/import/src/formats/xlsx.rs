@@ -106,8 +106,8 @@ fn check_archive(file: &File, limit: u64) -> Result<(), ReadError> {
     Ok(())
 }
 
-/// Returns whether the sheet has a URL. The error is `None` if the text needs more than `budget` bytes. That can be far
-/// more than the sheet has, because any number of cells can share one text.
+/// Writes a sheet as CSV, and returns whether it has a URL. The error is `None` if the CSV exceeds `budget` bytes. The
+/// CSV can be far larger than the sheet, because any number of cells can share one string.
 fn write_sheet(workbook: &mut Workbook, name: &str, file: &File, budget: &mut u64) -> Result<bool, Option<ReadError>> {
     let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
     let (mut text, mut has_urls) = (BufWriter::new(file), false);

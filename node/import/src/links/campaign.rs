@@ -9,7 +9,7 @@ use super::notes::Note;
 use crate::address::decode;
 use crate::plan::headings::words;
 
-/// What is encoded in a value. Advertising platforms fill in placeholders in braces.
+/// The characters to percent-encode in a UTM value. Braces stay, because ad platforms fill in `{placeholders}`.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'{').remove(b'}').remove(b'-').remove(b'_').remove(b'.');
 
 /// The parameter of a column: `utm_source` for `UTM Source`, and also for `Source`.
@@ -18,14 +18,14 @@ pub(super) fn parameter(heading: &str) -> String {
     format!("utm_{}", utf8_percent_encode(words.trim_start_matches("utm").trim_start_matches('_'), ENCODED))
 }
 
-/// The URL with more of a query, before its fragment.
+/// Appends the parameters `more` to the URL's query, before its fragment.
 fn with_query(url: &str, more: &str) -> String {
     let (path, query, fragment) = around_query(url);
     let between = if query.is_empty() || query.ends_with('&') { "" } else { "&" };
     if more.is_empty() { url.to_owned() } else { format!("{path}?{query}{between}{more}{fragment}") }
 }
 
-/// The URL with the parameters of the query `own`, in place of those with the same names.
+/// Merges the query `own` into the URL. Its parameters replace the URL's parameters of the same name.
 pub(super) fn overridden(url: &str, own: &str) -> String {
     if own.is_empty() {
         return url.to_owned();
@@ -37,7 +37,7 @@ pub(super) fn overridden(url: &str, own: &str) -> String {
     format!("{path}?{}{fragment}", parts.join("&"))
 }
 
-/// The target with these parameters. One that it has already keeps its value.
+/// Adds UTM parameters to the target. A parameter that the target already has keeps its value.
 pub(super) fn add(url: &str, parameters: &[(String, String)], notes: &mut Vec<Note>) -> String {
     let readable = |value: &str| decode(&value.replace('+', " ")).into_owned();
     let own: HashMap<&str, &str> = around_query(url).1.split('&').filter_map(|part| part.split_once('=')).collect();

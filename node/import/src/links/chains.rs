@@ -1,11 +1,12 @@
-//! Rows that point at the short URLs of other rows. The server refuses a target on its own domains, and one on the old
-//! shortener stops working with it. So such a row becomes a further name of the link at which its visitors arrive.
+//! Redirect chains: rows whose target is the short URL of another row. The server refuses targets on its own domains,
+//! and targets on the old shortener break when it is shut down. So the pointing row becomes an additional name of the
+//! link at the end of the chain.
 //!
-//! Its request is that of this link, with its own names as further ones. Whichever row comes first creates the link, so
-//! each row has a result of its own, and an import can be continued at any row.
+//! The pointing row sends the final link's create request, with its own names added. Whichever row comes first creates
+//! the link, so each row has a result of its own, and an import can be resumed at any row.
 //!
-//! **No row loses its protection, or gets around that of another.** A row with protection or a query of its own gets
-//! its own link to the final target, but only if the link at which it points is open to all.
+//! **No row loses its protection (such as a password or expiry), or bypasses another row's.** A row with protection or
+//! a query of its own gets its own link to the final target, but only if the link at which it points is unprotected.
 
 pub(super) mod resolve;
 pub(super) mod search;
@@ -23,23 +24,23 @@ use crate::refusal::Refusal;
 /// What becomes of the rows that point at other rows.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Chains {
-    /// By the numbers of these rows.
+    /// The decision for each pointing row, by row number.
     verdicts: HashMap<u64, Verdict>,
-    /// For each row whose link gets further names, the first row that asks for this link.
+    /// For each row whose link gets additional names: the first row that sends this link's create request.
     first_rows: HashMap<u64, u64>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     NameOf(Arc<Link>),
-    /// It gets a link of its own to this URL.
+    /// The row gets a link of its own to this URL.
     Target(String),
-    /// Its target is a path that no row has, so it is on the site that the user has named.
+    /// The row's target is a path that no row defines. This is that path on the user's `--site`.
     OnSite(String),
     Refused(Refusal),
 }
 
-/// A request of a row.
+/// A create request, with the number and size of its row.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Link {
     pub(super) line: u64,
@@ -94,7 +95,8 @@ impl Chains {
     }
 }
 
-/// The request for `link`, with the names of `pointer` in place of its further ones, which its own row asks for.
+/// Copies the request `link`, with the names of `pointer` as its additional names. The link's own row sends the
+/// additional names that this replaces.
 fn with_names(link: &Record, pointer: &Record) -> Record {
     let mut request = link.clone();
     let mut restore = if let Some(Value::Object(restore)) = request.take("restore") { restore } else { Map::new() };

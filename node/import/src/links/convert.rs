@@ -27,7 +27,7 @@ use crate::plan::survey::Survey;
 use crate::record::Record;
 use crate::refusal::{Refusal, Remedy, quote};
 
-/// What a password adds to the size of a request. The server hashes them one after the other, which takes time.
+/// The bytes that a password counts as in a batch. Hashing is slow, so a batch must have few passwords.
 const PASSWORD_SIZE: usize = 8 << 10;
 const MAX_UNSETTLED: usize = 50;
 
@@ -40,7 +40,7 @@ pub(super) struct Converter {
     pub(super) survey: Survey,
     /// Whether a row had something that needs [`Options::may_restore`].
     pub(super) has_history: bool,
-    /// The choices that rows have needed, each with the first such row.
+    /// Refusals that need a decision from the user: the first for each remedy, with its row number.
     pub(super) unsettled: Vec<(u64, Refusal)>,
 }
 
@@ -131,7 +131,7 @@ impl Converter {
         }
     }
 
-    /// Shlink's database counts visits in other tables than that of the links.
+    /// Takes a Shlink link's clicks from the dump's tables of visits, because its table of links has no count.
     fn count_visits(&self, draft: &mut Draft, mapping: &Mapping, cells: &[Cow<'_, str>]) {
         if mapping.product != Some(Product::Shlink) || draft.clicks.or(draft.visits).is_some() {
             return;
@@ -213,7 +213,7 @@ impl Converter {
         Ok(())
     }
 
-    /// Yes, no, or the time at which it happened.
+    /// Reads a cell of a column such as `deleted` or `archived_at`: yes, no, or a date, which means yes.
     fn has_happened(&self, cell: &str, column: &Column) -> Result<bool, Refusal> {
         match flag(cell) {
             Some(yes) => Ok(yes),
@@ -297,7 +297,7 @@ impl Converter {
                 return Err(Refusal::invalid(cause));
             }
             match draft.bad_count.take() {
-                // The link would get back the visits that it has used.
+                // Without the count, a link with a visit limit would get back the visits that it has used.
                 Some(refusal) if is_limited => return Err(refusal),
                 Some(_) => draft.notes.push(Note::BadClicks),
                 None => {}
@@ -324,7 +324,7 @@ impl Converter {
     }
 }
 
-/// How a link answers differently than in its product.
+/// Notes on how the link will behave differently in Stint than in the shortener that exported it.
 fn differences(product: Option<Product>, link: &Record) -> Vec<Note> {
     let has = |field: &str, character: char| link.text(field).is_some_and(|text| text.contains(character));
     match product {
@@ -335,7 +335,7 @@ fn differences(product: Option<Product>, link: &Record) -> Vec<Note> {
     }
 }
 
-/// Shlink says whether a link has rules. Sink and Dub have a target for each country, as in `geo.DE`.
+/// Whether the cell shows that the link had redirect rules: Shlink's flag, or a column like `geo.DE` of Sink or Dub.
 fn tells_of_rule(column: &Column, cell: &str) -> bool {
     flag(cell) == Some(true) && plain(&column.name) == "hasredirectrules" || column.name.starts_with("geo.")
 }
@@ -348,8 +348,8 @@ fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mappin
         link.take("alias_length");
     }
     if !names.is_empty() {
-        // A name like a generated code can be the link's own key, which saves the server a transaction. But all domains
-        // share the keys, so on a further one, that would take the name away from the first.
+        // A name that looks like a generated code can supply the link key, which saves the server a transaction. But
+        // all domains share the link keys, so on a further domain that would block the name on the first domain.
         let is_code = |(at, name): &mut (usize, String)| {
             (domain.is_none() || mapping.columns[*at].field == Field::DrawnCode)
                 && name.len() <= 10

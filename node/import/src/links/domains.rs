@@ -1,6 +1,7 @@
 //! Chooses the short domain of each name, from its host.
 //!
-//! **A name works where it was printed.** A link has one domain, so a row with names on several gets a link on each.
+//! **A name keeps working on the host of its old short URL.** A link has one domain, so a row with names on several
+//! domains gets a link on each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,32 +14,32 @@ use crate::address::decode;
 use crate::plan::columns::Names;
 use crate::refusal::{Refusal, Remedy};
 
-/// The short domains of the server, by their hosts. The default is a server that doesn't know any.
+/// The hosts of the server's short domains. The default value has none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Domains {
-    /// That of the public URL.
+    /// The host of the public URL.
     pub first: Option<String>,
-    /// The public URL. An earlier server doesn't tell it.
+    /// `None` if the server is an older version that doesn't report its public URL.
     #[serde(default)]
     pub public_url: Option<String>,
-    /// The further ones on which the team can create links.
+    /// The further domains on which the team can create links.
     pub open: BTreeSet<String>,
-    /// Those on which it can't.
+    /// The further domains on which the team can't create links.
     pub closed: BTreeSet<String>,
-    /// The domain of each of these hosts that is only another host of it, as `www.example.com` can be.
+    /// Maps each additional host, such as `www.example.com`, to the domain that it belongs to.
     #[serde(default)]
     pub other_hosts: BTreeMap<String, String>,
-    /// The further one for names whose host isn't registered, or that have none. By default, they go to the first.
+    /// The domain for names with no host or an unregistered host. `None` means the first domain.
     pub default: Option<String>,
 }
 
-/// A name as a row has it.
+/// A link's name as found in a row, before it is assigned to a domain.
 pub(super) struct Found {
     pub(super) column: usize,
     pub(super) name: String,
-    /// The host of its short URL.
+    /// The host of the short URL that contained the name.
     pub(super) host: Option<String>,
-    /// Whether it is listed even if another column has it too.
+    /// Whether the name is kept even if another column has the same name.
     pub(super) may_repeat: bool,
 }
 
@@ -51,7 +52,7 @@ pub(super) struct Group {
 
 /// The names of a row by domain.
 pub(super) struct Placed {
-    /// There is at least one. The first has the row's alias.
+    /// Never empty. The first group has the row's alias.
     pub(super) groups: Vec<Group>,
     pub(super) routes: Vec<Route>,
     /// The host and the path of each short URL in the row.
@@ -59,7 +60,7 @@ pub(super) struct Placed {
 }
 
 impl Domains {
-    /// Whether the host is that of a domain, as far as is known.
+    /// Whether the host belongs to a known short domain.
     pub fn has(&self, host: &str) -> bool {
         self.first.as_deref() == Some(host) || self.open.contains(host) || self.closed.contains(host)
     }
@@ -82,19 +83,19 @@ impl Domains {
         self.other_hosts.get(host).map_or(host, String::as_str)
     }
 
-    /// Refuses a host that must be a domain, and isn't.
+    /// Refuses the row unless the host is a registered short domain.
     pub(super) fn require(&self, host: &str) -> Result<(), Refusal> {
         let cause = || format!("the link is on the short domain {host}, which isn't registered here");
         if self.has(host) { Ok(()) } else { Err(Refusal::invalid(cause()).with(Remedy::Domain(host.to_owned()))) }
     }
 
-    /// Places the names of a row. `stated` is the host in its column `domain`.
+    /// Groups the names of a row by short domain. `stated` is the host in the row's column `domain`.
     pub(super) fn place(&self, stated: Option<&str>, found: Vec<Found>) -> Result<Placed, Refusal> {
         let printed: Vec<String> = found.iter().filter_map(|name| name.host.clone()).collect();
-        // In people's own tables, `domain` can be that of the target.
+        // In hand-made tables, the column `domain` can hold the target's host.
         let candidates = || stated.into_iter().chain(printed.first().map(String::as_str));
         let of_row = candidates().find(|host| self.has(host)).or_else(|| candidates().next_back());
-        // Somebody has chosen a domain for short URLs of another host.
+        // A registered host in the column `domain` that no short URL has is a request to move the names there.
         let chosen = stated.filter(|stated| self.has(stated) && printed.iter().all(|host| host != stated));
         let mut placed = Placed { groups: Vec::new(), routes: Vec::new(), printed: Vec::new() };
         for Found { column, name, host, may_repeat } in found {
@@ -111,7 +112,7 @@ impl Domains {
 }
 
 impl Placed {
-    /// The names on the domain to which this host goes.
+    /// Picks the short domain for `host`, records the route, and returns that domain's list of names.
     fn names_of(&mut self, domains: &Domains, host: Option<&str>, chosen: Option<&str>) -> Result<&mut Names, Refusal> {
         let to = host.filter(|host| domains.has(host)).or(chosen).or(domains.default.as_deref());
         if let Some(closed) = to.filter(|to| domains.closed.contains(*to)) {

@@ -32,7 +32,7 @@ pub(super) struct Draft {
     pub(super) visits: Option<u64>,
     /// Why the clicks or visits can't be read.
     pub(super) bad_count: Option<Refusal>,
-    /// Why a cell doesn't give the link its password. Another one still can.
+    /// The refusal for a masked password or an unusable hash. It is dropped if another column has the password.
     pub(super) lost_password: Option<Refusal>,
 }
 
@@ -84,7 +84,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Adds a rule for a device, unless the server would refuse the link for it.
+    /// Adds a redirect rule for a device. If the server would refuse its target, adds a note instead.
     pub(super) fn device_target(&mut self, device: &str, cell: &str) {
         let is_usable = |url: TargetUrl| {
             let is_public = url.hosts().all(|host| !is_shortener(&host) && !is_private(&host));
@@ -97,7 +97,7 @@ impl Draft {
         }
     }
 
-    /// Adds what needs several cells, or none.
+    /// Adds the UTM parameters, the device rules and the `implied` options, after all cells were read.
     pub(super) fn complete(&mut self, implied: &[Field]) {
         if let Some(url) = self.link.text("url").filter(|_| !self.campaign.is_empty()) {
             let url = campaign::add(url, &self.campaign, &mut self.notes);
@@ -144,7 +144,7 @@ impl Draft {
         Ok(())
     }
 
-    /// No message shows the cell.
+    /// Reads a password or its hash. Messages never quote the cell, since it is secret.
     pub(super) fn password(&mut self, cell: &str, column: &str) {
         let heading = column.to_lowercase();
         let is_encoded = |byte: u8| byte.is_ascii_alphanumeric() || b":$+/=_-.,".contains(&byte);
@@ -175,7 +175,7 @@ impl Draft {
     }
 }
 
-/// A cell that doesn't fit its column. The column may be about something else.
+/// The refusal for a cell that isn't `expected`. It asks what the column contains, since the heading may mislead.
 pub(super) fn unknown(cell: &str, expected: &str, column: &Column) -> Refusal {
     Refusal::invalid(format!("{} is not {expected}", quote(cell))).with(Remedy::Column(column.name.clone(), &[]))
 }

@@ -1,4 +1,4 @@
-//! Foresees what a server without links would answer to each row. It can't know which targets the operator refuses.
+//! Predicts what a server without links would answer to each row. It can't know which targets the operator refuses.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
@@ -23,23 +23,23 @@ const TAKEN: &str = "/docs/problems/alias-taken";
 const FIELDS: &str = "url alias other_names domain expires_at max_visits title notes tags disabled valid_from password \
                       forward_query forward_path rules alias_length redirect_status social reuse restore mode";
 
-/// Follows the rows of one input.
+/// Predicts the outcome of each row of one input, given the rows before it.
 pub struct Forecast {
     options: Options,
-    /// The link for the hash of each domain and name. Empty if duplicates aren't searched.
+    /// The links so far, keyed by the hash of domain and name. Empty unless duplicates are checked.
     names: HashMap<u64, Link>,
     hasher: RandomState,
 }
 
-/// The hashes of what the server compares if a name exists.
+/// Hashes of the fields that the server compares to decide whether a request matches an existing link.
 #[derive(Clone, Copy)]
 struct Link {
-    /// The row that creates it.
+    /// The number of the row that creates the link.
     line: u64,
-    /// `None` if it is deleted.
+    /// `None` for a deleted link.
     target: Option<u64>,
     settings: u64,
-    /// The title, notes and tags. A request without one accepts any.
+    /// The title, notes and tags. A label that a request omits matches any value.
     labels: [Option<u64>; 3],
 }
 
@@ -65,7 +65,7 @@ impl Forecast {
         Self { options: options.clone(), names: HashMap::new(), hasher: RandomState::new() }
     }
 
-    /// The outcome of the next row. `None` if it is skipped. `unit` is what the numbers of rows count.
+    /// The outcome of the next row, or `None` if it is skipped. `unit` is `line`, `row` or `link`, for messages.
     pub fn of(&mut self, row: &Row, unit: &str) -> Option<Outcome> {
         match &row.link {
             Ok(link) => link.as_ref().map(|link| self.outcome(row, link, unit)),
@@ -73,7 +73,7 @@ impl Forecast {
         }
     }
 
-    /// The outcome of the next row, given the outcome that it would have `alone`. A refused row takes no name.
+    /// Corrects `alone`, the row's outcome in isolation, for names that earlier rows take. A refused row takes no name.
     pub fn after_earlier_rows(&mut self, row: &Row, unit: &str, alone: Outcome) -> Outcome {
         match alone.has_link().then(|| self.of(row, unit)).flatten() {
             Some(forecast) => row.foreseen(forecast, alone),
@@ -81,7 +81,7 @@ impl Forecast {
         }
     }
 
-    /// Keeps a row of an update from overwriting what an earlier row has set: the first row gets a name.
+    /// Keeps a row of an update from overwriting an earlier row: if both have the same name, the first wins.
     pub(super) fn guard_earlier_rows(&mut self, row: &mut Row, unit: &str) {
         let (mut taken, line) = (None, row.line);
         for request in row.link.iter_mut().flatten().chain(&mut row.siblings) {
@@ -127,7 +127,7 @@ impl Forecast {
         outcome
     }
 
-    /// The target, unless the link is deleted.
+    /// Validates a request as the server would. Returns the target, or `None` for a deleted link.
     fn check(&self, link: &Record) -> Result<Option<TargetUrl>, FieldRefusal> {
         let url = match link.text("url").unwrap_or_default().parse::<TargetUrl>() {
             _ if link.is_deleted() => None,
@@ -160,7 +160,7 @@ impl Forecast {
         Ok(url)
     }
 
-    /// 201 or 200, or why the link doesn't get a name.
+    /// Claims the request's names. Returns 201 for a new link, 200 for an identical earlier link, or the conflict.
     fn take_names(&mut self, request: &Record, url: Option<&TargetUrl>, line: u64, unit: &str) -> Result<u16, String> {
         let (mut names, domain) = (request.link_names(), request.text("domain"));
         let Some(alias) = names.next() else { return Ok(201) };

@@ -1,4 +1,4 @@
-//! Makes titles, notes and tags fit, so that they never cost a link.
+//! Cuts titles, notes and tags to the server's limits, so that no link is refused because of them.
 
 use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_TITLE_LENGTH, Notes};
 

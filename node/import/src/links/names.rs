@@ -45,7 +45,7 @@ impl NameReader {
             let cell = cell.strip_prefix('\'').unwrap_or(cell);
             let is_drawn = column.field == Field::DrawnCode;
             let is_list = matches!(column.field, Field::ShortUrl | Field::FormerCodes);
-            // A shortener has a name for each link, so `null` is one there.
+            // In a shortener's export every link has a name, so `null` is a real name there.
             let is_exact = mapping.product.is_some() && cell.starts_with(char::is_alphabetic) && !cell.contains('/');
             if is_placeholder(cell) && (is_list || !is_exact) {
                 notes.push(Note::Placeholder);
@@ -173,7 +173,7 @@ fn stated_host(mapping: &Mapping, cells: &[Cow<'_, str>], options: &Options) -> 
     Ok(host)
 }
 
-/// Whether a cell isn't a host. pandas writes the numbers of a column with gaps as `1.0`.
+/// Whether a cell is a domain's ID instead of a host. pandas writes the numbers of a column with gaps as `1.0`.
 fn is_id(cell: &str) -> bool {
     !cell.is_empty() && !cell.trim_end_matches(".0").contains('.')
 }

@@ -1,4 +1,4 @@
-//! What a link doesn't keep as its row has it.
+//! Warnings about what a link loses, or what changes, when it is imported.
 
 use std::fmt;
 
@@ -7,66 +7,64 @@ use stint_model::domain::label::{MAX_NOTES_BYTES, MAX_TAG_LENGTH, MAX_TAGS, MAX_
 
 use crate::hint::Hint;
 
-/// Something that a link doesn't keep as it was.
+/// A warning that an imported link differs from its row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Note {
     /// A link of an export gets a new code.
     NewCode,
-    /// The API key can't restore its creation date and clicks.
+    /// The API key may not restore the link's creation date and clicks.
     NoHistory,
-    /// A cell for a name has a placeholder.
+    /// A cell for a name has a placeholder, such as `N/A`.
     Placeholder,
-    /// It stays deleted.
+    /// The link was deleted, so only its names are reserved.
     Deleted,
-    /// It was deleted, and has no name to reserve.
+    /// The link was deleted, and has no name to reserve.
     Skipped,
-    /// It is disabled.
+    /// The link is imported as disabled.
     Disabled,
-    /// Its title was cut.
     TitleCut,
-    /// Its tags were changed to fit.
+    /// Tags were cut or cleaned to fit the server's limits.
     TagsChanged,
-    /// Its creation date can't be read.
+    /// The creation date can't be parsed.
     BadDate,
-    /// Its clicks can't be read.
+    /// The click count can't be parsed.
     BadClicks,
-    /// Its redirect status isn't one that a link can have.
+    /// The redirect status isn't 301, 302, 307 or 308.
     BadRedirectStatus,
     /// A time has no zone.
     NoTimeZone,
-    /// It has a name with and without the folder.
+    /// The link gets its name with and without the folder: `go/sale` and `sale`.
     BothFolders,
-    /// A name was written as a number with a fraction.
+    /// A name was written as a float, such as `4711.0`.
     WholeNumber,
-    /// The cell for its password has a placeholder.
+    /// The password cell has a placeholder, such as `none`.
     NoPassword,
-    /// It had rules that aren't kept.
+    /// The link loses its redirect rules.
     RedirectRules,
-    /// It has names on several domains.
+    /// The row has names on several domains, and becomes a link on each.
     SeveralDomains,
-    /// Its notes were cut.
     NotesCut,
-    /// Its name ends with a secret.
+    /// The name ends with Polr's secret key, as in `name/key`.
     SecretKey,
-    /// It passes on the query, although no column says so.
+    /// The link forwards the query, because that is the old shortener's default.
     ForwardsQuery,
-    /// The same for a longer path.
+    /// The link forwards the rest of the path, because that is the old shortener's default.
     ForwardsPath,
-    /// It was for longer paths too, which all had one target.
+    /// A rule `/name/*` without `:splat` now only matches `/name`.
     Wildcard,
-    /// A UTM column differs from the target.
+    /// A UTM column conflicts with a parameter of the target, which wins.
     OtherCampaign,
-    /// It points at another row, and becomes a name of that link.
+    /// The row points at another row, and becomes an additional name of that row's link.
     FurtherName,
-    /// It points at another row, and gets its target.
+    /// The row points at another row, and gets the final target of the chain.
     FinalTarget,
-    /// Its product found names in any letter case.
+    /// The old shortener matched names case-insensitively.
     AnyCase,
-    /// golink also ignored dashes.
+    /// golink ignored dashes in names.
     AnyDashes,
-    /// Shlink let a visitor's parameter replace one of the target.
+    /// Shlink let a visitor's query parameter override the target's parameter of the same name.
     OwnParameters,
-    /// An update doesn't apply the targets for devices.
+    /// An update doesn't change the device targets of an existing link.
     RulesStay,
 }
 

@@ -33,12 +33,11 @@ const OWN_FIELDS: [&str; 7] = ["owner_id", "rules", "restore", "reuse", "other_n
 #[derive(Debug)]
 pub struct Objects {
     pub(super) converter: Converter,
-    /// The fields of the last object of another product, and what they contain.
+    /// Caches the field names of the last object from another product, with their mapping.
     last: Option<(Vec<String>, Arc<Mapping>)>,
 }
 
 impl Objects {
-    /// Begins an input.
     pub fn new(options: &Options) -> Self {
         Self { converter: Converter::new(options), last: None }
     }
@@ -49,7 +48,7 @@ impl Objects {
         self.convert(number, object, Format::Json).at(number, number, size)
     }
 
-    /// What the objects so far were recognised as.
+    /// The product and the columns detected in the objects so far.
     pub fn layout(&self) -> Layout {
         self.describe(Format::Json, "JSON", "link")
     }
@@ -108,7 +107,7 @@ impl Objects {
         Row { routes, notes, ..Row::new(link) }
     }
 
-    /// Sets the domain of a link with Stint's own fields. If it names one, that must be a domain here too.
+    /// Sets the domain of a link in Stint's own format. An explicit `domain` must be registered on this server.
     fn place(&self, record: &mut Record) -> Result<Vec<Route>, Refusal> {
         let Options { domains, columns, .. } = &self.converter.options;
         if chosen(columns, "domain") == Some(Field::Ignore) {
@@ -118,7 +117,7 @@ impl Objects {
         let (stated, printed) = (host("domain"), host("short_url"));
         match &stated {
             Some(stated) => domains.require(stated)?,
-            // The server says what is wrong with it.
+            // An invalid `domain` is sent as it is, so that the server reports the error.
             None if record.get("domain").is_some_and(|domain| !domain.is_null()) => return Ok(Vec::new()),
             None => {}
         }
@@ -228,7 +227,8 @@ impl Objects {
     }
 }
 
-/// Whether an object is a create request or an exported link. In NDJSON, it is unless it shows the opposite.
+/// Whether an object is in Stint's own format: a create request or an exported link. NDJSON is assumed to be, unless
+/// its fields show otherwise.
 fn is_own(object: &Record, format: Format) -> bool {
     let has = |field: &str| object.get(field).is_some_and(|value| !value.is_null());
     let is_foreign = |name: &str| {
@@ -239,7 +239,7 @@ fn is_own(object: &Record, format: Format) -> bool {
     if object.names().any(is_foreign) {
         return false;
     }
-    // Without a code, these would be dropped.
+    // Stint's own format drops these fields if there is no `code`, so read the object like a table row.
     let has_more = !has("code") && ["short_url", "created_at", "clicks"].into_iter().any(has);
     OWN_FIELDS.into_iter().any(has)
         || object.get("disabled").is_some_and(Value::is_object)

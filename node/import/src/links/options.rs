@@ -14,19 +14,18 @@ use crate::plan::cells::DecimalMark;
 use crate::plan::dates::{DateOrder, Dates};
 use crate::plan::{Format, Related, Settings};
 
-/// How to read an input. What is `None` is detected, or gets a message if it can't be.
+/// How to read an input. An option that is `None` is detected; if that fails, the user is asked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent choices")]
 pub struct Options {
-    /// The format.
     pub format: Format,
-    /// Whether the links of Stint's own NDJSON keep their codes. Those of all other inputs always do.
+    /// Whether the links of Stint's own NDJSON keep their codes. Links from other formats always do.
     pub keep_codes: bool,
     /// Whether the links of Stint's own export go to the teams that they name.
     pub keep_teams: bool,
     /// Whether the API key can give a link a creation date, clicks and further names.
     pub may_restore: bool,
-    /// Whether rows change the team's links that have their names.
+    /// Whether a row updates the team's existing link with the same name.
     pub update: bool,
     /// The site of targets that are only a path, such as `https://example.com`.
     pub site: Option<TargetUrl>,
@@ -38,9 +37,9 @@ pub struct Options {
     pub decimal_mark: Option<DecimalMark>,
     /// The encoding of text that isn't UTF-8.
     pub encoding: Option<&'static Encoding>,
-    /// What the name of `https://example.com/go/sale` is.
+    /// Whether `https://example.com/go/sale` gets the name `go/sale`, `sale`, or both.
     pub folder: Option<Folder>,
-    /// What columns contain, by their names. In a table without a header row, the names are `1`, `2` and so on.
+    /// The user's field for each column, by heading. Without a header row, the headings are `1`, `2` and so on.
     pub columns: Vec<(String, Field)>,
     /// The sheet of a workbook. By default, the first one that has a URL.
     pub sheet: Option<String>,
@@ -52,20 +51,20 @@ pub struct Options {
     pub domains: Domains,
     /// The time of the import. Without it, all dates count as future ones.
     pub now: Option<UnixMs>,
-    /// What other parts of the input say about a row. A preview sets it.
+    /// Data outside a link's row, such as the domains and visit counts of a dump. A preview sets it.
     pub related: Arc<Related>,
     /// What becomes of the rows that point at other rows. A preview sets it.
     pub chains: Arc<Chains>,
 }
 
-/// What the name of `https://example.com/go/sale` is.
+/// Whether `https://example.com/go/sale` gets the name `go/sale`, `sale`, or both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Folder {
     /// `go/sale`
     Keep,
     /// `sale`
     Drop,
-    /// Both. If all short URLs have the same folder, it can be the shortener's address or a part of their names.
+    /// Both names. A folder that all short URLs share can be the shortener's base path or a part of the names.
     Both,
 }
 

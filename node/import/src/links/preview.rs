@@ -15,13 +15,13 @@ use super::summary::{Layout, Summary};
 use crate::field::{Field, chosen};
 use crate::refusal::{ReadError, Remedy, Stop};
 
-/// After so many suggestions, the input isn't read again.
+/// The most column choices that a preview tries out, since trying means reading the input again.
 const MAX_SUGGESTED: usize = 8;
 
 /// What an import would do.
 #[derive(Debug, Clone)]
 pub struct Preview {
-    /// The options for the import, with those that the input has settled.
+    /// The options for the import, including those detected from the input.
     pub options: Options,
     /// What the input was recognised as.
     pub layout: Layout,
@@ -29,11 +29,11 @@ pub struct Preview {
     pub summary: Summary,
     /// The number of rows, with the skipped ones.
     pub rows: u64,
-    /// The first hosts of the short URLs, also of rows that would be refused.
+    /// The hosts of the short URLs, up to `MAX_HOSTS`, including those of rows that would be refused.
     pub hosts: BTreeSet<String>,
     /// What the user has to decide. The import must not begin while there is any.
     pub doubts: Vec<Stop>,
-    /// The choices that probably settle doubts. The rest of the preview is as if the user had made them.
+    /// The likely fields of unclear columns. The rest of the preview assumes that the user accepts them.
     pub suggested: Vec<(String, Field)>,
     /// Whether the input has something that needs [`Options::may_restore`].
     pub has_history: bool,

@@ -18,7 +18,7 @@ use crate::plan::mapped::MappedRecords;
 use crate::plan::{Content, Description, Position};
 use crate::refusal::{ReadError, Refusal, Stop};
 
-/// The rows of an input. It reads no further than it must, so the rows of a slow stream don't wait for later ones.
+/// Streams the rows of an input. It reads ahead as little as possible, so a slow pipe doesn't delay rows.
 pub struct Reader {
     input: MappedRecords,
     objects: Objects,
@@ -58,7 +58,7 @@ impl Reader {
         layout
     }
 
-    /// The options, with those that the rows so far have settled.
+    /// The user's options, completed with what was detected from the rows so far, such as the date order.
     pub(super) fn settled(&self) -> Options {
         let Converter { options, dates, names, survey, .. } = &self.objects.converter;
         Options {

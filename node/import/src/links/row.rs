@@ -17,26 +17,26 @@ use crate::refusal::Refusal;
 pub struct Row {
     /// The number of its first line, starting with 1. In JSON and SQL, the number of the link.
     pub line: u64,
-    /// Where it ends in the input. It is higher for each row.
+    /// The offset of the row's end in the input. It rises with each row.
     pub end: u64,
-    /// What it adds to a request, in bytes.
+    /// How many bytes the row adds to a batch request.
     pub size: usize,
     /// The create request. `None` if the row is skipped.
     pub link: Result<Option<Record>, Refusal>,
-    /// The requests for its names on other domains than that of `link`.
+    /// Additional create requests, one for each other domain on which the row has names.
     pub siblings: Vec<Record>,
-    /// Where the names of its hosts go.
+    /// The short domain that each host in the row is mapped to.
     pub routes: Vec<Route>,
-    /// What the link doesn't keep as it was.
+    /// Warnings about what the link loses or what changes.
     pub notes: Vec<Note>,
     pub(super) origin: Option<Origin>,
-    /// What it was before it became a further name of another row's link.
+    /// The row's original request, if pointing at another row has made it an additional name or got it refused.
     pub(super) pointer: Option<Record>,
     /// Whether an earlier row of the input has the same link, because one points at the other.
     pub(super) shares_link: bool,
 }
 
-/// Where the names of a host go.
+/// Maps a host in the input to the short domain that gets its names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
     /// The host in the input. Empty for names without one.
@@ -45,13 +45,13 @@ pub struct Route {
     pub to: String,
 }
 
-/// The columns of a row.
+/// Where a row's values came from, for error messages and for finding chains.
 #[derive(Debug, Clone)]
 pub(super) struct Origin {
     pub(super) mapping: Arc<Mapping>,
-    /// The columns of the link's first name and of its last one.
+    /// The column indexes of the link's first and last name.
     pub(super) names: Option<(usize, usize)>,
-    /// The target of a row that is refused.
+    /// The target, kept so that the results can show it even if the row is refused.
     pub(super) url: Option<String>,
     /// The host and the path of each short URL in the row.
     pub(super) printed: Vec<(String, String)>,
@@ -64,13 +64,11 @@ pub enum Outcome {
     Made {
         /// 201 for a new link, and 200 for one that existed.
         status: u16,
-        /// Its code or alias.
         code: String,
-        /// Its short URL.
         short_url: String,
         change: Change,
     },
-    /// The row has none.
+    /// The row failed.
     Refused(Refusal),
 }
 
@@ -104,7 +102,7 @@ impl Row {
         Self { line, end, size: self.size + size, ..self }
     }
 
-    /// The outcome if the server has a link for the row. A further name is shown in place of the link's first one.
+    /// The outcome if the server has a link for the row. A row that only added a name reports that name as its code.
     pub fn made(&self, status: u16, code: String, short_url: String, change: Change) -> Outcome {
         let own = self.pointer.as_ref().and_then(|pointer| pointer.text("alias"));
         match own.zip(short_url.strip_suffix(&code)) {
@@ -115,7 +113,8 @@ impl Row {
         }
     }
 
-    /// The outcome of a dry run. The `forecast` knows the earlier rows, and the server its links and settings.
+    /// Merges the two predictions of a dry run: `forecast` knows the earlier rows, and `of_server` the
+    /// existing links and settings.
     pub fn foreseen(&self, forecast: Outcome, of_server: Outcome) -> Outcome {
         let is_first = matches!(forecast, Outcome::Made { status: 201, .. }) && !self.shares_link;
         let changes_own_link = self.shares_link
@@ -176,7 +175,7 @@ impl Row {
         self.link.iter().flatten().find_map(|link| link.get(name))
     }
 
-    /// The server adds these names after it has created the link.
+    /// Whether `name` is one of the additional names, which the server adds after it has created the link.
     fn has_further_name(&self, name: &str) -> bool {
         self.field("restore").is_some_and(|restore| {
             restore["former_codes"]

@@ -15,11 +15,11 @@ use crate::refusal::quote;
 
 /// How many refused rows a summary names.
 const REFUSALS: usize = 100;
-/// How many rows it names for each note.
+/// How many row numbers a summary lists for each note.
 const NOTED: usize = 5;
-/// How many hosts that aren't registered it counts. A table of links has a few, but `domain` can be that of the targets.
+/// How many unregistered hosts a summary lists. There can be many if a column `domain` holds the targets' hosts.
 const HOSTS: usize = 20;
-/// The characters for a column's heading, and for its samples.
+/// The maximum width of a column's heading, and of its samples, in characters.
 const MAX_WIDTH: usize = 48;
 
 /// What an input was recognised as.
@@ -29,7 +29,7 @@ pub struct Layout {
     pub format: Format,
     /// The product and the format, such as `Bitly, CSV separated by commas`.
     pub source: Message,
-    /// What the numbers of its rows count: `line`, `row` or `link`.
+    /// What messages call a row of this input: `line`, `row` or `link`.
     pub unit: &'static str,
     /// What each column becomes.
     pub columns: Vec<PlannedColumn>,
@@ -44,26 +44,25 @@ pub struct Summary {
     pub created: u64,
     /// Rows whose link existed.
     pub reused: u64,
-    /// Those of them that share the link of an earlier row, because one points at the other.
+    /// The `reused` rows that share the link of an earlier row, because one points at the other.
     #[serde(default)]
     pub further_names: u64,
-    /// Those of them whose link was changed or brought back.
+    /// The `reused` rows whose link was changed or undeleted.
     #[serde(default)]
     pub updated: u64,
     /// How many deleted links were brought back.
     #[serde(default)]
     pub returned: u64,
-    /// The numbers of the first rows that bring a link back, and of the first that only change one, with what happens.
+    /// The first rows that undelete a link, as row number and description. `first_changes` lists other updates.
     #[serde(default)]
     pub first_returns: Vec<(u64, String)>,
     #[serde(default)]
     pub first_changes: Vec<(u64, String)>,
-    /// Whether the lists have all such rows.
+    /// Whether all refused and changed rows are listed, instead of only the first.
     #[serde(skip)]
     is_unabridged: bool,
-    /// Rows that failed.
     pub refused: u64,
-    /// Those of them whose link exists, but lacks a name.
+    /// The `refused` rows whose link exists, but lacks a name.
     #[serde(default)]
     pub incomplete: u64,
     /// The numbers of the first refused rows, with the reasons.
@@ -71,10 +70,10 @@ pub struct Summary {
     /// How many rows have each note, and the numbers of the first ones.
     #[serde(default)]
     notes: BTreeMap<Note, (u64, Vec<u64>)>,
-    /// How many rows have names of each host, and where these go.
+    /// Each host's mapping to a short domain, with its number of rows.
     #[serde(default)]
     routes: Vec<(Route, u64)>,
-    /// Whether there were more hosts.
+    /// Whether `routes` omits hosts because of the limit `HOSTS`.
     #[serde(default)]
     has_more_hosts: bool,
 }
@@ -82,7 +81,7 @@ pub struct Summary {
 impl Layout {
     /// The source, and each column with its field and some cells. The `suggested` fields get a question mark.
     pub fn plan(&self, suggested: &[(String, Field)]) -> Vec<String> {
-        // Stint's own table has all that this column tells in other ones.
+        // Hide `has_options` if it is ignored: Stint's own export has the options in other columns.
         let columns =
             self.columns.iter().filter(|column| column.name != "has_options" || column.field != Field::Ignore);
         let width = columns.clone().map(|column| column.name.chars().count()).max().unwrap_or(0).min(MAX_WIDTH);
@@ -168,7 +167,7 @@ impl Summary {
         }
     }
 
-    /// The first hosts whose names go to another domain.
+    /// The recorded hosts whose names move to a different short domain.
     fn other_hosts(&self) -> impl Iterator<Item = &str> {
         let moved = self.routes.iter().filter(|(route, _)| route.host != route.to && !route.host.is_empty());
         moved.map(|(route, _)| route.host.as_str())
@@ -200,7 +199,7 @@ impl Summary {
         self.notes.contains_key(&note)
     }
 
-    /// Each note with its rows.
+    /// One line of text for each note, with the numbers of its first rows.
     pub fn notes(&self, unit: &str, wording: Wording) -> Vec<String> {
         let describe = |(note, (count, lines)): (&Note, &(u64, Vec<u64>))| {
             let more = count.saturating_sub(lines.len() as u64);

@@ -9,7 +9,7 @@ use crate::plan::cells::{is_any, redirect_status};
 use crate::plan::columns::{Column, Mapping};
 use crate::record::Record;
 
-/// An empty cell clears these.
+/// The fields that an empty cell clears in an update.
 const CLEARABLE: [Field; 9] = [
     Field::Title,
     Field::Notes,
@@ -21,10 +21,10 @@ const CLEARABLE: [Field; 9] = [
     Field::SocialDescription,
     Field::SocialImage,
 ];
-/// Only a word such as `never` removes these.
+/// The fields that an update only clears for `never` or `unlimited`, not for an empty cell.
 const LIMITS: [Field; 3] = [Field::ValidFrom, Field::ExpiresAt, Field::MaxVisits];
 
-/// The fields that the cells of a row set or clear, besides the protection that the row has.
+/// The fields that a table row sets or clears in an update. `mark_as_update` adds those that protect the link.
 pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<Field> {
     let is_set = |(at, column): &(usize, &Column)| {
         let cell = cells.get(*at).map_or("", |cell| cell.trim());
@@ -36,7 +36,7 @@ pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<
     mapping.columns.iter().enumerate().filter(is_set).map(|(_, column)| column.field).collect()
 }
 
-/// The same for an object with Stint's own fields.
+/// The fields that a JSON object in Stint's own format sets or clears in an update.
 pub(super) fn fields_of_object(object: &Record) -> Vec<Field> {
     let is_given = |name: &str| match name.split_once('.') {
         Some((parent, inner)) => {

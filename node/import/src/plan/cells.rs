@@ -12,7 +12,7 @@ const PLACEHOLDERS: [&str; 20] = [
 const YES: [&str; 10] = ["true", "t", "yes", "y", "1", "1.0", "on", "x", "wahr", "ja"];
 const NO: [&str; 10] = ["false", "f", "no", "n", "0", "0.0", "off", "none", "falsch", "nein"];
 
-/// The words of a column with the status of a link.
+/// The words in a status column that mean that a link works.
 pub(crate) const WORKING: [&str; 9] =
     ["active", "enabled", "live", "ok", "published", "public", "visible", "online", "valid"];
 pub(crate) const DELETED: [&str; 4] = ["deleted", "removed", "trash", "trashed"];
@@ -40,11 +40,11 @@ pub enum DecimalMark {
     Comma,
 }
 
-/// Why a cell has no value.
+/// Why a cell can't be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unclear {
     Unreadable,
-    /// It can be read in two ways.
+    /// The cell can be read in two ways, like `03/04/2031` or `1.000`.
     Ambiguous,
 }
 

@@ -11,26 +11,25 @@ pub(crate) type Names = Vec<(usize, String)>;
 /// A column, and what it becomes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Column {
-    /// Its name, or its number if it has none.
+    /// The heading, or the column's number if it has no heading.
     pub(crate) name: String,
-    /// What it contains.
     pub(crate) field: Field,
 }
 
-/// The columns of a table.
+/// The field that each column of a table maps to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Mapping {
     pub(crate) columns: Vec<Column>,
     /// The columns with names of links. The first name that a row has is its alias.
     pub(crate) names: Vec<usize>,
     pub(crate) product: Option<Product>,
-    /// For each column, whether it is known what it contains, even if it isn't imported.
+    /// For each column, whether the user, the product or its heading gave it a field, which may be `Ignore`.
     pub(crate) is_decided: Vec<bool>,
     /// The options that all links of the product have, although no column says so.
     pub(crate) implied: &'static [Field],
 }
 
-/// Columns that get their fields one after the other.
+/// The state while fields are assigned to columns.
 struct Assignment {
     names: Vec<String>,
     fields: Vec<Option<Field>>,
@@ -61,7 +60,7 @@ impl Assignment {
         self.fields.iter_mut().filter(|field| **field == Some(old)).for_each(|field| *field = Some(new));
     }
 
-    /// Names that mean something only next to others.
+    /// Assigns the headings whose meaning depends on other columns, such as `from` beside `to`.
     fn complete(&mut self, product: Option<Product>) {
         if !self.has(Field::Url) && self.has_column("from") && self.give("to", Field::Url) {
             self.give("from", Field::ShortUrl);
@@ -83,7 +82,7 @@ impl Assignment {
         if !self.has(Field::Clicks) {
             self.replace(Field::Visits, Field::Clicks);
         }
-        // A table of Stint with these columns has all options, or says which one it lacks.
+        // With columns for rules and passwords, Stint's export describes all options, so `has_options` is redundant.
         if self.has(Field::Rules) && self.has(Field::Password) {
             self.replace(Field::HasOptions, Field::Ignore);
         }

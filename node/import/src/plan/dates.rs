@@ -26,7 +26,7 @@ const MONTHS: [&str; 12] = [
     "november",
     "december",
 ];
-/// The beginnings of words that a date can have without a meaning.
+/// Prefixes of the words that are ignored in a date, such as weekdays.
 const FILLERS: [&str; 9] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun", "at", "of"];
 
 /// The order of a date whose year comes last.
@@ -50,14 +50,14 @@ pub(crate) struct Moment {
 #[derive(Debug, Clone)]
 pub(crate) struct Dates {
     chosen_order: Option<DateOrder>,
-    /// For times that have none.
+    /// The zone for times without a zone.
     zone: Option<TimeZone>,
     day_first: bool,
     month_first: bool,
     ambiguous: bool,
 }
 
-/// Whether the cell says that there is no such time. MySQL and Go write their lowest date for that.
+/// Whether a date cell means "never". MySQL and Go write their zero date for that.
 pub(crate) fn is_never(cell: &str) -> bool {
     is_any(cell, &["never", "none", "no", "false", "0", "infinity"])
         || ["0000-00-00", "0001-01-01"].iter().any(|zero| cell.starts_with(zero))
@@ -68,7 +68,7 @@ impl Dates {
         Self { chosen_order, zone, day_first: false, month_first: false, ambiguous: false }
     }
 
-    /// The order of the ambiguous dates, if all others agree on one.
+    /// The order to use for ambiguous dates, if all unambiguous dates have the same order.
     pub(crate) const fn settled(&self) -> Option<DateOrder> {
         match (self.ambiguous, self.day_first, self.month_first) {
             (true, true, false) => Some(DateOrder::DayFirst),
@@ -82,7 +82,7 @@ impl Dates {
         self.read_with(cell, Time::midnight())
     }
 
-    /// Reads a cell. A date without a time includes that day, as in the form for a link.
+    /// Reads an expiry. A date without a time means the end of that day, as in the form for a link.
     pub(crate) fn read_end(&mut self, cell: &str) -> Result<Moment, Unclear> {
         self.read_with(cell, Time::constant(23, 59, 59, 999_000_000))
     }
@@ -174,7 +174,7 @@ fn from_number(cell: &str, number: f64) -> Option<(DateTime, Option<TimeZone>)> 
     Some((EPOCH.checked_add(since).ok()?, zone))
 }
 
-/// The date, and the time with what follows it.
+/// Splits a cell into the date, and the time with its zone.
 fn split(cell: &str) -> (&str, &str) {
     let Some((before, _)) = cell.split_once(':') else { return (cell, "") };
     let date = before.trim_end_matches(|c: char| c.is_ascii_digit());

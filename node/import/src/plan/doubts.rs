@@ -1,4 +1,4 @@
-//! Watches a column that isn't imported, because it may have names, targets or protection under an unknown heading.
+//! Checks whether an ignored column holds names, targets or protection (such as an expiry) under an unknown heading.
 
 use std::collections::HashSet;
 
@@ -16,18 +16,18 @@ use crate::refusal::{Refusal, Remedy, quote};
 
 /// How many cells of a column decide whether it has names.
 const SAMPLE: usize = 200;
-/// Whole headings that say what else their column has. `name` or `id` can follow.
+/// Headings of columns that never hold names of links. They also match with the suffix `name` or `id`.
 const OTHER: &str = "campaign category topic owner author creator createdby user customer country countrycode language \
                      languagecode folder group channel medium team referrer referer uuid";
-/// Parts of headings that hint at something else than names.
+/// Substrings of headings whose columns are unlikely to hold names of links.
 const UNLIKELY: &str = "note comment descr campaign categor owner author user customer utm qr zip postal country \
                         language status promo coupon product sku image thumb icon refer uuid domain folder group byid \
                         expiredurl contact channel medium team";
-/// Parts of headings of columns with names.
+/// Substrings of headings whose columns probably hold names of links.
 const NAMING: &str = "code slug alias short kurz kürzel keyword vanity backhalf custom";
 /// Whole headings under which plain words in lower case, such as `rota`, are names.
 const VAGUE: &str = "name linkname from page old";
-/// The longest random text that is taken for a code without such a heading. Longer ones are the IDs of databases.
+/// The longest random text that counts as a code, unless the heading matches `NAMING`. Longer texts are database IDs.
 const LONGEST_CODE: usize = 23;
 
 /// Tells past dates from future ones.
@@ -37,7 +37,7 @@ pub(crate) struct Today {
     pub(crate) now: Option<UnixMs>,
 }
 
-/// What a column's cells have shown so far.
+/// The evidence so far that ignoring a column would lose names, targets or protection.
 #[derive(Debug)]
 pub(crate) struct Doubt {
     kind: Kind,
@@ -46,32 +46,32 @@ pub(crate) struct Doubt {
     protected: Option<u64>,
     /// The first name that would be lost, and its row.
     first: Option<(u64, String)>,
-    /// The different cells that could be names, and how many cells were compared.
+    /// The distinct cells that could be names of links.
     names: HashSet<String>,
     cells: usize,
-    /// Whether one of them looks like the name of a link, and not like that of a person, a town or an article.
+    /// Whether any cell looks like the name of a link, rather than a person, a town or a product number.
     has_word: bool,
     /// Whether a cell is a short URL of a well-known shortener.
     is_certain: bool,
     rival: Rival,
-    /// `None` if the column's use is decided.
+    /// Counts status words such as `disabled`. `None` if the column already has a field.
     statuses: Option<Statuses>,
 }
 
 /// The cells of a column that are words such as `active` or `disabled`.
 #[derive(Debug, Default)]
 struct Statuses {
-    /// How many more cells are such words than not.
+    /// The number of cells with a status word, minus the number of other cells.
     surplus: i64,
-    /// The first one that keeps a link from working, and its row.
+    /// The row and text of the first status that disables or deletes a link.
     stopping: Option<(u64, String)>,
 }
 
-/// Whether a column has the real targets, while the one that is taken for them has short URLs.
+/// Whether this column holds the real targets, while the column mapped to `url` holds short URLs.
 #[derive(Debug)]
 enum Rival {
     Unseen,
-    /// The first row that looks so, and the host of the short URLs.
+    /// All rows so far suggest it. Holds the first row's number and the host of the short URLs.
     Since(u64, String),
     No,
 }
@@ -83,7 +83,7 @@ pub(crate) fn short_host<'a>(target: &'a str, kept: &Names) -> Option<&'a str> {
     host.filter(|_| is_name && kept.iter().all(|(_, name)| name == path))
 }
 
-/// What the heading says about names.
+/// How likely a column is to hold names of links, judged by its heading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Other,
@@ -93,7 +93,7 @@ enum Kind {
     Unknown,
 }
 
-/// Whether the cell is one of those that protect a link.
+/// Whether the cell restricts access to its link, in a column whose restricting values look like `sign`.
 fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
     match sign {
         Sign::Anything => flag(cell) != Some(false) && !is_never(cell),
@@ -225,7 +225,8 @@ impl Doubt {
         }
     }
 
-    /// No two links have the same name. But real lists have some that repeat, or that Stint doesn't allow.
+    /// Whether enough cells are distinct, valid names. Real lists have some duplicates and invalid
+    /// names, so a fraction can suffice.
     fn has_names(&self) -> bool {
         let quarters = if self.names.len() >= SAMPLE / 10 {
             2

@@ -9,7 +9,7 @@ const PARTS: [(&str, &[Field]); 4] = [
     ("deleted", &[Field::Deleted]),
     ("banned disabled archived", &[Field::Disabled]),
 ];
-/// Whole headings of such columns. As one word of a longer heading, they count only with a fitting cell.
+/// Whole headings that suggest protection. As a word of a longer heading, they count only if a cell matches the `Sign`.
 const WORDS: [(&str, Sign, &[Field]); 5] = [
     ("end ends ende endson endtime until deadline gültigbis gueltigbis enddatum", Sign::Date, &[Field::ExpiresAt]),
     (
@@ -23,13 +23,13 @@ const WORDS: [(&str, Sign, &[Field]); 5] = [
 ];
 /// Whole headings of columns in which "no" protects a link.
 const OPENING: &str = "live islive public ispublic published online aktiv";
-/// Words that make a start or an end of a word such as `from` or `to`.
+/// Words that turn `from` or `to` into a link's start or expiry, as in `valid from`.
 const WORKING: &str = "valid good active available live visible gültig gueltig aktiv";
 
-/// The cells that protect a link.
+/// The kind of cell value that shows that access to a link is restricted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sign {
-    /// All but "no" and "never".
+    /// Any value except "no" and "never".
     Anything,
     AnythingButYes,
     Yes,
@@ -52,7 +52,7 @@ pub(crate) fn words(heading: &str) -> Vec<String> {
 /// Which cells under this heading would protect a link, and the fields that they can be.
 pub(crate) fn protection(heading: &str) -> Option<(Sign, &'static [Field])> {
     let (words, heading) = (words(heading), plain(heading));
-    // Who has banned a link, and where an expired one leads.
+    // Columns such as `banned_by_id` and `expired_url` don't restrict a link themselves.
     if heading.ends_with("byid") || heading == "expiredurl" {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Gives the records of an input with a field for each column.
+//! Reads the records of an input, each with the mapping from its columns to fields.
 
 use std::io::Read;
 use std::sync::Arc;

@@ -13,26 +13,26 @@ const OCCASIONS: &str = "event conference course webinar workshop session venue 
 #[derive(Debug)]
 pub(super) struct Misfit {
     meaning: OtherMeaning,
-    /// How many more cells have the other meaning than not.
+    /// The number of cells with the other meaning, minus the number of remaining cells.
     surplus: i64,
-    /// The first of these cells, and its row.
+    /// The row and text of the first cell with the other meaning.
     first: Option<(u64, String)>,
 }
 
 #[derive(Debug)]
 enum OtherMeaning {
     HttpStatus,
-    /// Such as a street under `address`.
+    /// Ordinary text, such as a street under `address`.
     Text,
     CampaignSource {
         has_medium: bool,
     },
-    /// The column with this heading has the occasion.
+    /// The date of an event, not of the link. Holds the heading of the event's column.
     DateOf(String),
 }
 
 impl Misfit {
-    /// `None` if the heading is clear.
+    /// Starts checking a column with an ambiguous heading. `None` if the heading has only one meaning.
     pub(super) fn watch(column: &Column, mapping: &Mapping) -> Option<Self> {
         let meaning = match (&*plain(&column.name), column.field) {
             ("code", Field::Alias) => OtherMeaning::HttpStatus,

@@ -3,7 +3,7 @@
 
 use crate::field::Field;
 
-/// Products, each with columns that it has together. A name with a capital letter must be spelled just so.
+/// The sets of headings that identify each product. A heading with a capital letter must match exactly.
 const PRODUCTS: [(Product, &str); 18] = [
     (Product::Stint, "shorturl hasoptions"),
     (Product::Polr, "shorturl longurl secretkey"),
@@ -89,7 +89,7 @@ impl Product {
         }
     }
 
-    /// The options that its links have, if no column says otherwise.
+    /// The options that are on for all links of this product, unless a column says otherwise.
     pub(crate) fn implied(self, has_column: impl Fn(&str) -> bool) -> &'static [Field] {
         // People's own tables can have a short code and a long URL too.
         let is_export = has_column("datecreated") || has_column("createdat") && has_column("shorturl");

@@ -1,5 +1,5 @@
-//! Watches the columns `keyword` and `link` beside a column of names. They have second names in the files of shorteners,
-//! but advertising keywords or any addresses in people's own tables.
+//! Decides whether a column `keyword`, `link` or `url` beside the alias holds additional names. It does in shorteners'
+//! exports, but in hand-made tables it can hold advertising keywords or arbitrary URLs.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -12,10 +12,10 @@ use super::columns::Mapping;
 use crate::address::{decode, host_and_path};
 use crate::field::{Field, chosen, plain};
 
-/// How many cells decide.
+/// How many cells are sampled.
 const SAMPLE: usize = 1000;
 
-/// What such columns have shown, by their headings.
+/// The evidence, by heading, on whether the columns `keyword`, `link` and `url` hold additional names.
 #[derive(Debug, Default)]
 pub(crate) struct Seconds {
     columns: BTreeMap<String, Evidence>,
@@ -27,14 +27,14 @@ struct Evidence {
     /// Each keyword, with the first name of its link.
     keywords: HashMap<String, String>,
     host: Option<String>,
-    /// How many more addresses are of any kind than are clearly short URLs of their links.
+    /// The number of arbitrary URLs, minus the number of URLs that are clearly their link's short URL.
     others: i32,
-    /// Whether a cell was unlike those of a shortener.
+    /// Whether any cell can't be from a shortener, such as a keyword that two links share.
     is_odd: bool,
 }
 
 impl Seconds {
-    /// Looks at a row.
+    /// Adds a row's cells to the evidence.
     pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], choices: &[(String, Field)]) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
         let Some((&first, others)) = mapping.names.split_first().filter(|_| self.cells < SAMPLE) else { return };
@@ -55,7 +55,7 @@ impl Seconds {
         }
     }
 
-    /// The choices that drop the columns without names.
+    /// An `Ignore` choice for each column that turned out not to hold names.
     pub(crate) fn dropped(&self) -> impl Iterator<Item = (String, Field)> {
         let columns = self.columns.iter().filter(|(_, evidence)| evidence.is_odd && evidence.others >= 0);
         columns.map(|(heading, _)| (heading.clone(), Field::Ignore))

@@ -15,7 +15,7 @@ use super::seconds::Seconds;
 use crate::field::{Field, chosen, has_part, plain};
 use crate::refusal::Refusal;
 
-/// How many different columns are remembered. Each object of JSON can have others.
+/// How many distinct columns are tracked. In JSON, each object can have different fields.
 const MAX_COLUMNS: usize = 500;
 /// How many different cells of a column are shown, and how many characters of each.
 const SAMPLES: usize = 3;
@@ -24,10 +24,10 @@ const SAMPLE_LENGTH: usize = 40;
 /// A column in the plan of an import.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedColumn {
-    /// Its heading, or its number if it has none.
+    /// The heading, or the column's number if it has no heading.
     pub name: String,
     pub field: Field,
-    /// The beginnings of its first cells. Those that may be secrets are hidden.
+    /// The column's first distinct cells, truncated. Possible secrets are masked.
     pub samples: Vec<String>,
 }
 
@@ -114,7 +114,7 @@ impl Survey {
         self.columns.iter().filter_map(|((name, _), seen)| verdict(name, seen)).collect()
     }
 
-    /// Makes these the columns of the next rows.
+    /// Sets the mapping for the following rows, and starts tracking its new columns.
     pub(crate) fn use_columns(&mut self, mapping: &Arc<Mapping>) {
         if self.current.as_ref().is_some_and(|(current, _)| Arc::ptr_eq(current, mapping)) {
             return;

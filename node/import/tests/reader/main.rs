@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use stint_import::{Options, Preview, Reader, preview};
 use zip::write::SimpleFileOptions;
 
-/// The options of a key that can keep everything.
+/// The options for an API key that may restore clicks, dates and additional names.
 fn options() -> Options {
     Options { may_restore: true, ..Options::default() }
 }

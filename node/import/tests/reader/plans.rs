@@ -1,4 +1,4 @@
-//! One plan has all doubts, and its suggestions settle them.
+//! A single preview reports all open questions about columns, and its suggested choices resolve them.
 
 use serde_json::{Value, json};
 use stint_import::{Options, column_flags};
@@ -7,7 +7,7 @@ use super::{assert_has, look, options, read_with, stop};
 
 const URL: &str = "https://example.net/";
 
-/// The suggested flags, and the first link with them.
+/// The suggested `--column` flags for a file, and its first link when it is read with these flags.
 fn accepted(file: &str) -> (String, Value) {
     let file = file.replace('@', URL);
     let columns = look(&file, &options()).unwrap().suggested;

@@ -1,4 +1,4 @@
-//! People's own tables lose no row, name, target or protection in silence.
+//! Hand-made tables never lose a row, name, target or protection without a message.
 
 use std::io::Cursor;
 

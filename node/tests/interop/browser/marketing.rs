@@ -19,17 +19,17 @@ const SITES: [&str; 4] = ["facebook.com", "l.facebook.com", "lm.facebook.com", "
 const ROWS: &str = "return [...document.querySelectorAll(`#${arguments[0]} tbody tr`)].map(({ cells }) => \
     [...cells].map((cell) => cell.firstChild.textContent.trim().toLowerCase()).join(' '))";
 
-/// When, and on which link.
+/// The time of a click, and the index of its link.
 type Click = (Timestamp, usize);
 
-/// The node's clock stands still at this time.
+/// Freezes the node's clock at this time.
 fn set_clock(file: &Path, to: Timestamp) {
     let new = file.with_extension("new");
     std::fs::write(&new, to.strftime("%Y-%m-%d %H:%M:%S").to_string()).unwrap();
     std::fs::rename(new, file).unwrap();
 }
 
-/// Autumn fades and Christmas grows. Half of the clicks are on another day in Berlin than in UTC.
+/// Clicks fall for the autumn campaign and rise for Christmas. Half have another date in Berlin than in UTC.
 fn traffic() -> Vec<Click> {
     let start: Timestamp = "2026-11-05T11:20:00Z".parse().unwrap();
     let of_half_day = |half: usize| {
@@ -44,7 +44,7 @@ fn traffic() -> Vec<Click> {
     (0..40).flat_map(of_half_day).collect()
 }
 
-/// The best rows of the last seven days, each with the same part of the seven days before, counted one by one.
+/// The expected top rows, counted naively: clicks in the last seven days, and in the same period a week earlier.
 fn expected(clicks: &[Click], rows: usize, name: impl Fn(usize) -> Option<String>) -> Value {
     let mut counts = BTreeMap::<String, [u32; 2]>::new();
     for (at, link) in clicks {

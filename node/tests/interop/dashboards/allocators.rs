@@ -16,7 +16,7 @@ use crate::support::{Cluster, in_parallel};
 pub(super) async fn start() -> Cluster {
     let mut cluster = Cluster::of(3);
     cluster.environment.extend(faults::environment(cluster.dir.path()).await);
-    // The fault lasts while its file exists, so this one never ends.
+    // The disk is slow while the given path exists, so with `/` it stays slow.
     cluster.start_with(3, &[(faults::DISK_IS_SLOW.to_owned(), "/".to_owned())]).await;
     cluster.start_all().await
 }

@@ -12,14 +12,14 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use super::{CLIENTS, INCREMENTS, Run};
 use crate::support::{Client, RespClient};
 
-/// What each client draws. The two of a kind begin with different nodes.
+/// The kind of namespace for each client. The two clients of a kind start at different nodes.
 pub(super) const KINDS: [&str; 6] = ["periodic", "periodic", "scrambled", "scrambled", "tenant", "tenant"];
 
 /// Scrambled IDs have no ranges, so each possible one gets a bit: 12.5 MB for eight digits.
 const SCRAMBLED: Range<u64> = 10_000_000..100_000_000;
 /// A periodic number is the day times this, plus the counter.
 const PER_DAY: u64 = 1_000_000_000;
-/// The most namespaces of the pattern. They begin one after the other, during the faults.
+/// The most namespaces of the pattern. They are created one by one during the faults.
 const TENANTS: u64 = 500;
 /// The increment, or for scrambled IDs the number of commands in a pipeline.
 const AT_ONCE: usize = 200;
@@ -28,7 +28,7 @@ const AT_ONCE: usize = 200;
 #[derive(Default)]
 pub(super) struct Issued {
     scrambled: Vec<u64>,
-    /// By namespace.
+    /// The issued ranges of each namespace.
     ranges: BTreeMap<String, Vec<Range<u64>>>,
 }
 

@@ -52,7 +52,7 @@ async fn color(prometheus: &Prometheus, title: &str) -> String {
     let panel = board["panels"].as_array().unwrap().iter().find(|panel| panel["title"] == title).expect(title);
     let (target, field) = (&panel["targets"][0], &panel["fieldConfig"]["defaults"]);
     let query = target["expr"].as_str().unwrap().replace("$job", ".+").replace("$instance", ".+");
-    // Of a range, Grafana shows the last value, however old it is.
+    // For a range query, Grafana shows the last value, however old it is.
     let query = if target["instant"] == true { query } else { format!("last_over_time(({query})[1h:1s])") };
     let steps = field["thresholds"]["steps"].as_array().unwrap();
     let shown = if let Some(value) = prometheus.query(&query).await.unwrap().first() {

@@ -72,7 +72,7 @@ async fn revoke_in_turn(first: usize) {
 }
 
 async fn loop_until_agreed(change: &str, mut verdict: impl AsyncFnMut() -> Option<bool>) -> bool {
-    // More than the minute for which a failure is reported.
+    // Retry for longer than a minute, because the doctor reports a failure for that long.
     for _ in 0..250 {
         if let Some(is_well) = verdict().await {
             return is_well;

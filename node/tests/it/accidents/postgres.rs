@@ -90,7 +90,7 @@ async fn during_a_dump_old_rows_are_read_once_and_the_doctor_names_the_snapshot(
     sql(&fleet, "DO 'BEGIN FOR n IN 0..100000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END'");
     let (node, _log) = serve(&fleet.database_url(), &[("STINT_CLICKS__KEEP_QUARTER_HOUR_DAYS", "3")]).await;
     finds(&node.client(), &["old-snapshot", "pg_dump (pid "]).await;
-    // Without an index, so that these reads don't count below.
+    // This query uses no index, so that it doesn't affect the index statistics checked below.
     comes_to(
         &fleet,
         "SELECT sum(bots + 1) FROM (SELECT bots FROM click_quarters UNION ALL SELECT at FROM click_chunks) AS kept",

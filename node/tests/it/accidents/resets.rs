@@ -1,4 +1,4 @@
-//! A reset takes each click from the sums that have it, also if it is cut off.
+//! Resetting a link's statistics subtracts its clicks from all totals that include them, even if it is interrupted.
 
 use serde_json::json;
 
@@ -23,7 +23,7 @@ async fn after_hand_overs_each_team_loses_exactly_the_clicks_that_it_got() {
             assert_eq!(admin.put(&format!("{path}/owner"), &json!({ "owner": team })).await.status, 200);
             click(&code, clicks).await;
         }
-        // These push the hand-overs out of the history.
+        // These edits push the hand-overs out of the link's history.
         for number in 0..50 {
             admin.patch(&path, &json!({ "title": number.to_string() })).await;
         }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::support::fleet::{Fleet, FleetOptions, ready};
 use crate::support::{Client, Program, RespClient, free_address, in_parallel, shell};
 
-/// The largest request.
+/// The most IDs that one request can get.
 const LARGEST: u64 = 10_000_000;
 
 /// `stint dev` with the Redis protocol, and a place for its backups.

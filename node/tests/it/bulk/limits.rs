@@ -17,7 +17,7 @@ use crate::support::{TestNode, eventually, in_parallel};
 
 /// How many bulk requests one client may have at a time.
 const REQUESTS_PER_CLIENT: usize = 4;
-/// How many bytes of rows from one owner's bulk requests may be in memory. Each is copied until it takes four.
+/// How many bytes of rows from one owner's bulk requests may be in memory. With copies, they take four times as much.
 const MEMORY: usize = 2 << 20;
 
 /// An endless body with five bytes a second.
@@ -36,7 +36,7 @@ async fn slow_bulk_requests_do_not_block_other_clients() {
     let trickling = in_parallel(REQUESTS_PER_CLIENT, 0..REQUESTS_PER_CLIENT, |_| async {
         loop {
             let answer = send(&slow, NDJSON, trickle()).await;
-            // The requests below, which look for a free place, may have taken the place of this one.
+            // Retry on 503: the probing requests below may have taken this request's concurrency slot.
             if answer.status != 503 {
                 break answer;
             }

@@ -41,7 +41,7 @@ fn add_chunk(fleet: &Fleet, seq: u64, links: impl Iterator<Item = i64>) {
     redis::cmd("XADD").arg("stint:clicks").arg("*").arg("chunk").arg(entry).exec(&mut redis).unwrap();
 }
 
-/// How many clicks of such chunks are counted.
+/// How many clicks are counted on the links with keys from `FIRST_KEY` on.
 fn counted(fleet: &Fleet) -> u64 {
     let sum = format!("SELECT coalesce(sum(clicks), 0) FROM click_totals WHERE key - {FIRST_KEY} BETWEEN 0 AND 99999");
     fleet.primary.execute_on("stint", &sum).trim().parse().unwrap()

@@ -58,7 +58,7 @@ async fn every_click_counts_while_the_counting_node_redis_and_the_primary_are_ki
     let mut clicks = click(&nodes, 5).await;
     nodes.extend([start(), start()]);
     clicks += click(&nodes, 10).await;
-    // The first node has the turn. It dies with nothing in its memory.
+    // The first node holds the lease for counting clicks. It dies with no clicks in its memory.
     clicks += click(&nodes[1..], 5).await;
     nodes.remove(0).kill();
     clicks += click(&nodes, 10).await;

@@ -40,7 +40,7 @@ const REFERRERS: [(&str, &str); 4] = [
     ("", ""),
 ];
 
-/// The clock of a node on that Saturday.
+/// A node's clock that shows Saturday, 24 October 2026.
 #[derive(Debug)]
 struct Saturday;
 
@@ -66,7 +66,7 @@ enum Who {
 
 struct Click {
     at: Timestamp,
-    /// 1 to 6.
+    /// The link's number, from 1 to 6.
     link: i64,
     who: Who,
 }
@@ -111,7 +111,7 @@ fn visit(click: &Click, node: &Node) {
     node.record(Visit { at, target, target_query: "", is_scan: false, is_person: click.who != Who::Program, profile });
 }
 
-/// The numbers of some clicks, counted one by one.
+/// The expected statistics for these clicks, counted naively.
 fn count<'a>(clicks: impl Iterator<Item = &'a Click>) -> Counts {
     let (mut counts, mut visitors) = (Counts::default(), BTreeSet::new());
     for click in clicks {
@@ -127,7 +127,7 @@ fn count<'a>(clicks: impl Iterator<Item = &'a Click>) -> Counts {
     Counts { visitors: visitors.len() as u64, ..counts }
 }
 
-/// The people among some clicks, by their property.
+/// Counts the clicks of people, grouped by `property`.
 fn rank(clicks: &[&Click], property: impl Fn(u8, usize) -> &'static str) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for click in clicks {

@@ -54,8 +54,8 @@ async fn clicks_of_two_nodes_reach_the_database_through_the_stream_once() {
     eventually("the metric", || async { sum(&|node| node.clicks("counted")) == 6000 }).await;
     assert_eq!(sum(&|node| node.clicks("shed")), 0);
     eventually("acknowledged chunks", || async {
-        // There can be more if the machine is busy: then a node may take over chunks that the other was about to
-        // acknowledge.
+        // A busy machine can consume more chunks than were sent: a node may claim chunks that the other
+        // was about to acknowledge.
         sum(&|node| node.chunks("consumed")) >= sum(&|node| node.chunks("streamed"))
     })
     .await;
@@ -264,7 +264,7 @@ async fn if_the_stream_is_full_clicks_go_directly_to_the_database() {
 #[tokio::test]
 async fn a_node_does_not_rest_while_the_stream_has_more_than_one_read_takes() {
     let (redis, database) = (Redis::start(), Database::at(&fresh_database().await));
-    // A read of these takes several transactions.
+    // The chunks are so large that one read from the stream needs several transactions.
     let counts: Vec<_> = (1..=220_i64).map(|link| (link, 1_i32, 1_u64, 0_u64, "", "")).collect();
     for seq in 1..=40_u64 {
         add_entry(&redis, "chunk", &postcard::to_extend(&(7_u128, seq, &counts), vec![2_u8]).unwrap());

@@ -117,7 +117,7 @@ async fn an_import_keeps_all_settings_and_refuses_what_could_repeat_ids() {
     assert!(next > issued && next % 8 == 3, "{next}");
 }
 
-/// Operators choose the `start` of a new namespace from these two.
+/// Operators choose the `start` of a new namespace from the status and the audit.
 #[tokio::test]
 async fn the_status_and_the_audit_show_how_far_a_namespace_has_got() {
     let cluster = Cluster::of(1).start_all().await;

@@ -57,7 +57,7 @@ async fn roll_back(cluster: &Cluster, member: u64) {
     cluster.shell(&format!("cp backup-{member}/raft/raft.* {member}/raft")).await;
 }
 
-/// Flips a bit in the description of the last commit, which the tenth byte of the file selects.
+/// Flips a bit in redb's current commit slot, which the tenth byte of the file selects.
 fn damage_last_commit(data: &Path) {
     let file = data.join("raft/raft.redb");
     let mut bytes = fs::read(&file).unwrap();
@@ -130,7 +130,7 @@ async fn a_follower_whose_log_went_back_says_so_and_is_healthy_only_when_it_has_
     let (mut cluster, node) = start().await;
     let [_, other, follower] = roles(&cluster).await;
     back_up(&cluster, follower).await;
-    // Without the other one, the follower must confirm these IDs.
+    // With the other follower stopped, this follower must acknowledge the next grant.
     cluster.take(other).terminate().await;
     let issued = next_id(&node).await;
     let term = cluster.status().await.unwrap()["term"].clone();

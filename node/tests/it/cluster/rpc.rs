@@ -25,7 +25,7 @@ struct Caller {
     headers: BTreeMap<&'static str, String>,
 }
 
-/// An answer: its status, the word of a refusal, its body.
+/// A response: its status, the code of its refusal, and its body.
 type Answer = (u16, String, String);
 
 impl Caller {

@@ -28,7 +28,7 @@ async fn wait_until_seen(client: &Client, code: &str, expected: &str) -> Duratio
     }
 }
 
-/// The same, on all nodes of a fleet at the same time.
+/// Follows `code` on all nodes at once until it leads to `expected`. Returns how long that took.
 async fn wait_until_seen_everywhere(fleet: &Fleet, code: &str, expected: &str) -> Duration {
     let clients: Vec<_> = (0..fleet.nodes.len()).map(|node| fleet.client(node)).collect();
     let times = join_all(clients.iter().map(|client| wait_until_seen(client, code, expected))).await;

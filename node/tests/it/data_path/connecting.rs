@@ -57,7 +57,7 @@ async fn parameters_that_demand_a_checked_server_get_one() {
     migrate(&url(""), &[("PGSSLROOTCERT", "system"), public[0]]).await;
     migrate(&url(""), &[("PGSSLMODE", "verify-full"), ("PGSSLROOTCERT", &pem)]).await;
     assert_eq!(migrate(&url("sslmode=require"), &[("PGSSLMODE", "verify-full")]).await, "", "the URL comes first");
-    // The system's authorities count too, unless the variable names the same file.
+    // The system's certificate authorities are trusted too, unless `SSL_CERT_FILE` names the same file.
     let private = url(&format!("sslmode=verify-ca&sslrootcert={other}"));
     assert_says(&migrate(&private, &public).await, &["system's authorities", "SSL_CERT_FILE"]);
     both_refuse(&private, &[("SSL_CERT_FILE", &other)], &["UnknownIssuer"]).await;

@@ -1,4 +1,4 @@
-//! Servers that offer less than those that a team runs itself.
+//! Managed database services, which lack some features of self-hosted servers.
 
 use serde_json::json;
 

@@ -104,7 +104,7 @@ async fn the_documented_acl_allows_everything_that_nodes_do() {
     let (redis, sentinel) = (&fleet.redis, Redis::sentinel(&fleet.redis));
     apply_documented_acl(redis).await;
     let ask = |command: &[&str]| redis.ask(&[&["-n", "1"], command].concat());
-    // A counter that must be corrected, and an entry that must be moved aside.
+    // A corrupt ID counter and damaged stream entries make the node run its repair commands too.
     let fingerprint = "000102030405060708090a0b0c0d0e0f".parse::<stint_idgen::CodeKey>().unwrap().fingerprint();
     ask(&["SET", &format!("stint:ids:{fingerprint}"), "no number"]);
     ask(&["XADD", "stint:clicks", "*", "other", "field"]);
@@ -209,7 +209,7 @@ async fn an_idle_node_sends_little_more_than_pings_and_still_notices_entries_and
     click(&node.client(), &create(&node.client(), TARGET).await).await;
     wait_until_blocked(redis).await;
 
-    // The node's pings are the clock. The test's own INFO doesn't count.
+    // Measure time by the node's pings. The test's own INFO commands don't count.
     let pings = |at_least| eventually("pings", move || async move { calls(redis)["ping"] >= at_least });
     let (began, earlier) = (Instant::now(), calls(redis)["ping"]);
     pings(earlier + 2).await;

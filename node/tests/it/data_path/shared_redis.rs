@@ -7,7 +7,8 @@ use crate::support::{Program, eventually, shell};
 
 const SOURCE: (&str, &str) = ("STINT_IDS__SOURCE", "postgres");
 
-/// Makes another database with a shell command, in which `$PRODUCTION` is the first one. Returns its URL.
+/// Creates a database and fills it with a shell command, in which `$PRODUCTION` is the fleet's database. Returns the
+/// new database's URL.
 async fn database(fleet: &Fleet, name: &str, command: &str) -> String {
     fleet.primary.execute(&format!("CREATE DATABASE {name}"));
     let url = fleet.primary.url(name);

@@ -106,10 +106,10 @@ async fn a_new_link_survives_a_failed_read_of_the_domains() {
         let find = || sqlx::query(WAITING).bind(seconds).bind(cancels).fetch_all(&watcher);
         eventually("the node reads the domains", || async { !find().await.unwrap().is_empty() }).await;
     };
-    // What the node has read before is valid for a second.
+    // The node's cached list of domains is valid for a second.
     find_read(1.0, false).await;
     let fail_twice = async {
-        // First the node's regular read, then the request's own.
+        // Cancel the node's periodic read of the domains, and then the read that the request triggers.
         find_read(1.5, true).await;
         find_read(0.1, true).await;
         find_read(0.1, false).await;

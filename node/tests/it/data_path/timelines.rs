@@ -39,7 +39,7 @@ async fn caught_up(primary: &Postgres, replica: &Postgres) {
     eventually("the replica has caught up", || async { replica.execute(&has_all) == "t" }).await;
 }
 
-/// Makes a server its own successor, on the next timeline.
+/// Restarts a server as a replica and promotes it, which raises its timeline.
 fn promote_again(server: &Postgres) {
     server.crash();
     std::fs::write(server.data().join("standby.signal"), "").unwrap();

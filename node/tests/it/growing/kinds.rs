@@ -7,7 +7,7 @@ use crate::support::fleet::ready;
 use crate::support::growing::{Site, created};
 use crate::support::{Client, Cluster, Program};
 
-/// IDs that are too high for JavaScript may be strings.
+/// Gets IDs. The response may have strings for IDs that are too large for JavaScript.
 async fn ids(client: &Client, namespace: &str, count: u64) -> Vec<u64> {
     let answer = created(client, "ids", json!({ "namespace": namespace, "count": count })).await;
     answer["ids"].as_array().unwrap().iter().map(|id| id.to_string().trim_matches('"').parse().unwrap()).collect()

@@ -1,4 +1,4 @@
-//! The commands for the kinds, and the page of the documentation that uses them.
+//! The commands for periodic and scrambled namespaces and for patterns, and the documentation that uses them.
 
 use super::{Dev, printed, stint};
 use crate::support::{Program, commands};

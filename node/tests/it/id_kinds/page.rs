@@ -1,4 +1,4 @@
-//! The kinds on the page "IDs", as a browser without scripts sees it.
+//! The kinds of namespaces on the page "IDs", as a browser without scripts sees it.
 
 use super::{draw, next};
 use crate::support::{Browser, Response, TestNode};

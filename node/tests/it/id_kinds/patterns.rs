@@ -83,7 +83,7 @@ async fn patterns_neither_overlap_nor_take_more_room_than_there_is() {
     }
     admin.patch(TICKETS, &json!({ "max_namespaces": 5 })).await.problem(404, "pattern-not-found");
     admin.post(PATTERNS, &json!({ "pattern": "events.*" })).await.problem(409, "too-many-namespaces");
-    // With `links`, this takes the last place that isn't set aside.
+    // `links` and `orders` use up the namespace slots that the pattern hasn't reserved.
     create(&admin, NAMESPACES, &json!({ "name": "orders" })).await;
     admin.post(NAMESPACES, &json!({ "name": "users" })).await.problem(409, "too-many-namespaces");
     assert_eq!(next(&admin, "shop.tickets.acme").await, 1);

@@ -1,4 +1,4 @@
-//! What a restored directory and an imported export do to each kind.
+//! What a restored directory and an imported export do to each kind of namespace.
 
 use std::collections::HashSet;
 use std::fs;

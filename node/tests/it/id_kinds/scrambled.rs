@@ -1,4 +1,4 @@
-//! Numbers in no visible order.
+//! Scrambled namespaces, whose IDs have no visible order.
 
 use std::collections::HashSet;
 

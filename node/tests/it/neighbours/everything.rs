@@ -106,7 +106,7 @@ async fn stalled_connections(address: &str, key: &str) -> Vec<tokio::net::TcpStr
     connections
 }
 
-/// Uses all that must keep working, until `is_over`.
+/// Keeps sending the ordinary requests that must succeed, until `is_over` is set.
 async fn ordinary_use(client: &Client, is_over: &AtomicBool) {
     let (mut rounds, mut ticks) = (0, tokio::time::interval(std::time::Duration::from_millis(100)));
     while !is_over.load(Ordering::Relaxed) {

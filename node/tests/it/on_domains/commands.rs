@@ -14,7 +14,7 @@ async fn stint(node: &TestNode, key: &str, line: &str) -> (i32, String) {
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-/// The same for an admin's command that must succeed.
+/// Runs a command with the admin key, checks that it succeeds, and returns its output.
 async fn done(node: &TestNode, line: &str) -> String {
     let (code, printed) = stint(node, &node.key, line).await;
     assert_eq!(code, 0, "{line}: {printed}");

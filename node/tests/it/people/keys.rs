@@ -6,7 +6,7 @@ use super::says;
 use crate::support::people::{between, secret};
 use crate::support::{Browser, Client, TestNode};
 
-/// A team admin takes a key through its life. Each secret is shown once.
+/// A team admin creates, rotates and revokes an API key. Each secret is shown once.
 pub(super) async fn create_rotate_and_revoke(client: &Client, key: &str) {
     let mut admin = Browser::in_new_team(client, key, "keys").await.add("keys@example.com", "admin").await;
     let works = async |key: &str| client.with_key(Some(key)).get("/api/v1/links").await.status == 200;

@@ -1,4 +1,4 @@
-//! A person's page lists what they have made, and ends what is ticked.
+//! A person's page lists what they have created, such as API keys, and revokes the ticked items.
 
 use serde_json::json;
 

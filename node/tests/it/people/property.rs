@@ -12,7 +12,7 @@ use crate::support::{Browser, TestNode};
 
 const TEAMS: [&str; 2] = ["shop", "press"];
 const PEOPLE: usize = 3;
-/// Each rank in forms and on pages. A rank is its place here, and `None` is below all.
+/// Each role's form value and label, lowest first. A rank is an index into this list, and `None` is below all.
 const RANKS: [(&str, &str); 4] =
     [("viewer", "Viewer"), ("editor", "Editor"), ("admin", "Team admin"), ("operator", "Operator")];
 const ADMIN: usize = 2;
@@ -31,7 +31,7 @@ enum Kind {
 #[derive(Clone, Copy, Debug)]
 struct Step {
     kind: Kind,
-    /// Who does it. From [`PEOPLE`] on, that is the admin key.
+    /// The index of the acting person. Values from [`PEOPLE`] on mean the admin key.
     actor: usize,
     person: usize,
     team: usize,
@@ -43,11 +43,11 @@ struct Invitation {
     token: String,
     made: Step,
     is_reset: bool,
-    /// Whether something has happened after which it must never work again.
+    /// Whether the invitation must never work again.
     is_over: bool,
 }
 
-/// A node, and what was given to whom.
+/// A node, and a model of the roles that people were given.
 struct World {
     /// The admin key's session in each team, and the team's number.
     teams: Vec<(Browser, String)>,
@@ -217,7 +217,7 @@ impl World {
         }
     }
 
-    /// What somebody can do in a team: with their last session there, or else with a new one.
+    /// A person's effective rank in a team, tested with their last session there, or else with a new session.
     async fn most_of(&mut self, person: usize, team: usize) -> Option<usize> {
         if let Some(session) = self.sessions.get(&(person, team))
             && let Some(rank) = can_do(session).await

@@ -187,7 +187,7 @@ async fn check_api(shop: &Shop, browser: &Browser, role: (&str, &str)) {
         let request = client.request(method.parse().unwrap(), &format!("/api/v1{}", parts.join("/")), &headers, body);
         let status = client.begin(request).await.status().as_u16();
         let refusal = match operation {
-            // These are only for API keys.
+            // These routes only accept API keys.
             "GET /shorten" => Some(401),
             "GET /token" => Some(403),
             _ => (!is_allowed(role, needed, &path)).then_some(403),

@@ -30,7 +30,7 @@ const KEEP_DAYS: &str = "65535";
 #[derive(Deserialize)]
 struct Answers {
     exchanges: Vec<Exchange>,
-    /// The highest ID that it has issued in each namespace.
+    /// The highest ID that the release has issued in each namespace.
     highest_ids: BTreeMap<String, u64>,
 }
 
@@ -40,7 +40,7 @@ struct Exchange {
     request: String,
     headers: BTreeMap<String, String>,
     body: String,
-    /// The `status`, with the `location` or the lasting parts of the `body`.
+    /// The `status`, with the `location` or the stable parts of the `body`.
     answer: Value,
 }
 
@@ -177,16 +177,16 @@ async fn the_allocators_export_of_each_release_is_imported_whole() {
     }
 }
 
-/// The allocators' addresses are part of their data, so tests on one machine take turns.
+/// Takes a file lock, so that only one test at a time uses the fixed addresses in the allocators' recorded data.
 fn recorded_addresses() -> File {
     let file = std::env::temp_dir().join("stint-recorded-allocators.lock");
-    // It may belong to another user. A lock needs no right to write.
+    // The lock file may belong to another user, but locking needs no write permission.
     let turn = File::open(&file).or_else(|_| File::create(&file)).unwrap();
     turn.lock().unwrap();
     turn
 }
 
-/// The directory of each release. A failed test shows up to which one it got.
+/// The directory of each recorded release. A failed test's output shows which release it had reached.
 fn releases() -> impl Iterator<Item = PathBuf> {
     let entries = std::fs::read_dir(RECORDED).unwrap().map(|entry| entry.unwrap().path());
     let releases: Vec<_> = entries.filter(|path| path.is_dir()).collect();
@@ -292,7 +292,7 @@ fn compare(place: &str, recorded: &Value, today: &Value, differences: &mut Vec<S
     }
 }
 
-/// Unpacked data is a copy, so the next IDs are not the ones that follow directly.
+/// Checks that new IDs are above the recorded ones. Unpacked data counts as a restored copy, so IDs are skipped.
 async fn check_next_ids(client: &Client, answers: &Answers) {
     for (name, highest) in &answers.highest_ids {
         let answer = client.post("/api/v1/ids", &json!({ "namespace": name })).await.json();

@@ -17,7 +17,7 @@ use crate::support::{RespClient, TestNode, free_address, run};
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// The program can't list these, so the test tries them.
+/// The routes of the admin port. The program can't list them, so the test requests each.
 const ADMIN_ROUTES: [(&str, &str); 5] =
     [("GET", "/metrics"), ("GET", "/livez"), ("GET", "/readyz"), ("GET", "/log-level"), ("PUT", "/log-level")];
 const REDIS_COMMANDS: [&str; 19] = [
@@ -42,7 +42,7 @@ const REDIS_COMMANDS: [&str; 19] = [
     "QUIT",
 ];
 
-/// The words of each subject.
+/// The public interface: each subject, such as a route's request, with words such as `name:type` that describe it.
 #[derive(Default)]
 struct Interface(BTreeMap<String, BTreeSet<String>>);
 

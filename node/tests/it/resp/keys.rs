@@ -1,4 +1,4 @@
-//! Which namespace a Redis key has.
+//! How Redis keys map to namespaces.
 
 use serde_json::json;
 

@@ -57,7 +57,7 @@ async fn stackexchange_redis_gets_its_sixteen_bytes_back() {
             assert_eq!(client.answer().await, format!("$16 {}", guid.escape_ascii()));
         }
         expect(&mut subscriptions, &[("SUBSCRIBE __Booksleeve_MasterChanged", IGNORED), ("PING", "+PONG")]).await;
-        // It sends writes only to a primary.
+        // StackExchange.Redis sends writes only to a primary.
         assert!(commands.ask("INFO replication").await.contains(r"\r\nrole:master\r\n"));
         expect(&mut commands, &[("PING", "+PONG"), ("INCR orders", id), ("QUIT", "+OK")]).await;
     }
@@ -97,7 +97,7 @@ async fn redisson_and_go_redis_connect_and_increment() {
         ("AUTH KEY", "+OK"),
         ("CLIENT SETNAME shop", "+OK"),
         ("PING", "+PONG"),
-        // It runs a script with two keys, and takes the error `CROSSSLOT` as the sign of a cluster.
+        // Redisson runs a script with two keys, and takes the error `CROSSSLOT` as the sign of a cluster.
         ("EVAL script 2 test1 test2", IGNORED),
         ("INCR orders", ":1"),
         ("INCRBY orders 5", ":6"),

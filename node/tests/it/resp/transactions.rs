@@ -91,7 +91,7 @@ async fn transactions_have_limits_and_large_ones_do_not_stop_small_ones() {
     queue(&mut client, "INCR orders", 10_000).await;
     assert!(client.ask("EXEC").await.ends_with(" :9999 :10000"));
 
-    // Beyond its own 16 KiB, each of these takes 1,008 of the 32,768 shared ones. The last takes the rest.
+    // Beyond its own 16 KiB, each connection takes 1,008 KiB of the shared 32,768 KiB. The last takes the rest.
     let mut large = Vec::new();
     for count in [1024; 32].into_iter().chain([16 + 512]) {
         let mut other = connect().await;

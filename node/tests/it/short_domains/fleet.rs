@@ -120,7 +120,7 @@ async fn nothing_that_a_node_without_host_options_would_ignore_is_stored_beside_
     let fleet = Fleet::small(2).await;
     let admin = fleet.client(0);
     register(&admin, GO, &json!({})).await;
-    // The statement with which such a node follows the domains.
+    // The query with which an older node, without host options, polls the domains.
     let list = "
     SELECT value AS version, id, host, is_ready, is_http, port FROM settings, short_domains";
     let mut older = PgConnection::connect(&format!("{}?application_name=old", fleet.database_url())).await.unwrap();

@@ -1,4 +1,4 @@
-//! The same property on several hosts, which are registered as domains in between, and with hand-overs.
+//! A URL never passes to another owner's link, even with several hosts that become domains, except by a hand-over.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ struct History {
     targets: Vec<(String, &'static str, String)>,
     /// The owner of each link, by its generated code.
     owners: BTreeMap<String, usize>,
-    /// Who has answered each URL at the last visit.
+    /// The link that answered each URL at the last visit.
     answers: BTreeMap<String, Answer>,
     /// The owner to which each URL has led since the last hand-over.
     published: BTreeMap<String, usize>,
@@ -171,7 +171,7 @@ async fn advance(histories: Vec<History>, admin: &Client, domains: usize, is_sam
     in_parallel(4, histories, |history| history.run(&clients, domains, is_same_node)).await
 }
 
-/// Fails if the histories were too tame to show anything.
+/// Fails if the random histories lack the cases that the test is meant to cover.
 fn check_variety(histories: &[History]) {
     let differs = |history: &History| {
         let on_first = |url: &str| history.answers.get(&format!("{}{}", HOSTS[0], &url[url.find('/').unwrap()..]));

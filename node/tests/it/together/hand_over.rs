@@ -125,13 +125,13 @@ async fn targets(client: &Client, root: &str) -> Vec<String> {
     in_parallel(1, paths, async |path| client.head(&path).await.header("location").to_owned()).await
 }
 
-/// Three names above each other, each with and without `forward_path`, go from team to team.
+/// Hands nested names (`a`, `a/x`, `a/x/y`), each with and without `forward_path`, from team to team.
 async fn hand_around(admin: &Client, prefix: &str) {
     let teams = teams(admin).await;
     let outcomes = in_parallel(4, 0..16_usize, async |case| {
         let root = format!("{prefix}-{case}");
         let names = [root.clone(), format!("{root}/x"), format!("{root}/x/y")];
-        // From the longest name on, different teams can create them.
+        // Different teams can create nested names only if the longest comes first.
         for index in if case < 8 { [0, 1, 2] } else { [2, 1, 0] } {
             teams[if case < 8 { 0 } else { index % 2 }].create(&link(&names[index], (case >> index) & 1 == 1)).await;
         }

@@ -74,7 +74,7 @@ async fn a_stale_save_shows_what_changed_and_saving_again_loses_nothing() {
     assert!(!refused.text().contains("<b>"));
     assert_eq!(node.client().get(&path("sale", "")).await.json()["title"], "Theirs");
 
-    // A mistake in between doesn't make the form forget what it is based on.
+    // After a validation error, the form still knows which version of the link it edits.
     let wrong = Form::on(&refused).save(&mut second, &[("max_visits", "many")]).await;
     assert_eq!(wrong.status, 422);
     node.client().patch(&path("sale", ""), &json!({ "valid_from": "2001-01-01T12:00:00Z" })).await;

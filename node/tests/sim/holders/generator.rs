@@ -1,4 +1,4 @@
-//! A generator of Snowflake numbers with a simulated clock, which sometimes returns another time than it shows.
+//! A generator of Snowflake IDs with a simulated clock, which it sometimes misreads.
 
 use std::sync::Arc;
 

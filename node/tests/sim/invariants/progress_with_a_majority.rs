@@ -12,7 +12,7 @@ pub(crate) const fn longest_pause(sickness: Sickness) -> Duration {
     Duration::from_secs(if matches!(sickness, Sickness::Minority) { 8 } else { 20 })
 }
 
-/// `sick` is the time from the beginning of the faults until now.
+/// Checks that no client has waited too long for IDs. `sick` is the time from the start of the faults until now.
 pub(crate) fn check(
     history: &History,
     expected: &BTreeSet<(String, &'static str)>,

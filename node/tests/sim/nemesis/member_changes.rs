@@ -92,7 +92,7 @@ impl MemberChanges {
             }
             Step::Remove { host, replace } => match outcome {
                 Some(Ok(())) => self.removed(world, sim, host, replace),
-                // An earlier attempt has already removed it.
+                // An earlier attempt has already removed the member.
                 Some(Err(why)) if why.contains("there is no member") => self.removed(world, sim, host, replace),
                 _ => {
                     let node_id = self.members[&host];

@@ -10,7 +10,7 @@ use url::form_urlencoded::byte_serialize;
 
 use crate::support::{Browser, Client, Response, command, eventually, free_address};
 
-/// It has characters that must be encoded.
+/// The OIDC client secret, with characters that must be encoded.
 pub(crate) const SECRET: &str = "the client's secret: 100% +~/= of it";
 pub(crate) const ADMIN_KEY: &str = "stint_the_key_of_the_admin";
 const RULES: [(&str, &str); 9] = [
@@ -29,7 +29,7 @@ const RULES: [(&str, &str); 9] = [
 pub(crate) struct Site {
     /// The node's public URL.
     pub(crate) url: String,
-    /// The provider's. For browsers, `localhost` is another site than `127.0.0.1`.
+    /// The identity provider's URL. For browsers, `localhost` is another site than `127.0.0.1`.
     pub(crate) provider_url: String,
     pub(crate) admin: Client,
     pub(crate) admin_port: Client,
@@ -38,7 +38,7 @@ pub(crate) struct Site {
     dir: TempDir,
 }
 
-/// A browser that the provider has sent back, and that hasn't arrived yet.
+/// The provider's redirect to the node's callback, before the browser follows it.
 #[derive(Clone)]
 pub(crate) struct Return {
     /// The path and query of the callback.
@@ -152,7 +152,7 @@ impl Site {
     }
 }
 
-/// The plan for a person with a verified address and these groups.
+/// Tells the test provider to sign in a person with a verified address and these groups.
 pub(crate) fn person(address: &str, groups: &[&str]) -> Value {
     json!({ "claims": { "email": address, "email_verified": true, "access": { "groups": groups } } })
 }

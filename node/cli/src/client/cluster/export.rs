@@ -23,7 +23,8 @@ use crate::client::{Console, GroupAccess};
 const FORMAT: u32 = 3;
 /// The version without compact namespaces. It is written while there are none, so that older programs can read it.
 const UNCOMPACT_FORMAT: u32 = 2;
-/// The version without the list `more`. It is written while that is empty, so that older programs can read the file.
+/// The file version without the state's field `more`. It is written while `more` is empty, so that older
+/// programs can read the file.
 const PLAIN_FORMAT: u32 = 1;
 /// The largest file. With all 10,000 namespaces and all pools leased, an export has about 16 MB.
 const MAX_BYTES: u64 = 64 << 20;
@@ -95,7 +96,7 @@ fn read(path: &Path) -> anyhow::Result<GroupExport> {
         input.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 <= MAX_BYTES,
         "it has more than {MAX_BYTES} bytes"
     );
-    // This follows a byte order mark: PowerShell saves output as UTF-16.
+    // `decode` honours a byte order mark: PowerShell saves output as UTF-16.
     let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
     let ExportFile::<serde::de::IgnoredAny> { format, .. } = serde_json::from_str(&text).context(NO_EXPORT)?;
     ensure!(format <= FORMAT, "a newer version of stint wrote it (format {format}; this one reads up to {FORMAT})");

@@ -14,7 +14,7 @@ use crate::client::table::{Align, Table, printable};
 
 /// A healthy member can lack this many log entries for a moment.
 const HEALTHY_LAG: u64 = 100;
-/// How many paused namespaces are named.
+/// How many paused namespaces the status lists by name.
 const NAMED: usize = 5;
 
 pub(super) fn lines(cluster: &Cluster) -> Vec<String> {
@@ -53,7 +53,7 @@ fn members(cluster: &Cluster) -> Table {
     table
 }
 
-/// The namespaces of a pattern share a line with their sums. Only the paused ones have their own too.
+/// The table of namespaces. A pattern's namespaces are summed in one row, and only get their own rows if paused.
 fn namespaces(namespaces: &[Namespace]) -> Table {
     let numbers = ["FROM", "TO", "FLOOR", "GRANTED", "LIVE", "USED", "RETURNED", "LOST"];
     let [from, to, floor, granted, live, used, returned, lost] = numbers.map(|name| (name, Align::Right));

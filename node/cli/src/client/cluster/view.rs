@@ -55,7 +55,7 @@ pub(super) struct Namespace {
     pub(super) floor: u64,
     #[serde(default)]
     pub(super) paused: bool,
-    /// The pattern that its name matches, such as `tickets.*`.
+    /// The pattern that the namespace's name matches, such as `tickets.*`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) pattern: Option<String>,
     #[serde(flatten)]

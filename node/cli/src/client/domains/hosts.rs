@@ -1,4 +1,4 @@
-//! `stint domains check` and `add-host`: what is in the way of a new host, and adding it to a domain.
+//! `stint domains check` and `add-host`: finds name conflicts for a new host, and adds the host to a domain.
 
 use anyhow::ensure;
 use serde::Deserialize;
@@ -46,7 +46,7 @@ struct TakenName {
     taken_by: Link,
 }
 
-/// The path of a domain's other host.
+/// The API path of an additional host of a domain.
 pub(super) fn path(domain: &str, host: &str) -> String {
     format!("{PATH}/{}/other-hosts/{}", encode(domain), encode(host))
 }
@@ -73,7 +73,8 @@ pub(super) async fn check(client: &ApiClient, args: &CheckHostArgs, console: &mu
     Ok(())
 }
 
-/// Tells what a new domain is about to inherit. Earlier releases have no preview, and the server says what else is wrong.
+/// Warns of the names that a new domain would inherit. A failed preview is ignored: older servers have none, and adding
+/// the domain reports any other error.
 pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'_>) -> anyhow::Result<()> {
     let Ok(preview) = preview(client, host, None).await else { return Ok(()) };
     if !preview.inherited_names.is_empty() {
@@ -92,7 +93,7 @@ pub(super) async fn warn(client: &ApiClient, host: &str, console: &mut Console<'
     Ok(())
 }
 
-/// Adds another host. If names are in the way of one that `is_new`, the operator must choose.
+/// Adds a host to a domain. If the host is new and has name conflicts, `--inherits-names` is required.
 pub(super) async fn add(client: &ApiClient, args: &AddHostArgs, is_new: bool) -> anyhow::Result<Record> {
     if is_new && args.inherits_names.is_none() {
         let conflicts = preview(client, &args.host, Some(&args.to)).await?.conflicts(&args.host);
@@ -128,7 +129,7 @@ impl Preview {
         (!examples.is_empty()).then(|| printable(&warning))
     }
 
-    /// The links to the host whose targets no inherited name takes.
+    /// A warning for each link whose target is on the new host, except those that `conflicts` reports.
     fn leading_there(&self) -> impl Iterator<Item = String> {
         let free = self.links_to_host.iter().filter(|leading| leading.taken_by.is_none());
         free.map(|LinkToHost { link, .. }| {

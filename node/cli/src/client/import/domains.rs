@@ -18,12 +18,12 @@ use crate::client::record::FieldText as _;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hosts {
     pub(super) domains: Domains,
-    /// Those about which the server was asked.
+    /// The hosts for which the server was already asked whether they are short domains.
     asked: BTreeSet<String>,
 }
 
 impl Hosts {
-    /// Asks the server. `chosen` is the value of `--domain`.
+    /// Fetches the server's short domains. `chosen` is the value of `--domain`.
     pub(super) async fn of_server(client: &ApiClient, chosen: Option<&str>) -> anyhow::Result<Self> {
         let Listed { first_host, public_url, domains: listed } = match (list(client).await, chosen) {
             (Ok(Some(listed)), _) => listed,
@@ -50,7 +50,7 @@ impl Hosts {
         Ok(Self { domains, asked: BTreeSet::new() })
     }
 
-    /// Asks whether these hosts are domains for other teams, which the server doesn't list. Returns whether one is.
+    /// Checks whether these hosts are other teams' domains, which the server doesn't list. Returns whether any is.
     pub(super) async fn ask(&mut self, client: &ApiClient, hosts: Vec<String>) -> Result<bool, ClientError> {
         let before = self.domains.closed.len();
         for host in hosts {
@@ -64,7 +64,7 @@ impl Hosts {
         Ok(self.domains.closed.len() > before)
     }
 
-    /// Refuses the rows on such domains that the preview hasn't seen. Returns whether the server was asked.
+    /// Refuses rows on closed or other teams' domains that the preview missed. Returns whether the server was asked.
     pub(super) async fn check(&mut self, client: &ApiClient, rows: &mut [Row]) -> Result<bool, ClientError> {
         let hosts = rows.iter().flat_map(|row| &row.routes).map(|route| &route.host);
         let new: Vec<String> = hosts.filter(|host| self.is_new(host)).cloned().collect();

@@ -1,4 +1,4 @@
-//! Shows the plan of an import with all its doubts, and takes one answer to them.
+//! Shows the column mapping of an import with its open questions, and asks the user to confirm or correct it.
 
 use anyhow::bail;
 use stint_import::{Format, Preview, column_flags};

@@ -88,7 +88,8 @@ impl DryRun {
     }
 }
 
-/// Fails unless the server has dry runs, and lets the API key `update` links. An earlier release refuses the field.
+/// Fails unless the server supports dry runs and, with `update`, lets the API key update links. Older servers refuse
+/// the field `mode`.
 async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     let mode = json!({ "dry_run": true, "update": update.then_some(["url"]) });
     let row = Record::from_iter([("url", json!("https://example.com/")), ("mode", mode)]);
@@ -101,7 +102,7 @@ async fn probe(client: &ApiClient, update: bool) -> anyhow::Result<()> {
     }
 }
 
-/// Corrects the outcomes of the rows that the forecast has accepted.
+/// Sends the rows that passed the local checks to the server as a dry run, and updates their outcomes.
 async fn ask_server(client: &ApiClient, rows: &[Row], outcomes: &mut [Option<Outcome>]) -> anyhow::Result<()> {
     let mut requests = Vec::new();
     for (at, row) in rows.iter().enumerate().filter(|(at, _)| outcomes[*at].as_ref().is_some_and(Outcome::has_link)) {

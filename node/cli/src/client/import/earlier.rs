@@ -1,7 +1,7 @@
-//! Continues an import that an earlier release began. That release kept less of each row, so it sent other requests.
+//! Resumes an import that an earlier release began. That release sent fewer fields, so its requests differ.
 //!
-//! Its last request may have been carried out. A row's idempotency key has the row's place in the request, so each row
-//! gets the place that it had. If the server then knows the key with another request, the row's link exists.
+//! Its last request may have been carried out. A row's idempotency key includes the row's index in the request, so each
+//! row is resent at the same index. If the server then reports a reused key, the row's link exists.
 
 use serde_json::{Map, Value};
 use stint_import::{Field, Layout, Record, Row};
@@ -12,10 +12,10 @@ use crate::client::http::ApiClient;
 
 pub(super) const WARNING: &str = "warning: an earlier release began this import. The links that it has created have no \
                                   second names, passwords, status or history from the file: check them";
-/// The fields that it read from a table.
+/// The fields that the earlier release read from a table.
 const FIELDS: [&str; 6] = ["url", "alias", "title", "tags", "expires_at", "max_visits"];
 
-/// Whether it sent a row that gets no request now. Of all cells, it checked only `has_options` itself.
+/// Whether the earlier release sent a row that is now skipped or refused. The only cell it checked was `has_options`.
 pub(super) fn has_sent(row: &Row, layout: &Layout) -> bool {
     let is_checked = |name: &String| layout.columns.iter().any(|it| it.name == *name && it.field == Field::HasOptions);
     match &row.link {
@@ -24,7 +24,7 @@ pub(super) fn has_sent(row: &Row, layout: &Layout) -> bool {
     }
 }
 
-/// Replaces the results of the rows whose links it has created, by repeating its request for them.
+/// Fetches the results for links that the earlier release created, by replaying its request for those rows.
 pub(super) async fn find_created(
     client: &ApiClient,
     idempotency_key: &str,
@@ -35,7 +35,7 @@ pub(super) async fn find_created(
         if !results.iter().any(was_created) {
             return Ok(());
         }
-        // The server refuses an empty row, which so only holds a place.
+        // An empty row keeps the indexes of the other rows, and the server refuses it.
         let repeat = |(link, result): (&&Record, &RowResult)| {
             if was_created(result) { as_it_was(link, by_generated_code) } else { Record::default() }
         };
@@ -57,7 +57,8 @@ fn was_created(result: &RowResult) -> bool {
     matches!(result, RowResult::Failed { problem } if problem.kind.ends_with("/idempotency-key-reused"))
 }
 
-/// The request that it made of the row. Of a custom link and a generated code, it kept only the code.
+/// The request that the earlier release sent for this link. If a row had a custom name and a generated code, that
+/// release sent only the code.
 fn as_it_was(link: &Record, by_generated_code: bool) -> Record {
     let restored = |field: &str| link.get("restore").and_then(|restore| restore.get(field)).cloned();
     let mut earlier = link.clone();

@@ -18,15 +18,14 @@ use crate::args::StdioPath;
 
 /// The number of bytes at the beginning that identify an input.
 const HEAD: usize = 64 << 10;
-/// How much of a stream is previewed, if it arrives within so much time after its first byte.
+/// How many bytes of a stream are previewed, if they arrive within `PREVIEW_TIME` after the first byte.
 const PREVIEWED: usize = 4 << 20;
 const PREVIEW_TIME: Duration = Duration::from_millis(300);
 
-/// An opened input.
 pub(super) struct Input {
     /// What can be read before the import begins: all of a file, or the beginning of a stream.
     pub(super) sample: Sample,
-    /// What comes after that.
+    /// The rest of a stream after `sample`. `None` if the sample is the whole input.
     rest: Option<Box<dyn Read + Send>>,
     /// The size of a regular file in bytes. `None` for a stream.
     pub(super) length: Option<u64>,
@@ -40,7 +39,7 @@ pub(super) enum Sample {
     Memory(Bytes),
 }
 
-/// The pieces of a stream, as a thread reads them.
+/// Implements `Read` over the buffers that a background thread reads from a stream.
 struct Pieces {
     current: Bytes,
     next: mpsc::Receiver<io::Result<Vec<u8>>>,
@@ -53,7 +52,7 @@ pub(super) struct Identity {
     head_sha256: [u8; 32],
 }
 
-/// Does blocking work. The runtime's own threads for that would keep an interrupted process from ending.
+/// Runs blocking work on its own thread. tokio's blocking pool would keep an interrupted process from exiting.
 pub(super) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     let (sender, result) = oneshot::channel();
     std::thread::Builder::new().name("import".to_owned()).spawn(move || drop(sender.send(work())))?;
@@ -103,7 +102,7 @@ impl Input {
         let mut current = Bytes::from(head);
         let head = &current[..current.len().min(wanted)];
         let identity = Identity::new(None, head);
-        // Half a line could be misread.
+        // End the sample at a line break, because half a line could be misread.
         let whole = head.iter().rposition(|byte| b"\r\n".contains(byte)).map_or(head.len(), |end| end + 1);
         let sample = Sample::Memory(current.split_to(whole));
         Ok(Self { sample, rest: Some(Box::new(Pieces { current, next })), length: None, identity })
@@ -132,7 +131,7 @@ impl Input {
 }
 
 impl Sample {
-    /// Begins to read it again.
+    /// A reader from the start of the sample.
     pub(super) fn open(&self) -> io::Result<Box<dyn Read + Send>> {
         match self {
             Self::File(file) => {
@@ -145,7 +144,7 @@ impl Sample {
     }
 }
 
-/// Reads a stream on a thread, which ends with the stream or when nobody wants its pieces.
+/// Reads a stream into a channel, on a thread that ends with the stream or when the receiver is dropped.
 fn read_pieces(mut stream: impl Read + Send + 'static) -> io::Result<mpsc::Receiver<io::Result<Vec<u8>>>> {
     let (sender, pieces) = mpsc::channel(4);
     std::thread::Builder::new().name("import-input".to_owned()).spawn(move || {

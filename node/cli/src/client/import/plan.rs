@@ -1,4 +1,4 @@
-//! What an import finds out before it creates anything: what the input has, and whether the API key can keep it.
+//! Prepares an import: previews the input, and checks whether the API key may restore its dates, clicks and names.
 
 use anyhow::{Context, bail, ensure};
 use stint_import::{Domains, Field, Format, Layout, Note, Options, Preview, ReadError, Reader, Remedy, preview};
@@ -17,7 +17,7 @@ use crate::client::table::printable;
 /// How to read an input, and what would become of it.
 pub(super) struct Plan {
     pub(super) options: Options,
-    /// `None` if the beginning of a stream isn't enough to read it.
+    /// `None` if the beginning of a stream can't be parsed on its own.
     preview: Option<Preview>,
     /// Whether the preview is of the whole input.
     is_whole: bool,
@@ -36,7 +36,7 @@ impl Plan {
         let mut hosts = hosts(args, client, saved, console).await?;
         let mut options = options(args, hosts.domains.clone());
         if saved.is_some_and(State::is_of_earlier_release) {
-            // That release didn't send other lines, and each row must keep its place in a request.
+            // The earlier release only sent UTF-8 lines, and each row must keep its index in a request.
             options.encoding = Some(encoding_rs::UTF_8);
         }
         console.show_progress("reading the input");
@@ -75,7 +75,7 @@ impl Plan {
         })
     }
 
-    /// Lets a real import begin. Returns its options, and how many rows will get a result.
+    /// Warns of what the import will lose. Returns its options, and how many rows will get a result.
     pub(super) fn approve(self, console: &mut Console<'_>) -> (Options, Option<u64>) {
         let Some(Preview { summary, .. }) = self.preview else { return (self.options, None) };
         for note in [Note::NewCode, Note::NoHistory].into_iter().filter(|note| summary.has(*note)) {
@@ -131,7 +131,7 @@ async fn hosts(
     }
 }
 
-/// The hosts that a preview may have taken for unregistered ones.
+/// The hosts in a preview that could be other teams' short domains, which the server doesn't list.
 fn other_hosts(preview: &Preview) -> Vec<String> {
     let mut hosts: Vec<String> = preview.hosts.iter().cloned().collect();
     for doubt in &preview.doubts {

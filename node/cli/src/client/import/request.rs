@@ -48,8 +48,8 @@ impl RowResult {
     }
 }
 
-/// Whether the API key can give links a history. This sends a link that is always refused: for its visit limit if the
-/// server has accepted its clicks, and otherwise for them.
+/// Whether the API key may restore clicks and creation dates. It probes with a link that has clicks and an invalid
+/// `max_visits`: the server only reports `max_visits` if it has accepted the clicks.
 pub(super) async fn may_restore(client: &ApiClient) -> Result<bool, ClientError> {
     let fields =
         [("url", json!("https://example.com/")), ("max_visits", json!(0)), ("restore", json!({ "clicks": 1 }))];
@@ -79,8 +79,8 @@ pub(super) async fn create(
     }
 }
 
-/// How many of these rows can share a request. Names on other domains are created after it, so a later row that wants
-/// one of them has to wait: the first row gets a name.
+/// How many leading rows can share a request. A row's names on other domains are created after the request, so a later
+/// row with one of those names must wait for the next request. That way the first row wins the name.
 pub(super) fn independent(rows: &[Row]) -> usize {
     let mut waiting: HashSet<(Option<&str>, &str)> = HashSet::new();
     for (at, row) in rows.iter().enumerate() {
@@ -98,7 +98,7 @@ fn names(link: &Record) -> impl Iterator<Item = (Option<&str>, &str)> {
     link.link_names().map(move |name| (domain, name))
 }
 
-/// Gives the rows that have a link their names on other domains, and corrects the outcomes of those that lack one.
+/// Creates the links for the rows' names on other domains. A failure is recorded in the row's outcome.
 pub(super) async fn create_siblings(
     client: &ApiClient,
     idempotency_key: &str,

@@ -8,7 +8,6 @@ use anyhow::{Context, ensure};
 
 use crate::client::record::Record;
 
-/// An open results file.
 #[derive(Debug)]
 pub(super) struct Results {
     writer: BufWriter<File>,
@@ -42,7 +41,6 @@ impl Results {
         Ok(Self { writer: BufWriter::new(file), length, regular })
     }
 
-    /// Adds a line.
     pub(super) fn write(&mut self, entry: &Record) -> anyhow::Result<()> {
         let line = format!("{entry}\n");
         self.length += line.len() as u64;

@@ -5,9 +5,9 @@ use std::io;
 use stint_import::{Layout, ReadError, Reader, Row};
 use tokio::sync::{mpsc, oneshot};
 
-/// No further row is added to a request with so many bytes. By default, nginx accepts 1 MiB.
+/// A request is full once it reaches this many bytes. By default, nginx accepts 1 MiB.
 const MAX_REQUEST: usize = 512 << 10;
-/// How many rows are read ahead: those of the largest request.
+/// How many rows are read ahead: enough for the largest request.
 const AHEAD: usize = 4096;
 
 /// The rows that are left to import.
@@ -32,8 +32,8 @@ impl Rows {
         Ok(Self { next, layout })
     }
 
-    /// At most `jobs` rows for one request, and none at the end of the input. Unless `waits` is set, the first lines of
-    /// a slow stream don't wait for later ones.
+    /// The next batch of at most `jobs` rows; empty at the end of the input. With `waits`, it waits for a full batch,
+    /// otherwise only for the first row.
     pub(super) async fn next_request(&mut self, jobs: usize, waits: bool) -> Result<Vec<Row>, ReadError> {
         let (mut request, mut size) = (Vec::new(), 0);
         while request.len() < jobs && size < MAX_REQUEST {
@@ -45,7 +45,7 @@ impl Rows {
         Ok(request)
     }
 
-    /// What the input was recognised as, if it was read to its end.
+    /// The detected format and columns, once the input was read to its end.
     pub(super) fn last_layout(&mut self) -> Option<Layout> {
         self.layout.try_recv().ok()
     }

@@ -36,14 +36,14 @@ pub(super) struct State {
     /// The value of `--domain`.
     #[serde(default)]
     domain: Option<String>,
-    /// The short domains when the import began. An earlier release knew none.
+    /// The short domains when the import began. Empty in the state files of older releases.
     #[serde(default)]
     pub(super) hosts: Hosts,
     /// The number of the last finished line, starting with 1.
     pub(super) line: u64,
-    /// The size of the input up to the end of that line, in bytes.
+    /// The byte offset of the end of the last finished line.
     pub(super) offset: u64,
-    /// The size of the results up to that line, in bytes. `None` without a results file.
+    /// The size of the results file after the last finished line, in bytes. `None` without a results file.
     pub(super) results_length: Option<u64>,
     /// When the state was saved, in Unix milliseconds.
     pub(super) progress_unix_ms: u64,
@@ -75,12 +75,12 @@ impl State {
         }
     }
 
-    /// The state in the file at `path`, of whichever import it is.
+    /// Reads the state file at `path`, without checking that it belongs to this import.
     pub(super) fn peek(path: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(path).ok()?).ok()
     }
 
-    /// Whether it is from a release that kept less of each row, and so sent other requests.
+    /// Whether an older release wrote this state. It sent fewer fields of each row, so its requests differ.
     pub(super) const fn is_of_earlier_release(&self) -> bool {
         self.reading.is_none()
     }
@@ -118,7 +118,7 @@ impl State {
         Ok(Some(Self { jobs: earlier.jobs.max(self.jobs), ..earlier }))
     }
 
-    /// What makes this import another one than `asked`, and what to do.
+    /// How this saved import differs from the import `asked`, with advice for the user. `None` if they match.
     fn difference(&self, asked: &Self) -> Option<(String, &'static str)> {
         let with = |is_set, flag| format!("{} {flag}", if is_set { "with" } else { "without" });
         let (has_results, same_flags) = (self.results_length.is_some(), "use the same flags");

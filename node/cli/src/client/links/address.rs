@@ -17,7 +17,7 @@ pub(super) async fn address_of(
     connection: &Connection,
 ) -> anyhow::Result<(String, String)> {
     let Ok(url) = Url::parse(link) else {
-        // An earlier release would ignore the query, and take the first domain's link with this name.
+        // An older server would ignore `?domain=`, and use the first domain's link with this name.
         if let Some(host) = chosen {
             ensure!(
                 is_registered(client, host).await?,

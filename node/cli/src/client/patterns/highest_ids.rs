@@ -12,7 +12,7 @@ use tokio::io::AsyncReadExt as _;
 use crate::client::counters::is_frame_of_psql;
 use crate::client::table::printable;
 
-/// Twice the size of 10,000 of the longest lines in UTF-16.
+/// The largest file: twice what 10,000 lines of maximum length take in UTF-16.
 const MAX_BYTES: usize = 4 << 20;
 
 /// The highest ID of each namespace. Tenants are named with or without the pattern's `prefix`.
@@ -21,7 +21,7 @@ pub(super) async fn read(path: &Path, prefix: &str) -> anyhow::Result<BTreeMap<S
         let mut bytes = Vec::new();
         tokio::fs::File::open(path).await?.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
         ensure!(bytes.len() <= MAX_BYTES, "it has more than {MAX_BYTES} bytes");
-        // This follows a byte order mark: PowerShell saves output as UTF-16.
+        // `decode` honours a byte order mark: PowerShell saves output as UTF-16.
         parse(&encoding_rs::UTF_8.decode(&bytes).0, prefix)
     };
     reading.await.with_context(|| format!("cannot use {}", path.display()))
@@ -47,14 +47,15 @@ fn parse(text: &str, prefix: &str) -> anyhow::Result<BTreeMap<String, u64>> {
         let (name, id) =
             row(&cells, prefix, &mut has_full_names).with_context(|| format!("line {number}, `{}`", shown()))?;
         rows += 1;
-        // The results of several tables may be joined.
+        // A tenant can occur twice, if the results of several tables were concatenated.
         highest.entry(name).and_modify(|known| *known = id.max(*known)).or_insert(id);
     }
     ensure!(!highest.is_empty(), "it has no line with a tenant and its highest ID");
     Ok(highest)
 }
 
-/// `has_full_names` is what the earlier rows had. Under `t-*`, a tenant `t-shirts` would look like a full name.
+/// Parses a row into a namespace and its highest ID. All rows or none must have the prefix, which `has_full_names`
+/// tracks: under the pattern `t-*`, a tenant `t-shirts` would look like a full name.
 fn row(cells: &[&str], prefix: &str, has_full_names: &mut Option<bool>) -> anyhow::Result<(String, u64)> {
     let [tenant, id] = cells else { bail!("give two columns, the tenant and its highest ID") };
     let id = id.parse().ok().context("the second column must be a whole number")?;

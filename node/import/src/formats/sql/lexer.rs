@@ -191,14 +191,15 @@ impl Lexer {
     }
 }
 
-/// The functions with which SQLite and Adminer write line breaks and bytes. Others give their last argument.
+/// Evaluates the SQL functions that SQLite and Adminer use for line breaks and bytes. Any other function
+/// yields its last argument.
 fn evaluate(function: &[u8], mut arguments: Vec<Vec<u8>>) -> Vec<u8> {
     let texts: Vec<_> = arguments.iter().map(|argument| String::from_utf8_lossy(argument)).collect();
     match (function, &texts[..]) {
         (b"replace", [text, old, new]) if new.len() <= old.len() => text.replace(&**old, new).into_bytes(),
         (b"char", [code]) => Vec::from_iter(code.parse::<u8>()),
         (b"unhex", [digits]) => hex::decode(&**digits).unwrap_or_default(),
-        // Its escapes are those of JSON.
+        // `unistr` has the same escapes as JSON.
         (b"unistr", [text]) => serde_json::from_str(&format!("\"{}\"", text.replace('"', "\\\"")))
             .unwrap_or_else(|_| text.to_string())
             .into_bytes(),

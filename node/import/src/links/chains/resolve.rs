@@ -19,23 +19,23 @@ use crate::refusal::{ReadError, Refusal};
 /// The fields that keep some visitors from a link's target.
 const PROTECTION: [&str; 6] = ["password", "valid_from", "expires_at", "max_visits", "disabled", "rules"];
 
-/// Where the visitors of a row arrive.
+/// Where a chain of redirects ends.
 #[derive(Clone)]
 enum End {
     Link(Arc<Link>),
     Circle,
-    /// The row that they need has no link.
+    /// The chain leads to a row that is missing, deleted or refused.
     Nowhere,
 }
 
-/// Follows each pointer to its end, once.
+/// Follows each chain of redirects to its end, and caches the results.
 struct Resolver<'a> {
     pointers: &'a BTreeMap<u64, Pointer>,
     may_add_names: bool,
     site: Option<&'a str>,
     budget: Budget,
     ends: HashMap<u64, End>,
-    /// How many names each link has got.
+    /// How many names were added to each link, by row number.
     added: HashMap<u64, usize>,
     chains: Chains,
 }
@@ -56,7 +56,7 @@ fn is_protected(link: &Record) -> bool {
     PROTECTION.iter().filter_map(|field| link.get(field)).chain(link.restored("password_hash")).any(is_set)
 }
 
-/// Reads the input that `open` returns, up to twice.
+/// Finds and resolves the rows that point at other rows. Reads the input from `open` up to twice.
 pub(crate) fn find_chains(
     search: &Search,
     open: impl Fn() -> Result<Reader, ReadError>,
@@ -134,7 +134,7 @@ impl Resolver<'_> {
                 return End::Link(own);
             }
             End::Circle => ("link-loop", "the row leads into a circle of short URLs, and never to a final target"),
-            // The old shortener still has the link.
+            // The target is on the old shortener, which the server accepts, so the row stays unchanged.
             _ if !pointer.is_internal => return End::Link(Arc::clone(&pointer.own)),
             End::Link(_) => (
                 "link-loop",
@@ -143,7 +143,7 @@ impl Resolver<'_> {
             ),
             End::Nowhere if pointer.to.is_some() => ("link-loop", "the row at which it points is deleted or refused"),
             End::Nowhere if url.starts_with('/') => return self.place_on_site(&pointer.own, url),
-            // The server knows whether it has such a link.
+            // No row has this short URL, but the server may have it, so the server decides.
             End::Nowhere => return End::Nowhere,
         };
         self.chains.verdicts.insert(number, Verdict::Refused(Refusal::new(422, problem, cause)));
@@ -166,7 +166,7 @@ impl Resolver<'_> {
         End::Link(own.with_target(&target))
     }
 
-    /// Counts the row's names as those of `link`, if they can be.
+    /// Returns whether the row's names can become additional names of `link`, and if so counts them against its limit.
     fn add_names(&mut self, pointer: &Pointer, link: &Link) -> bool {
         let (own, other) = (&pointer.own.request, &link.request);
         let (added, names) = (self.added.entry(link.line).or_default(), own.link_names().count());

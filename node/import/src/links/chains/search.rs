@@ -1,4 +1,4 @@
-//! Finds the rows that point at other rows, in limited memory. An input without any is read no further.
+//! Finds the rows that point at other rows, in bounded memory. An input that can't have any isn't read again.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use crate::plan::products::Product;
 use crate::record::Record;
 use crate::refusal::ReadError;
 
-/// A file with more hosts has the domains of its targets in a column `domain`.
+/// How many short hosts are tracked. If a file has more, its column `domain` probably holds the hosts of targets.
 pub const MAX_HOSTS: usize = 200;
 /// How many hosts of targets are remembered.
 const MAX_TARGET_HOSTS: usize = 50_000;
-/// The bytes that the rows of all chains may take, unless a workbook may take less. Further rows stay as they are.
+/// The memory budget for the rows of all chains, unless `max_unpacked` is lower. Rows beyond it stay unchanged.
 const MAX_MEMORY: u64 = 64 << 20;
 /// Roughly the bytes that a row takes besides its texts.
 const ROW_WEIGHT: u64 = 512;
 
-/// What the rows of an input have shown about chains.
+/// The hosts seen in the first pass, which tell whether any row can point at another row.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Search {
-    /// Whether a target is a path, or on the server.
+    /// Whether any target is a bare path, or is on one of the server's domains.
     has_internal: bool,
-    /// The hosts of the short URLs, and those of the targets.
+    /// The hosts of the input's short URLs.
     short_hosts: BTreeSet<String>,
     target_hosts: HashSet<String>,
 }
@@ -39,13 +39,13 @@ pub(crate) struct Search {
 pub(super) struct Pointer {
     pub(super) own: Arc<Link>,
     pub(super) has_siblings: bool,
-    /// Whether the server would refuse the target.
+    /// Whether the target is a bare path or on one of the server's domains, so that the server would refuse it.
     pub(super) is_internal: bool,
-    /// The link with that short URL.
+    /// The link at which the row points, if the input has it.
     pub(super) to: Option<Arc<Link>>,
 }
 
-/// The bytes that are left.
+/// The remaining memory budget, in bytes.
 pub(super) struct Budget(u64);
 
 /// A short URL.
@@ -81,14 +81,14 @@ fn printed(row: &Row) -> &[(String, String)] {
     row.origin.as_ref().map_or(&[], |origin| &origin.printed)
 }
 
-/// The address of a name in this row. golink finds names in any case, and with any dashes.
+/// The lookup key for a name on the server. For golink's rows it ignores case and dashes, as golink does.
 fn internal(row: &Row, domain: Option<&str>, name: &str) -> Address {
     let is_golink = row.origin.as_ref().is_some_and(|origin| origin.mapping.product == Some(Product::Golink));
     let name = if is_golink { name.to_lowercase().replace('-', "") } else { name.to_owned() };
     Address::Internal(domain.map(str::to_owned), name)
 }
 
-/// The short URLs of a row, each with the request that keeps it.
+/// The short URLs of a row, each with the request that creates it.
 fn addresses(row: &Row) -> Vec<(Address, &Record)> {
     let Some(first) = request(row) else { return Vec::new() };
     let mut addresses = Vec::new();
@@ -130,7 +130,7 @@ impl Search {
         if !self.has_internal && !self.short_hosts.iter().any(is_target) {
             return Ok(BTreeMap::new());
         }
-        // The links at which they point need room too.
+        // Half of the budget is for the pointing rows, and half for the links at which they point.
         budget.0 /= 2;
         let (mut found, mut half) = (Vec::<(Address, Pointer)>::new(), Budget(budget.0));
         for row in open()? {
@@ -168,7 +168,7 @@ impl Search {
     }
 }
 
-/// The first link with each address at which a row points.
+/// For each address in `pointers`, the first link of the input that has this short URL.
 fn links_at(
     pointers: &[(Address, Pointer)],
     rows: Reader,

@@ -55,7 +55,7 @@ async fn nodes_use_all_shards_through_moved_slots_and_a_failover() {
         assert!(primary.ask(&["KEYS", "st:*}l*"]).matches("st:").count() > 15, "each shard has about a third");
     }
 
-    // One section of the cache, and the stream.
+    // Start migrating two hash slots: one with cached links, and the one with the click stream.
     for key in ["{18}", "stint:clicks"] {
         let slot = cluster.replica.ask(&["CLUSTER", "KEYSLOT", key]);
         let from = slot.parse::<usize>().unwrap() / 5462;

@@ -25,9 +25,9 @@ use crate::client::table::printable;
 
 /// The size of the pages in each pass. They are primes, so that their boundaries differ.
 const PAGE_SIZES: [usize; 4] = [997, 4999, 2003, 19_997];
-/// How many links a note names.
+/// How many links the note about lost redirect rules lists.
 const NAMED: usize = 20;
-/// An older download isn't continued, because its links may have changed.
+/// A partial download older than this is discarded, because its links may have changed.
 const OUTDATED_AFTER: Duration = Duration::from_hours(24);
 
 /// The file that is being written.
@@ -37,9 +37,9 @@ struct Download<'a> {
     /// The links in the file, and the last pass that has seen each.
     known: HashMap<[u8; 16], usize>,
     pass: usize,
-    /// The total in the latest answer.
+    /// The total number of links in the shortener's latest response.
     total: usize,
-    /// By how much the total has fallen. So many links in the file may not exist any more.
+    /// By how much the reported total has fallen. Up to this many links in the file may have been deleted.
     deleted: usize,
 }
 
@@ -143,7 +143,7 @@ impl<'a> Download<'a> {
         Ok(number)
     }
 
-    /// Reads the links that were added meanwhile. Returns the total at the moment of the newest one.
+    /// Reads the links that were created during the pass. Returns the total that the first page reports.
     async fn read_newest(&mut self, size: usize) -> anyhow::Result<usize> {
         let mut page = self.page(0, size).await?;
         let (total, mut number) = (page.total, 1);

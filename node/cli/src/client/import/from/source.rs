@@ -15,10 +15,10 @@ use crate::client::table::printable;
 
 const KEY_VARIABLE: &str = "STINT_FROM_KEY";
 const YOURLS_API: &str = "/yourls-api.php";
-/// What people copy together with the address.
+/// Path suffixes to strip from `--from`, because people paste the URL of the API or the admin page.
 const ENDINGS: [&str; 6] = [YOURLS_API, "/admin/index.php", "/admin", "/rest/v3", "/rest/v2", "/rest"];
 
-/// A server that has shown which product it is.
+/// A running shortener that was identified as Shlink or YOURLS.
 pub(super) struct Source {
     client: ApiClient,
     product: Product,
@@ -27,7 +27,7 @@ pub(super) struct Source {
 
 #[derive(Clone, Copy)]
 enum Product {
-    /// With the version of its API.
+    /// Shlink, with the version of its REST API.
     Shlink(u8),
     Yourls,
 }
@@ -52,7 +52,7 @@ pub(super) fn address(text: &str) -> anyhow::Result<Url> {
     Ok(url)
 }
 
-/// What tells a link from all others.
+/// The short URL of a link from Shlink or YOURLS, which identifies the link.
 pub(super) fn short_url(link: &Value) -> Option<&str> {
     link.get("shortUrl").or_else(|| link.get("shorturl"))?.as_str()
 }
@@ -60,13 +60,13 @@ pub(super) fn short_url(link: &Value) -> Option<&str> {
 impl Source {
     /// Finds out which product answers at `address`.
     pub(super) async fn open(address: &Url, key: Option<&Secret>) -> anyhow::Result<Self> {
-        // A public YOURLS needs none.
+        // A public YOURLS needs no key.
         let key = Secret::new(key.map_or("", Secret::expose).trim_start_matches('\u{feff}').trim());
         let address = address.as_str().trim_end_matches('/');
         let client = ApiClient::new(address, None, PATIENT)?;
         let health = probe(&client, &Call::get("/rest/health")).await?;
         if let Some(version) = json(&health).filter(|it| it["status"].is_string()).and_then(|it| major(&it)) {
-            // Version 3 of the API is newer than Shlink 3.0.
+            // Shlink 3.0 lacks version 3 of the API, so all of 3.x gets version 2.
             return Ok(Self { client, product: Product::Shlink(if version > 3 { 3 } else { 2 }), key });
         }
         let answer =
@@ -84,7 +84,6 @@ impl Source {
         )
     }
 
-    /// The name of the product.
     pub(super) const fn name(&self) -> &'static str {
         match self.product {
             Product::Shlink(_) => "Shlink",
@@ -140,7 +139,7 @@ async fn probe(client: &ApiClient, call: &Call) -> anyhow::Result<Answer> {
     Ok(client.send(call, read).await.map_err(explain)?)
 }
 
-/// Removes the advice that is about Stint's own servers.
+/// Removes the hint "is `stint` running there?", which doesn't apply to another shortener.
 fn explain(error: ClientError) -> ClientError {
     match error {
         ClientError::Unreachable { server, reason, .. } => ClientError::Unreachable { server, reason, refused: false },

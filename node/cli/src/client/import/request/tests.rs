@@ -58,7 +58,7 @@ fn an_import_of_an_export_sends_exactly_the_fields_that_a_link_can_be_created_wi
     let sent: Map<_, _> = serde_json::from_str(&json(&Value::from(exported).to_string(), true)).unwrap();
     let not_exported = ["alias_length", "mode", "other_names", "password", "reuse"];
     assert_eq!(sorted(sent.keys().map(String::as_str).chain(not_exported)), fields_of("CreateLinkRequest"));
-    // The team needs a flag of its own.
+    // The team is only sent with `--keep-teams`.
     assert_eq!(
         sorted(sent["restore"].as_object().unwrap().keys()),
         sorted(fields_of("RestoreRequest").iter().filter(|field| *field != "team"))
