@@ -4,11 +4,11 @@ pub(crate) mod cells;
 pub(crate) mod columns;
 pub(crate) mod dates;
 pub(crate) mod doubts;
+pub(crate) mod extra_names;
 pub(crate) mod headings;
 pub(crate) mod mapped;
 mod misfits;
 pub(crate) mod products;
-pub(crate) mod seconds;
 pub(crate) mod survey;
 
 pub use crate::formats::database::Related;

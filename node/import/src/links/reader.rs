@@ -65,7 +65,7 @@ impl Reader {
             dates: options.dates.or(dates.settled()),
             folder: options.folder.or_else(|| names.settled()),
             encoding: options.encoding.or_else(|| self.input.records.settled_encoding()),
-            columns: options.columns.iter().cloned().chain(survey.seconds.dropped()).collect(),
+            columns: options.columns.iter().cloned().chain(survey.extra_names.dropped()).collect(),
             related: Arc::new(self.input.records.related()),
             ..options.clone()
         }

@@ -8,10 +8,10 @@ use indexmap::IndexMap;
 use super::cells::is_any;
 use super::columns::{Column, Mapping, Names};
 use super::doubts::{Doubt, Today, short_host};
+use super::extra_names::ExtraNames;
 use super::headings::protection;
 use super::misfits::Misfit;
 use super::products::Product;
-use super::seconds::Seconds;
 use crate::field::{Field, chosen, has_part, plain};
 use crate::refusal::Refusal;
 
@@ -35,7 +35,7 @@ pub struct PlannedColumn {
 pub(crate) struct Survey {
     choices: Vec<(String, Field)>,
     today: Today,
-    pub(crate) seconds: Seconds,
+    pub(crate) extra_names: ExtraNames,
     pub(crate) product: Option<Product>,
     columns: IndexMap<(String, u8), Seen>,
     /// The columns of the last row, and where each is in `columns`.
@@ -85,7 +85,7 @@ impl Survey {
         Self {
             choices: choices.to_vec(),
             today,
-            seconds: Seconds::default(),
+            extra_names: ExtraNames::default(),
             product: None,
             columns: IndexMap::new(),
             current: None,
@@ -108,7 +108,8 @@ impl Survey {
     /// For each column whose use is in doubt, the first row that shows why.
     pub(crate) fn doubts(&self) -> Vec<(u64, Refusal)> {
         let verdict = |name: &String, seen: &Seen| {
-            let misfit = seen.misfit.as_ref().filter(|_| self.seconds.dropped().all(|(dropped, _)| dropped != *name));
+            let misfit =
+                seen.misfit.as_ref().filter(|_| self.extra_names.dropped().all(|(dropped, _)| dropped != *name));
             seen.doubt.verdict(name).or_else(|| misfit?.verdict(name, seen.field))
         };
         self.columns.iter().filter_map(|((name, _), seen)| verdict(name, seen)).collect()
@@ -135,7 +136,7 @@ impl Survey {
 
     /// Looks at a row. `names` has the names of its link, unless they are refused.
     pub(crate) fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], names: Option<&Names>) {
-        self.seconds.examine(mapping, cells, &self.choices);
+        self.extra_names.examine(mapping, cells, &self.choices);
         let is_vague = |at: &usize| {
             let heading = &mapping.columns[*at].name;
             is_any(heading, &["url", "link"]) && chosen(&self.choices, heading).is_none()

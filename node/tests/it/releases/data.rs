@@ -99,7 +99,7 @@ async fn the_dev_directory_of_each_release_moves_whole_to_a_fleet() {
 
 #[tokio::test]
 async fn the_database_and_the_allocators_of_each_release_open_whole() {
-    let _turn = recorded_addresses();
+    let _lock = recorded_addresses();
     for release in releases() {
         let (database, redis) = (migrated_dump(&release.join("postgres.sql.gz")).await, Redis::start());
         let mut cluster = start_allocators(&release.join("allocators.tar.gz")).await;
@@ -163,7 +163,7 @@ async fn the_export_of_each_release_is_imported_whole() {
 #[tokio::test]
 async fn the_allocators_export_of_each_release_is_imported_whole() {
     // An import makes sure that nothing answers at the old addresses.
-    let _turn = recorded_addresses();
+    let _lock = recorded_addresses();
     let with_export: Vec<_> = releases().filter(|release| release.join("allocators.export.gz").exists()).collect();
     assert!(!with_export.is_empty());
     for release in with_export {
@@ -181,9 +181,9 @@ async fn the_allocators_export_of_each_release_is_imported_whole() {
 fn recorded_addresses() -> File {
     let file = std::env::temp_dir().join("stint-recorded-allocators.lock");
     // The lock file may belong to another user, but locking needs no write permission.
-    let turn = File::open(&file).or_else(|_| File::create(&file)).unwrap();
-    turn.lock().unwrap();
-    turn
+    let lock_file = File::open(&file).or_else(|_| File::create(&file)).unwrap();
+    lock_file.lock().unwrap();
+    lock_file
 }
 
 /// The directory of each recorded release. A failed test's output shows which release it had reached.

@@ -17,7 +17,7 @@ const SAMPLE: usize = 1000;
 
 /// The evidence, by heading, on whether the columns `keyword`, `link` and `url` hold additional names.
 #[derive(Debug, Default)]
-pub(crate) struct Seconds {
+pub(crate) struct ExtraNames {
     columns: BTreeMap<String, Evidence>,
     cells: usize,
 }
@@ -33,7 +33,7 @@ struct Evidence {
     is_odd: bool,
 }
 
-impl Seconds {
+impl ExtraNames {
     /// Adds a row's cells to the evidence.
     pub(crate) fn examine(&mut self, mapping: &Mapping, cells: &[Cow<'_, str>], choices: &[(String, Field)]) {
         let cell = |at: usize| cells.get(at).map(|it| it.trim()).filter(|it| !it.is_empty() && !is_placeholder(it));
