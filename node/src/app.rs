@@ -44,14 +44,12 @@ const CLOSED_WITHIN: Duration = Duration::from_secs(5);
 /// What a node needs besides its configuration.
 #[derive(Clone, Debug)]
 pub struct Runtime {
-    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// The source of randomness.
     pub entropy: Arc<dyn Entropy>,
     /// The log filter, for the admin port.
     pub log_level: LogLevel,
     /// Where spans of requests are sent.
     pub traces: Traces,
-    /// The pages for operators.
+    /// The pages of the manual that the node serves to operators, such as the runbook.
     pub manual: Manual,
 }

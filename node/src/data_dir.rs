@@ -45,89 +45,68 @@ pub struct DataDir {
 
 /// The code key or the admin key.
 pub struct SecretKey {
-    /// The key.
     pub text: String,
-    /// Whether it was created just now.
+    /// Whether this start generated the key.
     pub new: bool,
 }
 
 /// Why a directory can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
-    /// The directory or a file in it can't be read or written.
     #[error("can't {action} {path}")]
     Io {
         /// The operation, such as `read`.
         action: &'static str,
-        /// The file or directory.
         path: PathBuf,
-        /// The operating system's error.
         #[source]
         source: io::Error,
     },
-    /// A newer version of Stint has written the directory.
     #[error(
         "the data directory {path} was written by a newer version of Stint (format {found}, this one reads {FORMAT}); \
              use that version or newer"
     )]
     Newer {
-        /// The directory.
         path: PathBuf,
-        /// Its format.
         found: u32,
     },
-    /// `stint move` has taken the data to a fleet.
     #[error(
         "the data directory {path} was moved to the database {database}, and would issue the same IDs as that fleet; \
          use `stint serve`, or run `stint move` again if it was interrupted (see docs/running/move-to-fleet.md)"
     )]
     Moved {
-        /// The directory.
         path: PathBuf,
         /// The database, as `host:port/name`.
         database: String,
     },
-    /// `stint move` was given another directory than that of `stint dev`.
     #[error("{path} is not a data directory of `stint dev`, because it has no {missing}; name one with --data-dir")]
     NothingToMove {
-        /// The directory.
         path: PathBuf,
-        /// The file that it lacks.
         missing: &'static str,
     },
-    /// The directory contains other files.
     #[error("{path} is not a data directory of Stint, and not empty; choose another with --data-dir")]
     Foreign {
-        /// The directory.
         path: PathBuf,
     },
-    /// The file `FORMAT` doesn't contain a number.
     #[error("{path} doesn't contain a format number; restore it from a backup")]
     Unreadable {
-        /// The file.
         path: PathBuf,
     },
-    /// Another process uses the directory.
     #[error("the data directory {path} is in use by another process: stop that one first")]
     InUse {
-        /// The directory.
         path: PathBuf,
     },
     /// A file doesn't contain a valid key. The error doesn't show what it contains.
     #[error("{path} doesn't contain {expected}; restore it from a backup")]
     BadSecret {
-        /// The file.
         path: PathBuf,
         /// What the file should contain.
         expected: &'static str,
     },
-    /// The code key is missing, but the database contains codes that depend on it.
     #[error(
         "code.key is missing from {path}; restore it from a backup: every code in stint.db depends on it \
          (or set codes.key to the key that was used first)"
     )]
     LostCodeKey {
-        /// The directory.
         path: PathBuf,
     },
 }
@@ -217,7 +196,7 @@ fn check_empty(path: &Path) -> Result<(), DataDirError> {
     for entry in fs::read_dir(path).map_err(failed("read", path))? {
         let name = entry.map_err(failed("read", path))?.file_name();
         if !ALLOWED_IF_UNUSED.iter().any(|ours| name == *ours) {
-            // Another process may have just begun to use it.
+            // Another process may have just begun to use the directory, and created `FORMAT` in the meantime.
             let is_ours = path.join("FORMAT").try_exists().map_err(failed("read", path))?;
             return if is_ours { Ok(()) } else { Err(DataDirError::Foreign { path: path.to_owned() }) };
         }

@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use mimalloc::MiMalloc;
 use stint::program::Manual;
 
-/// Granting a block takes about a hundred small allocations on three members. With the system's allocator, a cluster
-/// grants about 7 % fewer blocks.
+/// mimalloc, because granting a block takes about a hundred small allocations on three members. With the system's
+/// allocator, a cluster grants about 7 % fewer blocks.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// These are links to `docs/`, so that a package contains the files. They aren't in the library, which would be compiled
-/// again after each edit.
+/// The embedded pages of the manual. The files are symlinks into `docs/`, so that a Cargo package contains them.
+/// Embedding them in the library would recompile it after each edit of the docs.
 const MANUAL: Manual = Manual {
     runbook: include_str!("../manual/runbook"),
     allocator: include_str!("../manual/allocator"),

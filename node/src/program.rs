@@ -40,7 +40,7 @@ pub fn main(manual: Manual) -> ExitCode {
     let invocation = match Invocation::parse(std::env::args_os()) {
         Ok(invocation) => invocation,
         Err(error) => {
-            // If this fails, there is no other way to report it.
+            // If printing fails, there is no other way to report the error.
             let _ = error.print();
             return ExitCode::from(error.exit_code());
         }
@@ -148,7 +148,7 @@ fn cluster(file: Option<&Path>, command: &ClusterCommand) -> anyhow::Result<Exit
         Ok(environment) => environment,
         Err(code) => return Ok(code),
     };
-    // No node can answer these, so STINT_SERVER doesn't count for them.
+    // `export` and `import` talk directly to the allocators, so they ignore STINT_SERVER.
     let is_direct = matches!(command, ClusterCommand::Export(_) | ClusterCommand::Import(_));
     let environment = if is_direct { ClientEnvironment::default() } else { environment };
     if let Some(target) = group.named_server(&environment) {
@@ -158,7 +158,7 @@ fn cluster(file: Option<&Path>, command: &ClusterCommand) -> anyhow::Result<Exit
         Ok(loaded) => loaded,
         Err(code) => return Ok(code),
     };
-    // Nodes run this before each start, and must also start while the allocators are down.
+    // Nodes run `stint cluster record` before each start, and must also start while the allocators are down.
     if let (ClusterCommand::Record(_), Some(id)) = (command, &loaded.config.cluster.id) {
         print_error(&format!("group {id} is recorded already (cluster.id)"));
         return Ok(ExitCode::SUCCESS);
@@ -203,7 +203,8 @@ async fn run_with_data_dir(
     let runtime = node_runtime(&loaded)?;
     let config = &mut loaded.config;
     let configured = config.http.listen.get();
-    // With port 0, the port is different at each start, so the configured address isn't better than the current one.
+    // Short URLs keep the configured address, not the temporary loopback port. A configured port 0 isn't worth keeping,
+    // because it differs at each start.
     if configured.port() != 0 {
         config.http.public_url = Some(config.http.public_url_at(configured));
     }
@@ -418,6 +419,6 @@ fn print_output(text: &str) -> anyhow::Result<ExitCode> {
 }
 
 fn print_error(text: &str) {
-    // If stderr is closed, there is no other way to report it.
+    // If stderr is closed, there is no other way to report the error.
     let _ = writeln!(std::io::stderr(), "{text}");
 }

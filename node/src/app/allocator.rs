@@ -37,11 +37,10 @@ const TRANSFERRED_WITHIN: Duration = Duration::from_secs(2);
 /// A running allocator.
 #[derive(Debug)]
 pub struct AllocatorNode {
-    /// Its number.
+    /// The member's number in its Raft group (`cluster.node_id`).
     pub node_id: u64,
     /// The address of its RPC port.
     pub address: SocketAddr,
-    /// The address of the admin port.
     pub admin_address: SocketAddr,
     front: Front,
     background: Tasks,
@@ -59,7 +58,7 @@ enum Bound {
     Node(Box<Ports>),
 }
 
-/// What answers on these ports.
+/// What serves an allocator's ports other than the RPC port.
 #[derive(Debug)]
 enum Front {
     /// Only the admin port.
@@ -78,7 +77,7 @@ pub fn start_allocator(config: &Config, bootstrap: bool, runtime: &Runtime) -> a
     let listener = bind(config.cluster.listen.get()).context("the allocator's port (cluster.listen)")?;
     let address = listener.local_addr()?;
     let bound = if config.cluster.serve_ids {
-        // A wrong file of keys must be noticed before the member joins a group.
+        // An invalid file of API keys must fail the start before the member joins a group.
         configured_keys(config)?;
         Bound::Node(Box::new(Ports::bind(config)?))
     } else {
@@ -189,8 +188,8 @@ impl AllocatorNode {
         self.failure.get().map(String::as_str)
     }
 
-    /// Stops in order. A leader first lets another member take over, so that clients needn't wait for an election.
-    /// Returns false if something had to be cut off.
+    /// Shuts down gracefully. A leader first lets another member take over, so that clients needn't wait for an
+    /// election. Returns false if something had to be cut off.
     pub async fn stop(self) -> bool {
         let (drained, deadline) = match self.front {
             Front::Admin(frontend) => {
@@ -207,7 +206,8 @@ impl AllocatorNode {
         };
         let finished = self.background.finish(deadline).await;
         let closed = tokio::time::timeout(CLOSED_WITHIN, async {
-            // Connections are closed first. Otherwise the core would report an error for each call that still arrives.
+            // Connections are closed first. Otherwise the Raft core would report an error for each call that still
+            // arrives.
             self.connections.close().await;
             if let Some(group) = self.member.group() {
                 group.stop().await;

@@ -48,7 +48,7 @@ use super::own_worker::OwnWorker;
 /// How long a request for IDs waits for a new block before it is answered with 503.
 const ID_PATIENCE: Duration = Duration::from_secs(2);
 
-/// What the routes of all nodes use if the node has a database.
+/// The optional parts of the ID API, which only a node with a database has.
 pub(super) struct DatabaseParts {
     pub(super) keys: Arc<ManageKeys>,
     pub(super) people: Arc<KnownPeople>,
@@ -68,7 +68,7 @@ pub(super) struct IdParts<'a> {
     pub(super) known: NodeComponents,
     pub(super) clients: LimitedClients,
     pub(super) keys: ConfiguredKeys,
-    /// The namespaces of which to reserve IDs at once.
+    /// The namespaces whose IDs the node reserves at startup, before their first request (`ids.warm`).
     pub(super) warm: &'a [NamespaceName],
     pub(super) settings: HttpSettings,
     pub(super) registry: &'a Registry,
@@ -104,7 +104,7 @@ pub(super) fn id_api(parts: IdParts<'_>, database: Option<DatabaseParts>, runtim
     if !parts.warm.is_empty() {
         let warm_up = WarmUp::default();
         background.start_endless("warm-up", warm_up.clone().run(Arc::clone(&namespaces), parts.warm.to_vec()));
-        // A node with links is ready as soon as it can redirect.
+        // On a node with links, the warm-up doesn't delay readiness, because redirects need no IDs.
         health = if codec.is_some() { health.with(Optional(warm_up)) } else { health.with(warm_up) };
     }
     if let Some(worker) = parts.snowflakes.clone().map(OwnWorker) {

@@ -22,7 +22,7 @@ pub fn allocators_client(cluster: &ClusterConfig) -> anyhow::Result<Arc<RemoteAl
     Ok(client_with(cluster, certificates(cluster)?))
 }
 
-/// The same as [`allocators_client`], with certificates that are already loaded.
+/// Creates a client of the allocators, like [`allocators_client`], with certificates that are already loaded.
 pub(super) fn client_with(cluster: &ClusterConfig, tls: Option<Tls>) -> Arc<RemoteAllocator> {
     let options = RemoteOptions {
         addresses: cluster.allocators.iter().map(ToString::to_string).collect(),
@@ -33,13 +33,13 @@ pub(super) fn client_with(cluster: &ClusterConfig, tls: Option<Tls>) -> Arc<Remo
     Arc::new(RemoteAllocator::new(options, &dialer(tls), &Connections::with_round_trip(cluster.round_trip.get())))
 }
 
-/// The configured secret, in the form that calls contain.
+/// The cluster secret that authenticates RPC calls, together with the previous secret during a rotation.
 pub(super) fn secret(cluster: &ClusterConfig) -> Option<ClusterSecret> {
     let secrets = cluster.secret.iter().chain(&cluster.previous_secret);
     secrets.map(|secret| ClusterSecret::of(secret.expose())).reduce(ClusterSecret::replacing)
 }
 
-/// The configured certificates.
+/// Loads the TLS certificates for connections to the allocators. `None` if TLS isn't configured.
 pub(super) fn certificates(cluster: &ClusterConfig) -> anyhow::Result<Option<Tls>> {
     let (Some(cert), Some(key), Some(ca)) = (&cluster.tls.cert, &cluster.tls.key, &cluster.tls.ca) else {
         return Ok(None);

@@ -43,15 +43,13 @@ use crate::data_dir::{DataDir, SecretKey};
 pub struct DevNode {
     /// The address of the public port.
     pub address: SocketAddr,
-    /// The address of the admin port.
     pub admin_address: SocketAddr,
     /// What short URLs begin with.
     pub public_url: String,
-    /// The admin key.
     pub admin_key: Secret,
-    /// Whether this start created it.
+    /// Whether this start generated the admin key.
     pub admin_key_is_new: bool,
-    /// The file that contains it, unless it is configured.
+    /// The file with the admin key. `None` if the key comes from the configuration.
     pub admin_key_file: Option<PathBuf>,
     frontend: Frontend,
     background: Tasks,
@@ -140,7 +138,7 @@ impl DevNode {
         self.frontend.failed(&self.background).await;
     }
 
-    /// Stops in order. Acknowledged writes are kept in any case. Returns false if something had to be cut off.
+    /// Shuts down gracefully. Acknowledged writes are kept in any case. Returns false if something had to be cut off.
     pub async fn stop(self) -> bool {
         let drained = self.frontend.stop().await;
         let finished = self.background.finish(self.frontend.deadline()).await;

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Runtime;
 
-/// How much longer than the deadline the servers may take, so that they can report what they cut off.
+/// Extra time after the shutdown deadline, in which the servers can report the connections that they aborted.
 const SLACK: Duration = Duration::from_millis(250);
 const RESP_PORT: &str = "the port for the Redis protocol (resp.listen)";
 
@@ -52,7 +52,6 @@ pub(super) struct Frontend {
     deadline: Duration,
 }
 
-/// Binds the admin port.
 pub(super) fn bind_admin(config: &Config) -> anyhow::Result<TcpListener> {
     bind(config.admin.listen.get()).context("the admin port (admin.listen)")
 }
@@ -62,7 +61,7 @@ pub(super) fn resp_tls(config: &RespConfig) -> anyhow::Result<Option<TlsAcceptor
     let (Some(cert), Some(key)) = (&config.cert, &config.key) else { return Ok(None) };
     let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
     let chain = chain.with_context(|| format!("can't read a certificate from {cert} (resp.cert)"))?;
-    // The path isn't shown, because somebody may have set the key itself.
+    // The error omits the path, because somebody may have put the private key itself into `resp.key`.
     let key = PrivateKeyDer::from_pem_file(key).context("can't read a private key from the file resp.key")?;
     let server = stint_config::tls::server(chain, key)
         .with_context(|| format!("{cert} (resp.cert) has no certificate for the key in resp.key"))?;
@@ -70,7 +69,6 @@ pub(super) fn resp_tls(config: &RespConfig) -> anyhow::Result<Option<TlsAcceptor
 }
 
 impl Ports {
-    /// Binds all ports.
     pub(super) fn bind(config: &Config) -> anyhow::Result<Self> {
         let listener = bind(config.http.listen.get()).context("the public port (http.listen)")?;
         let admin_listener = bind_admin(config)?;
@@ -123,7 +121,7 @@ impl Ports {
 }
 
 impl Frontend {
-    /// Opens no port yet.
+    /// Reads the limits and timeouts from `config`. No port is open yet.
     pub(super) fn new(config: &Config) -> Self {
         let ports = if config.resp.listen.is_some() { 2 } else { 1 };
         check_open_files(config.http.max_connections.saturating_mul(ports));

@@ -1,4 +1,4 @@
-//! Collects what the parts of a running node know, for the diagnosis.
+//! Collects the state of a running node's components, for the diagnosis that `stint doctor` shows.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -14,23 +14,24 @@ use stint_telemetry::metrics::{ClickMetrics, Registry};
 
 use super::own_worker::OwnWorker;
 
-/// If a node has had no IDs for this long and gets none, requests for them fail.
+/// The diagnosis reports a namespace's reserved IDs as used up once the node has had none for this long, and can't get
+/// a new block.
 const USED_UP_AFTER: Duration = Duration::from_secs(2);
 
-/// Where a node keeps its links.
+/// The state of the database with a node's links, for the diagnosis.
 pub(super) trait LinkStorage: Debug + Send + Sync {
     fn database(&self) -> Database;
 
-    /// As [`Overview::awaits_link_keys`].
+    /// Whether the node is still waiting for a server before it can start its sources of link keys.
     fn awaits_link_keys(&self) -> bool {
         false
     }
 }
 
-/// The parts that a node has.
+/// The components whose state the diagnosis reports. Those that the node doesn't have are `None`.
 #[derive(Debug)]
 pub(super) struct NodeComponents {
-    /// Its name in the allocators' records.
+    /// The node's name in the allocators' records.
     pub(super) node: String,
     pub(super) is_embedded: bool,
     pub(super) registry: Registry,
@@ -43,7 +44,7 @@ pub(super) struct NodeComponents {
 }
 
 impl NodeComponents {
-    /// A node that has at most the allocators.
+    /// Leaves all optional components unset, except `allocators`.
     pub(super) fn new(node: String, registry: &Registry, allocators: Option<Arc<dyn Availability>>) -> Self {
         Self {
             node,

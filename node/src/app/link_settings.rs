@@ -23,7 +23,7 @@ pub(super) struct LinkSettings {
     pub(super) countries: Option<Arc<Countries>>,
     pub(super) ignore_case: bool,
     pub(super) sso: Option<SsoSettings>,
-    /// The files with domains, and whether each allows or blocks them.
+    /// The files with lists of domains, each with `true` for an allowlist or `false` for a blocklist.
     files: Vec<(HostsFile, bool)>,
 }
 

@@ -234,7 +234,8 @@ pub(super) async fn link_api(mut parts: IdParts<'_>, links: LinkParts<'_>, runti
     }
 }
 
-/// Refuses a public URL on a further domain. Its short URLs would lead to the links of that domain.
+/// Refuses a public URL whose host is also registered as a further short domain. The first domain's short URLs would
+/// lead to the links of that other domain.
 pub(super) fn check_public_host(api: &Api) -> anyhow::Result<()> {
     let host = api.short_domains.public_host();
     anyhow::ensure!(
@@ -251,7 +252,7 @@ async fn start_domains(domains: ManageDomains, registry: &Registry, background: 
             tokio::time::sleep(DOMAINS_READ_WITHIN / 40).await;
         }
     };
-    // The task below logs why this failed.
+    // A timeout is ignored here: the background task below retries, and logs the error.
     let _ = tokio::time::timeout(DOMAINS_READ_WITHIN, reading).await;
     let domains = Arc::new(domains);
     background.start_endless(

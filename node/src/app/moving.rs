@@ -38,19 +38,19 @@ pub(crate) struct Move<'a> {
     pub(crate) secrets_dir: Option<&'a Path>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// Gets a line for each step.
+    /// Prints a line of progress for each step.
     pub(crate) say: &'a (dyn Fn(&str) + Sync),
 }
 
 /// The database and the allocators that get the data.
 struct Fleet {
     database: Intake,
-    /// What the database said when the move connected.
+    /// What the database had recorded about moves when this run connected.
     record: Record,
     allocators: Option<Arc<dyn Allocator>>,
 }
 
-/// The data, read and checked.
+/// The data to move, after it was read and validated.
 struct Cargo {
     copy: WorkingCopy,
     source: Source,
@@ -78,8 +78,8 @@ impl Move<'_> {
                 allocators: fleet.allocators_id(),
             },
         };
-        // The claim's locks are held during the mark. So of two directories, only the one that gets the database is
-        // marked.
+        // The database stays locked while the directory is marked as moved. So if two directories are moved to one
+        // database at once, only the winner is marked.
         fleet.database.begin_claim(&destination.id).await?;
         if dir.destination.is_none() {
             dir.mark(&destination)?;
@@ -103,7 +103,7 @@ impl Move<'_> {
             None
         } else {
             let allocators = allocators_client(cluster)?;
-            // This changes nothing. Unlike a question, it needs a leader and a majority.
+            // A no-op command as a health check. Unlike a status query, it needs a leader and a majority.
             submit(&*allocators, Command::RaiseTimeline { timeline: 0 }).await?;
             Some(allocators)
         };
@@ -133,7 +133,8 @@ impl Move<'_> {
         Ok((Cargo { copy, source, tables }, secrets))
     }
 
-    /// The steps after the mark. Returns what the operator should know.
+    /// Copies namespaces, patterns, pools and tables, once the directory is marked as moved. Returns notes for the
+    /// operator.
     async fn transfer(&self, cargo: &mut Cargo, fleet: &mut Fleet) -> anyhow::Result<Vec<String>> {
         let Cargo { copy, source, tables } = cargo;
         fleet.database.commit().await?;
@@ -158,7 +159,8 @@ impl Move<'_> {
             }
         }
         bar.finish_and_clear();
-        // Without allocators the lane keeps its source, so that allocators that are added later must skip its keys.
+        // Without allocators, the lane keeps the allocator of `stint dev` as its source. So allocators that are added
+        // later must skip the link keys that are already used.
         let source = fleet.allocators_id().unwrap_or_else(|| copy.links.source.clone());
         fleet.database.finish(&copy.fingerprint, &LaneMark { source, mark: copy.links.mark }).await?;
         Ok(notes)
@@ -174,7 +176,7 @@ impl Fleet {
         self.allocators.as_ref()?.cluster_id().map(|id| id.to_string())
     }
 
-    /// Refuses any other target than the one in the mark.
+    /// Fails unless these are the database and the allocators that the directory's `MOVED` file names.
     fn check_is(&self, destination: &Destination) -> anyhow::Result<()> {
         let Destination { id, database, database_id, allocators } = destination;
         let Record { database_id: found, claimed_by, .. } = &self.record;
@@ -194,7 +196,7 @@ impl Fleet {
         Ok(())
     }
 
-    /// Refuses allocators that belong to another deployment, and the lack of them if the source needs them.
+    /// Fails if the allocators belong to another deployment, or if there are none although the data needs allocators.
     async fn check_allocators(&mut self, copy: &WorkingCopy) -> anyhow::Result<()> {
         let (recorded, given) = (self.database.allocators().await?, self.allocators_id());
         if let Some(other) = recorded.iter().find(|id| Some(*id) != given.as_ref()) {
@@ -219,7 +221,7 @@ impl Fleet {
     }
 }
 
-/// It is drawn only if the standard error is a terminal.
+/// Styles a progress bar and starts its ticks. The bar is drawn only if stderr is a terminal.
 fn progress_bar(bar: ProgressBar, template: &str) -> ProgressBar {
     let bar = bar.with_style(ProgressStyle::with_template(template).expect("the template is valid"));
     bar.enable_steady_tick(Duration::from_millis(200));

@@ -7,8 +7,9 @@ use stint_model::ports::error_chain::Chain;
 use stint_model::ports::id_source::{IdError, SnowflakeError};
 use stint_service::health::{Component, Condition};
 
-/// The node's worker ID. A new node isn't ready without one, so that a rollout stops. Later it stays ready, because all
-/// nodes may lose theirs at once, and still have other IDs.
+/// The health check for the node's worker ID. A new node isn't ready until it has leased a worker ID, so that a rollout
+/// stops. Losing the lease later only degrades the node: all nodes may lose their leases at once, and can still issue
+/// other kinds of IDs.
 #[derive(Debug)]
 pub(super) struct OwnWorker(pub(super) Arc<SnowflakeIds>);
 
@@ -16,7 +17,7 @@ impl OwnWorker {
     /// Fails with the reason if the node can't create Snowflake IDs.
     pub(super) fn check(&self) -> Result<(), String> {
         match self.0.lease() {
-            // A busy node has used up the IDs of this millisecond.
+            // `ClockStopped` is no failure here: a busy node has only used up the IDs of this millisecond.
             Ok(_) | Err(IdError::Snowflake(SnowflakeError::ClockStopped)) => Ok(()),
             Err(error) => Err(Chain(&error).to_string()),
         }

@@ -45,7 +45,6 @@ use super::limits::rate_limits;
 pub struct ServeNode {
     /// The address of the public port.
     pub address: SocketAddr,
-    /// The address of the admin port.
     pub admin_address: SocketAddr,
     /// What short URLs begin with.
     pub public_url: String,
@@ -79,7 +78,8 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
     report_certificate_expiry(tls.as_ref(), &registry);
     let allocators = client_with(&config.cluster, tls);
     let (allocator, availability) = (Arc::clone(&allocators), Arc::clone(&allocators));
-    // If link keys come from the allocators, the check of their lane repairs all namespaces.
+    // If link keys come from the allocators, `check_raft_lane` applies `--repair-ids` to all namespaces. Otherwise that
+    // is done here.
     let checks_lane = !config.ids.only && config.ids.sources().any(|source| source == IdSourceKind::Raft);
     if args.repair_ids && !checks_lane && !config.cluster.allocators.is_empty() {
         skip_ahead(&*allocators).await?;
@@ -87,7 +87,8 @@ pub async fn start_serve(config: &Config, args: &ServeArgs, runtime: Runtime) ->
     let node = if config.ids.only {
         start_ids_only(config, Ports::bind(config)?, allocator, availability, None, registry, &runtime)?
     } else {
-        // Usually the check ends first, so that the node is ready when its ports open. Otherwise the watch repeats it.
+        // Checks during startup whether the allocators accept this node, so that it is usually ready when its ports
+        // open. If startup finishes first, the task "allocator watch" repeats the check.
         let checking = async {
             allocators.check_admission().await;
             std::future::pending::<Infallible>().await
@@ -140,7 +141,8 @@ pub(super) fn start_ids_only(
     ServeNode::open(ports, http::ids_only_router(Arc::clone(&api)), &api, background, registry, runtime)
 }
 
-/// The name of this node in the allocators' records. In a container, the address would be `0.0.0.0` on every node.
+/// The node's name in the allocators' records: `hostname:port`. The listen address is no use, because in containers it
+/// is `0.0.0.0` on every node.
 fn label(ports: &Ports) -> String {
     let system = rustix::system::uname();
     format!("{}:{}", system.nodename().to_string_lossy(), ports.address.port())
@@ -167,7 +169,7 @@ impl ServeNode {
         self.frontend.failed(&self.background).await;
     }
 
-    /// Stops in order. Requests that end within the deadline are finished, and unused IDs are reported to the
+    /// Shuts down gracefully. Requests that end within the deadline are finished, and unused IDs are reported to the
     /// allocators. Returns false if something had to be cut off.
     pub async fn stop(self) -> bool {
         let drained = self.frontend.stop().await;

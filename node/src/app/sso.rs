@@ -22,7 +22,7 @@ pub(super) struct SsoSettings {
 }
 
 impl SsoSettings {
-    /// Reads the certificates of the authorities. `None` if there is no single sign-on.
+    /// Reads the settings and the CA certificates (`sso.ca`). `None` if single sign-on isn't configured.
     pub(super) fn read(sso: &SsoConfig, public_url: &str) -> anyhow::Result<Option<Self>> {
         let sso = sso.clone();
         let (Some(issuer), Some(client_id), Some(client_secret)) = (sso.issuer, sso.client_id, sso.client_secret)
@@ -44,12 +44,11 @@ impl SsoSettings {
         Ok(Some(Self { registration, client, admission, is_only_way: sso.only }))
     }
 
-    /// What the settings mean for passwords and teams.
+    /// Whether single sign-on is the only way to sign in, and the teams in which it assigns roles.
     pub(super) fn policy(&self) -> SsoPolicy {
         SsoPolicy { is_only_way: self.is_only_way, teams: self.admission.teams() }
     }
 
-    /// Puts the parts together.
     pub(super) fn build(self, code_key: &CodeKey, runtime: &Runtime) -> Sso {
         let (clock, entropy) = (|| Arc::clone(&runtime.clock), || Arc::clone(&runtime.entropy));
         let provider = Arc::new(OidcProvider::new(self.registration, self.client, clock()));

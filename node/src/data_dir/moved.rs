@@ -21,19 +21,19 @@ pub(super) const MOVED_FORMAT: u32 = 1_000_000;
 pub(crate) struct Destination {
     /// The random identity of this move.
     pub(crate) id: String,
-    /// The database as `host:port/name`, for people. It may get another address later.
+    /// The database as `host:port/name`, only for messages, because the database may get another address later.
     pub(crate) database: String,
-    /// The random identity that the database got.
+    /// The random ID that the move stored in the database, to recognize it under any address.
     pub(crate) database_id: String,
     /// The identity of the allocators, if there are any.
     pub(crate) allocators: Option<String>,
 }
 
-/// A locked data directory, which may have the mark already.
+/// A locked data directory, which an earlier run may already have marked as moved.
 #[derive(Debug)]
 pub(crate) struct MovingDir {
     pub(crate) dir: DataDir,
-    /// What the mark says.
+    /// The content of the file `MOVED`. `None` if the directory isn't marked as moved.
     pub(crate) destination: Option<Destination>,
 }
 
@@ -76,7 +76,7 @@ impl MovingDir {
     }
 }
 
-/// The error for whoever wants to run on a moved directory.
+/// The error for a start on a data directory that was moved to a fleet.
 pub(super) fn refusal(path: &Path) -> DataDirError {
     let database = read_destination(path).map_or_else(|_| "of a fleet".to_owned(), |moved| moved.database);
     DataDirError::Moved { path: path.to_owned(), database }

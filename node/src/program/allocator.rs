@@ -38,7 +38,7 @@ pub(super) async fn run(loaded: &Loaded, args: &AllocatorArgs, manual: Manual) -
 
 fn banner(node: &AllocatorNode, config: &Config) -> String {
     let api = node.api_address().map(|address| format!("  API       {}/api/v1/ids\n", WebUrl::of_listener(address)));
-    // Port 0 becomes another one, which the log names.
+    // Port 0 isn't shown: the system chooses the real port, and the log names it.
     let resp = config.resp.listen.filter(|listen| api.is_some() && listen.get().port() != 0);
     format!(
         "Stint {} runs allocator {}{}.\n\n  Allocator {}\n{}{}  Metrics   http://{}/metrics\n",
@@ -56,7 +56,7 @@ fn banner(node: &AllocatorNode, config: &Config) -> String {
 fn watch_stdin() -> anyhow::Result<CancellationToken> {
     let closed = CancellationToken::new();
     let token = closed.clone();
-    // Not a task: the read can't be interrupted, so the runtime would wait for it when it stops.
+    // A thread, not a Tokio task: the read can't be interrupted, so the runtime would wait for it when it stops.
     let read = move || {
         let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
         token.cancel();

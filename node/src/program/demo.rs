@@ -24,7 +24,7 @@ pub(super) async fn run() -> anyhow::Result<ExitCode> {
     let mut signals = take_signals()?;
     let mut members = Members::start()?;
     tokio::select! {
-        // A service manager sends its signal to the members too. Their end is no failure then.
+        // Signals are checked first: a service manager signals the members too, and their exit is then no failure.
         biased;
         () = signals.next() => {}
         shown = Box::pin(show(&mut members)) => shown?,
@@ -33,7 +33,7 @@ pub(super) async fn run() -> anyhow::Result<ExitCode> {
     print_output("\nAll members have stopped, and their data is deleted.\n")
 }
 
-/// Returns when no member is left.
+/// Prints instructions, and then each change of the leader and each exit of a member, until no member is left.
 async fn show(members: &mut Members) -> anyhow::Result<()> {
     print_output(&format!("Starting {SIZE} members, each with `stint allocator --serve-ids` …\n"))?;
     let inputs = Inputs { role: Role::Serve, file: None, flags: &[], files: &Disk };
@@ -95,7 +95,7 @@ async fn prepare(members: &mut Members) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The leader, if it runs. For a moment after its end, the others still name the old one.
+/// The leader, if its process is running. Just after a leader has exited, the other members still report it as leader.
 async fn leader_of<'a>(group: &dyn Allocator, members: &'a Members) -> Option<&'a Member> {
     let leader = group.status().await.ok()?.leader?;
     members.running.iter().find(|member| member.number == leader)
@@ -115,7 +115,8 @@ fn overview(members: &Members) -> String {
     )
 }
 
-/// What to type. The commands for IDs ask members that don't lead, so that they still work after the last command.
+/// The commands for the user to try. They request IDs from followers, so that they still work after the leader is
+/// killed.
 fn instructions(leader: &Member, members: &Members) -> String {
     let mut followers = members.running.iter().filter(|member| member.number != leader.number);
     let first = followers.next().unwrap_or(leader);

@@ -11,7 +11,7 @@ use stint_config::{Config, Role, Secret, WebUrl};
 use super::{configuration, console, environment, report_problems, tokio_runtime};
 use crate::app::rehearse_start;
 
-/// What is examined.
+/// What `stint doctor` examines: a running node, or a configuration whose connections it tries itself.
 enum Subject {
     Running(Connection),
     Settings(Box<Config>),
@@ -28,7 +28,8 @@ pub(super) fn run(file: Option<&Path>, args: &DoctorArgs) -> anyhow::Result<Exit
     print_diagnosis(&diagnosis, args.json, &mut console())
 }
 
-/// If the configuration has problems, prints them and returns the exit code.
+/// Decides from the arguments and the configuration what to examine. If the configuration has problems, prints them and
+/// returns the exit code.
 fn subject(file: Option<&Path>, args: &DoctorArgs) -> Result<Subject, ExitCode> {
     let (environment, flags) = (environment()?, args.flags());
     let mut loaded = configuration(file, Role::Serve, &flags)?;
@@ -38,7 +39,8 @@ fn subject(file: Option<&Path>, args: &DoctorArgs) -> Result<Subject, ExitCode> 
         return Ok(Subject::Running(Connection::to_server(url, key)));
     }
     let Config { cluster, database, ids, .. } = &mut loaded.config;
-    // `--ids-only` is usually a flag, and so not among the settings. Those of an allocator name only its peers.
+    // `--ids-only` is usually a flag, so it has to be inferred from the settings. An allocator's settings have
+    // `cluster.peers` instead of `cluster.allocators`.
     ids.only |= cluster.serve_ids || database.primary_urls.is_empty();
     if ids.only && cluster.allocators.is_empty() {
         cluster.allocators = cluster.peers.iter().map(|peer| peer.address.clone()).collect();
@@ -51,7 +53,7 @@ fn subject(file: Option<&Path>, args: &DoctorArgs) -> Result<Subject, ExitCode> 
     Ok(Subject::Settings(Box::new(loaded.config)))
 }
 
-/// The `stint dev` with these settings. Only the running process can open its database.
+/// A connection to the running `stint dev` with these settings. No other process can open its database.
 fn local_node(config: &Config, key: Option<Secret>) -> Connection {
     let saved = || std::fs::read_to_string(config.cluster.data_dir.join("admin.key")).ok();
     let key = key.or_else(|| Some(Secret::new(saved()?.trim().to_owned())));

@@ -188,7 +188,8 @@ macro_rules! conforms {
 }
 pub(super) use conforms;
 
-/// The same for stores that count clicks. They are separate because Postgres has a separate store for clicks.
+/// Creates the conformance tests for a click store. They are separate from `conforms!` because Postgres has a separate
+/// store for clicks.
 macro_rules! clicks_conform {
     ($fresh:path) => {
         $crate::conformance::conforms! { $fresh, clicks:

@@ -18,7 +18,7 @@ use stint_model::ports::link_store::{NewLink, StoreError};
 
 use super::columns::{key, moment};
 
-/// The columns that no request sets. The statements name them themselves.
+/// The columns of `links` that no request sets. They aren't in [`columns`], so statements list them explicitly.
 pub(super) const BOOKKEEPING: [&str; 4] = ["key", "owner_id", "version", "created_at"];
 
 /// A row as it is read. The databases have different types for small numbers (`N`) and for tags (`T`).
@@ -26,7 +26,7 @@ pub(super) const BOOKKEEPING: [&str; 4] = ["key", "owner_id", "version", "create
 pub(super) struct Row<N, T> {
     pub(super) key: i64,
     owner_id: N,
-    /// NULL means 1.
+    /// The link's version. NULL means version 1: the link was never changed.
     version: Option<N>,
     created_at: i64,
     alias: Option<String>,
@@ -45,7 +45,6 @@ pub(super) struct Row<N, T> {
 
 /// Tags as a database returns them.
 pub(super) trait StoredTags {
-    /// Converts them.
     fn read(self) -> Result<Tags, StoreError>;
 }
 
@@ -65,8 +64,8 @@ pub(super) fn columns() -> Cells<'static> {
     cells(None, None, &Sparse::default(), Place::default())
 }
 
-/// A part of a statement with an item for each of the [`columns`]. `item` gets its number, which counts from `first`,
-/// its name and its type.
+/// Builds a comma-separated SQL list with an entry for each of the [`columns`], such as `alias = $3, naming = $4`.
+/// `item` gets the column's number (counted from `first`), name and type.
 pub(super) fn list(first: usize, item: impl Fn(usize, &str, &Cell<'_>) -> String) -> String {
     let items: Vec<String> = (first..).zip(columns()).map(|(number, (name, cell))| item(number, name, &cell)).collect();
     items.join(", ")

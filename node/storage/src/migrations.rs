@@ -8,12 +8,10 @@ use sqlx::migrate::{Migration, Migrator};
 /// Begins the line with the original checksum, a SHA-384 in hexadecimal digits.
 const ORIGINAL_CHECKSUM: &str = "-- original checksum: ";
 
-/// The migrations for Postgres.
 pub fn postgres() -> Migrator {
     with_original_checksums(&sqlx_macros::migrate!("migrations/postgres"))
 }
 
-/// The migrations for SQLite.
 pub fn sqlite() -> Migrator {
     with_original_checksums(&sqlx_macros::migrate!("migrations/sqlite"))
 }

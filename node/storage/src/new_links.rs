@@ -25,7 +25,7 @@ const OWNER_FACTOR: i64 = 0x9E37_79B9_7F4A_7C15_u64.cast_signed();
 #[derive(Debug, Default)]
 pub(super) struct Existing {
     links: HashMap<Key, Link>,
-    /// Aliases and their forms.
+    /// The link that holds each alias, and each normalized form ([`AliasForm`]) of an alias.
     aliases: HashMap<Alias, Key>,
     /// The link that is reused for each target, by [`target_hash`].
     targets: HashMap<i64, Key>,
@@ -39,11 +39,13 @@ pub(super) struct Existing {
 pub(super) struct Inserts<'a> {
     /// New links. If there is a target hash, later requests for the same target will reuse the link.
     pub(super) links: Vec<(&'a NewLink, Option<i64>)>,
-    /// Their aliases and the forms of these, as they are stored for their domains.
+    /// The rows for the table `aliases`: the new links' aliases and normalized forms, qualified with their domains.
     pub(super) aliases: Vec<(Cow<'a, Alias>, Key)>,
-    /// Requests with an idempotency key, the keys of their links, and whether they created them.
+    /// The rows for the table `idempotency`: the request, its idempotency key, the key of the resulting link, and
+    /// whether the request created that link.
     pub(super) requests: Vec<(&'a NewLink, &'a Idempotency, Key, bool)>,
-    /// Names above the new aliases that no link has. If a link gets one first, the store must decide again.
+    /// Unused parent paths of the new aliases, such as `shop` for `shop/login`. If another link takes one before the
+    /// insert, the store must decide again.
     pub(super) free_parents: Vec<Cow<'a, Alias>>,
 }
 
@@ -53,12 +55,12 @@ impl Existing {
         self.links.is_empty()
     }
 
-    /// Adds a link that the store has found. This takes its key.
+    /// Records an existing link, so that its key counts as taken.
     pub(super) fn add_link(&mut self, link: Link) {
         self.links.insert(link.key, link);
     }
 
-    /// Adds an alias, or a form of one.
+    /// Records that `link` holds this alias or normalized form.
     pub(super) fn add_alias(&mut self, alias: Alias, link: Key) {
         self.aliases.insert(alias, link);
     }
@@ -89,7 +91,8 @@ impl Existing {
         (outcomes, inserts)
     }
 
-    /// Decides about the pointer of an edit. There is nothing to insert if its name already leads to the link.
+    /// Decides whether an edit can add `pointer`, the row that reserves a new name for a link. There is nothing to
+    /// insert if the name already leads to that link.
     pub(super) fn decide_pointer(self, pointer: &NewLink) -> Result<Inserts<'_>, Box<CreateOutcome>> {
         let by_key = || self.links.get(&pointer.key);
         let holder = pointer.alias.as_ref().map_or_else(by_key, |alias| self.holder(alias, pointer.neighbours()));
@@ -152,7 +155,7 @@ impl Existing {
         }
     }
 
-    /// Adds a link or pointer with its names, which the later ones of the batch then conflict with.
+    /// Adds a link or pointer to `inserts`, and marks its key and names as taken for the rest of the batch.
     fn insert<'a>(&mut self, new: &'a NewLink, hash: Option<i64>, inserts: &mut Inserts<'a>) {
         inserts.links.push((new, hash));
         self.add_link(new.link());
@@ -166,19 +169,19 @@ impl Existing {
         }
     }
 
-    /// The link or pointer that has this alias or form on a domain. On a further one, it can be an older one of the
-    /// first domain.
+    /// The link or pointer that holds this alias or normalized form on a domain. On a further short domain, that can
+    /// be an older link of the first domain.
     fn holder(&self, name: &Alias, names: NameSet) -> Option<&Link> {
         let find = |stored: &Alias| self.answering(*self.aliases.get(stored)?, names);
         find(name).or_else(|| names.domain.and_then(|_| find(&name.on(names.domain))))
     }
 
-    /// The link or pointer with this key, if its name answers on the domain.
+    /// The link or pointer with this key, if its name is valid on the domain that `names` describes.
     fn answering(&self, key: Key, names: NameSet) -> Option<&Link> {
         self.links.get(&key).filter(|link| link.place.is_in(names))
     }
 
-    /// Whether a link has this form with which the new one can't share it.
+    /// Whether this normalized form of an alias belongs to a link that may not share it with `new`.
     fn is_taken(&self, form: &AliasForm, new: &NewLink) -> bool {
         let Some(holder) = self.holder(&form.name, new.neighbours()) else { return false };
         match form.sharing {
@@ -188,8 +191,9 @@ impl Existing {
         }
     }
 
-    /// Whether a name above the new one is somebody else's. The new link would take that link's visitors if it passes
-    /// on longer paths, now or later. Clients without a key share an owner, but can't change their links.
+    /// Whether a parent path of the new alias (`shop` for `shop/login`) is somebody else's link. If that link forwards
+    /// longer paths, now or later, the new link would take its visitors. Anonymous clients share an owner but can't
+    /// change their links, so among them only a parent that already forwards counts.
     fn is_foreign(&self, parent: &Parent, new: &NewLink) -> bool {
         let holder = match parent {
             Parent::Key(key) => self.answering(*key, new.neighbours()),
@@ -246,8 +250,8 @@ fn own_names(new: &NewLink) -> impl Iterator<Item = &Alias> {
     new.alias.iter().chain(new.codes.as_deref().map(|codes| &codes.own))
 }
 
-/// The keys that a store must look up for a new link: its own, its pointers', and those of the codes that equal
-/// its alias or are above it.
+/// The keys that a store must look up for a new link: its own key, the keys of its pointers, and the key of any
+/// generated code that equals its alias or a parent path of its alias.
 pub(super) fn keys_to_find(new: &NewLink) -> impl Iterator<Item = i64> {
     let parents = new.with_pointers().flat_map(|new| &new.parents).filter_map(|parent| match parent {
         Parent::Key(key) => Some(*key),
@@ -284,7 +288,7 @@ pub(super) fn target_hash(owner: OwnerId, hash: UrlHash) -> i64 {
     i64::from_be_bytes(half) ^ owner.0.wrapping_mul(OWNER_FACTOR)
 }
 
-/// Converts a stored request.
+/// Converts a row of the table `idempotency`.
 pub(super) fn earlier_request(
     key: String,
     hash: Vec<u8>,

@@ -2,20 +2,22 @@
 
 use stint_model::domain::on_domain::OnDomain;
 
-/// A domain with fewer links is read as a whole. With more, its links are likely to come up soon among those with a tag.
+/// The threshold between two query plans for listing by tag and domain. If the domain has fewer links, the query scans
+/// the domain's links. Otherwise it scans the tag's links, where it is likely to find matches soon.
 pub(super) const FEW: i64 = if cfg!(test) { 4 } else { 50_000 };
 
-/// A condition on the table `links`.
+/// The SQL condition that a row of `links` is on this short domain.
 pub(super) fn on_domain(domain: OnDomain) -> String {
     in_table("links", domain)
 }
 
-/// The same for `click_totals AS total`.
+/// The SQL condition that a row of `click_totals AS total` is on this short domain.
 pub(super) fn total_on_domain(domain: OnDomain) -> String {
     in_table("total", domain)
 }
 
-/// A database uses a partial index only if the statement has its condition.
+/// The SQL condition that a row of `table` is on this short domain. The redundant `domain_id > 0` lets the database use
+/// the partial index with that condition.
 fn in_table(table: &str, domain: OnDomain) -> String {
     match domain {
         OnDomain::Any => "true".to_owned(),
@@ -24,7 +26,7 @@ fn in_table(table: &str, domain: OnDomain) -> String {
     }
 }
 
-/// A condition on a table `link` that has only the keys of links.
+/// The SQL condition that `link.key` is a link on this short domain, for a table without a `domain_id`.
 pub(super) fn key_on_domain(domain: OnDomain) -> String {
     match domain {
         OnDomain::Any => on_domain(domain),

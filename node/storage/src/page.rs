@@ -5,7 +5,7 @@ use futures_util::{Stream, StreamExt as _};
 use stint_model::domain::link::Link;
 use stint_model::ports::link_search::PAGE_BYTES;
 
-/// Converts rows until their links weigh [`PAGE_BYTES`]. Each result is a link and something that belongs to it.
+/// Reads rows until their links fill [`PAGE_BYTES`]. Each result is a link with extra data, such as its click count.
 pub(super) async fn read_page<R, T>(
     mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin,
     convert: impl Fn(R) -> sqlx::Result<(Link, T)>,
@@ -21,7 +21,7 @@ pub(super) async fn read_page<R, T>(
     Ok(page)
 }
 
-/// The same for rows that are only links.
+/// Reads links until they fill [`PAGE_BYTES`]. Like [`read_page`], for rows without extra data.
 pub(super) async fn read_links<R>(
     rows: impl Stream<Item = sqlx::Result<R>> + Unpin,
     convert: fn(R) -> sqlx::Result<Link>,

@@ -61,7 +61,7 @@ impl Stores {
     }
 }
 
-/// Implements ports with these statements, for either database.
+/// Implements storage traits with SQL that works in both SQLite and Postgres. `S` is the database.
 #[derive(Debug)]
 struct Portable<S>(S);
 

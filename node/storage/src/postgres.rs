@@ -52,9 +52,9 @@ type PgTransaction = Transaction<'static, Postgres>;
 #[derive(Clone, Debug)]
 pub struct PgStore {
     servers: Arc<Servers>,
-    /// Reads links from the primary. All callers that wait share a statement.
+    /// Reads links from the primary. Concurrent lookups are batched into one statement.
     links: Batcher<Key, Option<Link>>,
-    /// Reads the keys of aliases from the primary in the same way.
+    /// Reads the keys of aliases from the primary. Concurrent lookups are batched into one statement.
     aliases: Batcher<Alias, Option<Key>>,
     streak: Arc<create::Streak>,
 }
@@ -72,12 +72,12 @@ impl PgStore {
         Self { servers, links, aliases, streak: Arc::default() }
     }
 
-    /// The database behind each of its ports.
+    /// This database as an implementation of each storage trait.
     pub fn stores(&self) -> Stores {
         Stores::of(self)
     }
 
-    /// Makes a change on the primary, and repeats it if the connection breaks. So it must be safe to run twice.
+    /// Runs `work` on the primary, and retries if the connection breaks. So `work` must be idempotent.
     async fn run_repeatable<T, F>(&self, operation: &'static str, work: impl Fn(PgPool) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>>,
@@ -94,7 +94,7 @@ impl PgStore {
     }
 }
 
-/// Converts a driver's error to the port's error, and names the operation.
+/// Converts a sqlx error to a [`StoreError`] that names the operation.
 fn failed(operation: &'static str) -> impl Fn(sqlx::Error) -> StoreError {
     move |error| match error {
         sqlx::Error::Decode(source) => match source.downcast::<StoreError>() {

@@ -29,15 +29,15 @@ use tokio::sync::{Mutex, MutexGuard};
 pub const READERS: u32 = 8;
 /// How long a read waits while another process, such as a backup, locks the file.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// The writer's cache in KiB, and the pages of the log after which it is copied into the database: 32 MiB each. A batch
-/// of imported links changes thousands of pages all over the indexes. With SQLite's defaults of 2 and 4 MB, it would
-/// write many of them several times.
+/// The writer's cache in KiB, and the number of WAL pages that triggers a checkpoint: 32 MiB each. A batch of imported
+/// links changes thousands of pages all over the indexes. With SQLite's defaults of 2 and 4 MB, it would write many of
+/// them several times.
 const WRITER_PRAGMAS: [(&str, &str); 2] = [("cache_size", "-32768"), ("wal_autocheckpoint", "8192")];
 
 /// Links and keys in one SQLite file.
 #[derive(Clone, Debug)]
 pub struct SqliteStore {
-    /// The connection for writing. `None` after a failed write, until the next one.
+    /// The connection for writing. `None` after a failed write, until the next write reopens it.
     writer: Arc<Mutex<Option<SqliteConnection>>>,
     write_failed: Arc<AtomicBool>,
     write_options: SqliteConnectOptions,
@@ -57,38 +57,29 @@ struct Writer<'a> {
 /// Why the file can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The file can't be opened, or isn't a database.
     #[error("the database {path} can't be opened")]
     Open {
-        /// Which file.
         path: String,
-        /// What SQLite said.
         #[source]
         source: sqlx::Error,
     },
-    /// The file's schema belongs to a newer version of Stint.
     #[error(
         "the database {path} was written by a newer version of Stint (schema {version}); use that version or newer"
     )]
     Newer {
-        /// Which file.
         path: String,
-        /// The schema version found.
         version: i64,
     },
-    /// The schema could not be migrated.
     #[error("the schema of the database {path} can't be brought up to date")]
     Migrate {
-        /// Which file.
         path: String,
-        /// What went wrong.
         #[source]
         source: MigrateError,
     },
 }
 
 impl SqliteStore {
-    /// The database behind each of its ports.
+    /// This database as an implementation of each storage trait.
     pub fn stores(&self) -> crate::Stores {
         crate::Stores::of(self)
     }
@@ -208,7 +199,7 @@ macro_rules! begin {
 }
 use begin;
 
-/// Converts a driver's error to the port's error, and names the operation.
+/// Converts a sqlx error to a [`StoreError`] that names the operation.
 fn failed(operation: &'static str) -> impl Fn(sqlx::Error) -> StoreError {
     move |error| match error {
         sqlx::Error::ColumnDecode { .. } | sqlx::Error::Decode(_) | sqlx::Error::ColumnNotFound(_) => {
@@ -217,7 +208,7 @@ fn failed(operation: &'static str) -> impl Fn(sqlx::Error) -> StoreError {
         error => match result_code(&error) {
             // A missing table or another error in the statement, a damaged file, or a file that is no database.
             Some(1 | 11 | 26) => StoreError::Refused { operation, is_about_values: false, source: Arc::new(error) },
-            // Its deadline has interrupted the statement.
+            // `SQLITE_INTERRUPT`: the statement ran past its deadline.
             Some(9) => StoreError::timed_out(operation, error),
             // A value is too large, violates a constraint, or has the wrong type.
             Some(18..=20) => StoreError::Refused { operation, is_about_values: true, source: Arc::new(error) },

@@ -16,9 +16,10 @@ use self::text::Kind;
 /// What it means if a table of the target has rows before the move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rows {
-    /// Somebody uses the database.
+    /// The rows are real data: the database is in use, and the move is refused.
     Data,
-    /// Nothing: nodes write them without any links, for example for a request of an unknown code.
+    /// The move may delete the rows. Nodes write them even without any links, for example for a request of an unknown
+    /// code.
     Leftovers,
 }
 
@@ -57,14 +58,16 @@ pub(crate) const COPIED: [(&str, Rows); 31] = [
     ("audit_outcomes", Rows::Data),
 ];
 
-/// The tables that describe one database, and that the move writes anew for the other.
+/// The tables that aren't copied, because they describe the database itself. The move writes new rows for them in
+/// Postgres.
 const WRITTEN_ANEW: [&str; 3] = ["_sqlx_migrations", "lanes", "settings"];
 
-/// The beginnings of the names of SQLite's own tables, of the search index, and of the sums of tags. In Postgres, a
-/// trigger queues the copied links, and nodes index them and add up their clicks.
+/// Name prefixes of tables that aren't copied: SQLite's own tables, the search index, and the cached sums of tags. In
+/// Postgres, a trigger queues the copied links, and nodes index them and add up their clicks.
 const DERIVED: [&str; 5] = ["sqlite_", "link_search", "search_queue", "tag_sums", "click_day_stamps"];
 
-/// The settings of the source. The first is written anew, and the others mean nothing elsewhere.
+/// The known rows of `settings` in SQLite. The move writes `code_key` itself, and Postgres doesn't need the other
+/// values.
 const SETTINGS: [&str; 3] = ["code_key", "domains_version", "write_probe"];
 
 /// Columns that only Postgres has. A nonce matters only while its request runs.
@@ -78,9 +81,9 @@ pub(crate) type Schema = BTreeMap<String, Vec<(String, String)>>;
 pub struct Table {
     pub name: &'static str,
     columns: Vec<(String, Kind)>,
-    /// The rows that Postgres must have afterwards.
+    /// The count and hash of the rows, to verify the copy in Postgres.
     pub digest: Digest,
-    /// For each column with text that Postgres can't store, in how many rows.
+    /// For each column, the number of rows in which NUL characters or invalid UTF-8 are replaced for Postgres.
     pub repaired: BTreeMap<String, u64>,
 }
 
@@ -127,7 +130,8 @@ impl Table {
     }
 }
 
-/// The rows of a table that its migration hasn't created, as the end of a query.
+/// The `FROM` clause for the rows to copy. It excludes the built-in owners, which the migrations create in both
+/// databases.
 pub(crate) fn own_rows(table: &str) -> String {
     if table == "owners" { "FROM owners WHERE id > 1".to_owned() } else { format!("FROM {table}") }
 }

@@ -16,7 +16,8 @@ pub fn file(networks: &[(u8, &str)]) -> Vec<u8> {
             nodes[node][bit] = Some(next);
             node = next;
         }
-        // A pointer to data is written when the number of nodes is known.
+        // Stores the data offset as `usize::MAX - offset` for now, because the real pointer depends on the final number
+        // of nodes.
         nodes[node][usize::from(network & 1)] = Some(usize::MAX - data.len());
         data.extend([map(1), text("country"), map(1), text("iso_code"), text(country)].concat());
     }
@@ -33,7 +34,8 @@ pub fn file(networks: &[(u8, &str)]) -> Vec<u8> {
     bytes.extend(data);
     bytes.extend(b"\xab\xcd\xefMaxMind.com");
     bytes.extend(map(9));
-    // Numbers have a type of 2, 4 or 8 bytes. The last one needs a second byte for its type.
+    // The metadata. A value begins with `type << 5 | length`: type 5 is `u16`, and 6 is `u32`. Higher types, such as
+    // `u64`, are in a second byte.
     let nodes = u32::try_from(nodes.len()).expect("the file is small").to_be_bytes();
     let fields: [(&str, Vec<u8>); 9] = [
         ("node_count", [&[6 << 5 | 4], &nodes[..]].concat()),
@@ -53,7 +55,7 @@ pub fn file(networks: &[(u8, &str)]) -> Vec<u8> {
 }
 
 fn text(text: &str) -> Vec<u8> {
-    // Lengths from 29 on have a second byte.
+    // The format needs a second length byte from 29 bytes on, which isn't implemented here.
     assert!(text.len() < 29);
     [&[2 << 5 | u8::try_from(text.len()).expect("the file is small")], text.as_bytes()].concat()
 }

@@ -1,4 +1,5 @@
-//! Faults of the machine on which a process runs. A test starts one by creating a file, and ends it by removing that.
+//! Faults of the machine on which a process runs. A test injects a fault by creating a file, and ends the fault by
+//! removing the file.
 
 use std::path::Path;
 
@@ -10,10 +11,11 @@ pub const CLOCK_JUMPS: &str = "CLOCK_JUMPS";
 pub const DISK_HANGS: &str = "DISK_HANGS";
 /// While this file exists, each fsync takes 200 ms.
 pub const DISK_IS_SLOW: &str = "DISK_IS_SLOW";
-/// While this file exists, looking up a name takes 3 s.
+/// While this file exists, a DNS lookup takes 3 s.
 pub const NAMES_ARE_SLOW: &str = "NAMES_ARE_SLOW";
 
-/// The environment variables for a process whose faults follow the files in `dir`.
+/// Compiles the fault-injection library, and returns the environment variables that preload it. Files in `dir` then
+/// switch the faults on.
 pub async fn environment(dir: &Path) -> Vec<(String, String)> {
     let file = |name: &str| dir.join(name).display().to_string();
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/faults.c");

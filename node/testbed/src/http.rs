@@ -72,7 +72,7 @@ impl Client {
         answer.is_some_and(|answer| answer.status == 200)
     }
 
-    /// The value of a metric, given its name with its labels. The client must be one of the admin port.
+    /// The value of a metric, given its name with its labels. The client must point to the admin port.
     pub async fn sample<T: FromStr<Err: Debug>>(&self, name: &str) -> Option<T> {
         let metrics = self.get("/metrics").await;
         let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -84,7 +84,7 @@ impl Client {
         self.begin(self.request(Method::GET, path, &[], Body::empty())).await
     }
 
-    /// The same for any request.
+    /// Sends a request, and returns once the headers have arrived. The caller reads the body.
     pub async fn begin(&self, request: Request<Body>) -> http::Response<Incoming> {
         self.http.request(request).await.expect("the server answers")
     }
@@ -179,7 +179,7 @@ impl Response {
         self.headers.get(name).map_or("", |value| value.to_str().expect("the header is text"))
     }
 
-    /// Checks that the answer is a complete problem of this kind, and returns its detail.
+    /// Checks that the answer is a complete problem+json document with this status and type, and returns its detail.
     #[track_caller]
     pub fn problem(&self, status: u16, slug: &str) -> String {
         assert_eq!(self.status.as_u16(), status, "{slug} was expected: {self:?}");

@@ -4,7 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// The directory of Postgres' programs: `STINT_TEST_POSTGRES`, the one in the `PATH`, or the newest one that a package
-/// has installed outside it. This looks for a rare program: some systems link the usual ones into the `PATH`.
+/// has installed outside it. This looks for `pg_resetwal`, because some systems link only the common programs into the
+/// `PATH`.
 pub fn postgres() -> PathBuf {
     let chosen = std::env::var_os("STINT_TEST_POSTGRES").map(PathBuf::from);
     let in_path = || path().into_iter().find(|bin| bin.join("pg_resetwal").exists());
@@ -15,8 +16,8 @@ pub fn postgres() -> PathBuf {
     chosen.or_else(in_path).or_else(packaged).expect("PostgreSQL is installed: `make tools`")
 }
 
-/// libfaketime, next to a directory of the `PATH`. This is its variant for threads: the other one sometimes gives a
-/// wrong time while two threads read its file.
+/// Finds libfaketime in the library directories next to the `PATH` entries. Takes the thread-safe variant, because the
+/// plain variant sometimes gives a wrong time while two threads read its file.
 pub fn find_faketime() -> Option<PathBuf> {
     let on_debian = format!("../lib/{}-linux-gnu", std::env::consts::ARCH);
     let libraries = path().into_iter().flat_map(|bin| ["../lib", "../lib64", &on_debian].map(|lib| bin.join(lib)));
@@ -24,12 +25,12 @@ pub fn find_faketime() -> Option<PathBuf> {
     folders.map(|folder| folder.join("libfaketimeMT.so.1")).find(|file| file.is_file())
 }
 
-/// The same for a test that needs it.
+/// The path of libfaketime. Panics if it isn't installed.
 pub fn faketime() -> PathBuf {
     find_faketime().expect("libfaketime is installed: `make tools`")
 }
 
-/// A `PATH` with `first`, Postgres' programs, and everything in this process's.
+/// A `PATH` of `first`, the directory of Postgres' programs, and this process's own `PATH`.
 pub fn path_with(first: PathBuf) -> OsString {
     std::env::join_paths([first, postgres()].into_iter().chain(path())).expect("no directory has a colon")
 }

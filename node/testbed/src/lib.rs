@@ -31,18 +31,18 @@ pub async fn eventually<F: Future<Output = bool>>(what: &str, mut condition: imp
             return;
         }
         assert!(started.elapsed() < DEADLINE, "timed out after {DEADLINE:?}, waiting for: {what}");
-        // A condition that starts a program would otherwise keep a core busy.
+        // Slow conditions are polled less often. A condition that starts a program would otherwise keep a core busy.
         tokio::time::sleep((asked.elapsed() * 4).clamp(Duration::from_millis(10), Duration::from_millis(200))).await;
     }
 }
 
-/// The pause between two looks at a server, in code that can't await.
+/// Sleeps between two polls of a server, in code that can't await.
 #[expect(clippy::disallowed_methods, reason = "the callers wait for a condition, with a deadline")]
 fn pause_briefly() {
     std::thread::sleep(Duration::from_millis(10));
 }
 
-/// Loopback with a [`free_port`].
+/// A loopback address with a [`free_port`].
 pub fn free_address() -> String {
     format!("127.0.0.1:{}", free_port())
 }
@@ -53,7 +53,8 @@ pub fn free_port() -> u16 {
     let first = u16::try_from(std::process::id() % 100).expect("it is below 100") * 100;
     loop {
         let port = 20_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 12_000;
-        // The socket doesn't listen. Otherwise, a child process that is just starting could keep the port in use.
+        // Only binds, without listening. A child process that is just starting could inherit a listening socket, and
+        // keep the port in use.
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
         if socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).is_ok() {
             return port;

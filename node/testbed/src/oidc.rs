@@ -56,7 +56,7 @@ struct State {
 }
 
 impl Provider {
-    /// Starts it on this port of loopback.
+    /// Starts the provider on this port of loopback.
     pub async fn start(port: u16, redirect_uri: &str, secret: &str) -> Self {
         let state = Arc::new(Mutex::new(State {
             issuer: format!("http://localhost:{port}/o/"),
@@ -78,7 +78,7 @@ impl Provider {
         Self { stop, serving }
     }
 
-    /// Closes its port and its connections.
+    /// Stops the provider, and closes its port and connections.
     pub async fn stop(self) {
         drop(self.stop);
         self.serving.join_all().await;
@@ -147,7 +147,7 @@ impl State {
         let is_client = if self.plan["only_post"] == true {
             form["client_id"] == CLIENT && form["client_secret"] == self.secret
         } else {
-            // `NAME:SECRET`, each encoded as in a form.
+            // HTTP Basic credentials: `NAME:SECRET`, each form-urlencoded.
             let pair = BASE64_STANDARD.decode(basic.unwrap_or_default()).unwrap_or_default();
             fields(String::from_utf8_lossy(&pair).replacen(':', "=", 1).as_bytes())[CLIENT] == self.secret
         };
@@ -168,7 +168,7 @@ impl State {
         Json(json!({ "token_type": "Bearer", "access_token": account, "id_token": token })).into_response()
     }
 
-    /// The `required` claims and those of the plan, with the replacements under this key of the plan.
+    /// Merges the claims in `required`, `plan["claims"]` and `plan[replacements]`. Later values win.
     fn claims(&self, required: &Value, replacements: &str) -> Value {
         let layers = [required, &self.plan["claims"], &self.plan[replacements]];
         layers.into_iter().filter_map(Value::as_object).flat_map(Clone::clone).collect()

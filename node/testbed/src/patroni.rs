@@ -22,9 +22,10 @@ const RECOMMENDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compose/po
 /// How long a step may take. The leader's lock alone needs 20 s to expire.
 const PATIENCE: Duration = DEADLINE.saturating_mul(5);
 
-/// Runs a program in a process group of its own, and repeats each order when it is done. Postgres and each of its
-/// children leave that group, so they are found by `postmaster.pid`. A kill removes that file, because its pid may
-/// soon be another process's. The subshell takes the SIGPIPE if the test has just ended.
+/// A shell script that runs a program in a process group of its own. It reads `start` and `kill` from stdin, and echoes
+/// each command when it is done. Postgres and each of its children leave that group, so they are found by
+/// `postmaster.pid`. A kill removes that file, because its pid may soon be another process's. The subshell takes the
+/// SIGPIPE if the test has just ended.
 const SUPERVISOR: &str = r#"
 root=$1; pg_ctl=$2; shift 2; pid=
 kill_program() { if [ -n "$pid" ]; then kill -9 "$pid" "-$pid"; wait "$pid"; pid=; fi; }
@@ -100,7 +101,7 @@ impl Patroni {
         assert!(output.status.success(), "{output:?}");
     }
 
-    /// Pauses the processes with which the leader sends its log, so that the replicas receive nothing more.
+    /// Pauses the leader's WAL senders, so that the replicas receive nothing more.
     pub fn hold_back_replication(&self, leader: usize) {
         let senders = self.execute(leader, "postgres", "SELECT pid FROM pg_stat_replication");
         assert!(Command::new("kill").arg("-STOP").args(senders.lines()).status().expect("kill runs").success());
@@ -176,9 +177,10 @@ fn recommended() -> String {
 }
 
 /// What differs from the recommended configuration: names, addresses, paths and passwords. The servers are also small,
-/// and leave the machine's watchdog alone, which would restart it after a kill.
+/// and don't use the watchdog, which would reboot the machine after a kill.
 fn own_settings(root: &Path, name: &str, postgres: &str, api: &str, etcd: &str) -> Value {
-    // Unless the tests run as root, Postgres runs as their user, who can't prove to be `postgres`.
+    // Local connections use `trust`. Unless the tests run as root, they can't switch to the user `postgres`, so peer
+    // authentication would fail.
     let recommended = recommended();
     let items = recommended.lines().filter_map(|line| line.trim().strip_prefix("- "));
     let hosts = items.filter(|item| item.starts_with("host "));
@@ -253,7 +255,7 @@ impl Supervisor {
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
-        // This closes its input first.
+        // `wait` first closes the shell's stdin, which makes the script stop its program and exit.
         let _ = self.shell.wait();
     }
 }

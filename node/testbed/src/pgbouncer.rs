@@ -25,7 +25,7 @@ impl PgBouncer {
         Self::start_with(server, mode, "").await
     }
 
-    /// The same with more lines for its section `[pgbouncer]`.
+    /// Starts PgBouncer for `server`, with this pool mode and extra `lines` for the section `[pgbouncer]`.
     pub async fn start_with(server: &Postgres, mode: &str, lines: &str) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let (address, file) = (free_address(), dir.path().join("pgbouncer.ini"));

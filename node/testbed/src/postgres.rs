@@ -31,8 +31,8 @@ log_line_prefix = '%d '
 unix_socket_directories = ''
 ";
 
-/// Waits until the test process has ended, then stops the server and removes its files. A paused server can't be
-/// stopped.
+/// A shell script that waits until the test process has ended, then stops the server and removes its files. It sends
+/// SIGCONT first, because a paused server can't be stopped.
 const SUPERVISOR: &str = r#"cat > /dev/null; root=$1; shift
 pid=$(head -n 1 "$root/data/postmaster.pid" 2> /dev/null) && kill -CONT "$pid" $(cat "/proc/$pid/task/$pid/children")
 "$@" > /dev/null 2>&1; rm -rf "$root""#;
@@ -50,8 +50,8 @@ pub fn fresh_database() -> String {
     new_database("template1")
 }
 
-/// The URL of a new database with a schema. `migrate` is called only once, with the URL of a template database. All
-/// others are copies of it. It must close all its connections to the template.
+/// The URL of a new database with a schema. `migrate` is called only once, with the URL of a template database. Each
+/// new database is a copy of the template. `migrate` must close all its connections to the template.
 pub fn migrated_database(migrate: impl FnOnce(&str)) -> String {
     static TEMPLATE: OnceLock<String> = OnceLock::new();
     let template = TEMPLATE.get_or_init(|| {
@@ -83,7 +83,7 @@ impl Postgres {
         server
     }
 
-    /// Stops this server, and starts the result of `pg_upgrade`. This one can be launched again.
+    /// Stops this server, and starts a copy that `pg_upgrade` has made. The old server can be launched again.
     #[must_use]
     pub fn upgraded(&self) -> Self {
         self.control(&["-m", "fast", "stop"]);
@@ -103,7 +103,7 @@ impl Postgres {
         let server = Self::start();
         let dump = Command::new(bin().join("pg_dump")).args(["--schema-only", &self.url(database)]).output();
         let dump = String::from_utf8(dump.expect("PostgreSQL is installed: `make tools`").stdout).expect("it is text");
-        // Newer versions add commands for psql, which can't be mixed with statements here.
+        // Newer versions of pg_dump add backslash commands for psql, which can't be mixed with statements here.
         let schema: Vec<&str> = dump.lines().filter(|line| !line.starts_with('\\')).collect();
         server.execute(&format!("CREATE DATABASE {database}"));
         server.execute_on(database, &schema.join("\n"));
@@ -122,8 +122,8 @@ impl Postgres {
         server
     }
 
-    /// Stint tells servers apart by their system identifier, with which `pg_control` begins. `pg_resetwal` corrects the
-    /// file's checksum, and starts a log that has the new identifier.
+    /// Gives a copied server a new system identifier, by which Stint tells servers apart. It is the first field of
+    /// `pg_control`. `pg_resetwal` corrects the file's checksum, and starts a WAL that has the new identifier.
     fn renew_identifier(&self) {
         static NEXT: AtomicU64 = AtomicU64::new(7 << 60);
         let control = std::fs::OpenOptions::new().write(true).open(self.data().join("global/pg_control"));
@@ -178,12 +178,10 @@ impl Postgres {
         format!("postgres://postgres@127.0.0.1:{}/{database}", self.port)
     }
 
-    /// Its port.
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// Its data directory.
     pub fn data(&self) -> PathBuf {
         self.root.join("data")
     }
@@ -219,7 +217,7 @@ impl Postgres {
         assert!(status.expect("PostgreSQL is installed: `make tools`").success(), "it doesn't start: {}", self.log());
     }
 
-    /// Stops it like a crash: immediately, without a checkpoint or clean disconnects.
+    /// Stops the server like a crash: immediately, without a checkpoint or clean disconnects.
     pub fn crash(&self) {
         self.control(&["-m", "immediate", "stop"]);
     }
@@ -229,12 +227,12 @@ impl Postgres {
         self.control(&["promote"]);
     }
 
-    /// Pauses all its processes.
+    /// Pauses all processes of the server (SIGSTOP).
     pub fn pause(&self) {
         self.signal(Signal::STOP);
     }
 
-    /// Continues its processes.
+    /// Resumes the processes of a paused server (SIGCONT).
     pub fn resume(&self) {
         self.signal(Signal::CONT);
     }
@@ -242,12 +240,13 @@ impl Postgres {
     fn signal(&self, signal: Signal) {
         let postmaster = std::fs::read_to_string(self.data().join("postmaster.pid")).expect("it runs");
         let postmaster = postmaster.lines().next().expect("the first line is the pid").to_owned();
-        // First the main process, so that it starts no more children. Each child has its own session.
+        // Signals the postmaster first, so that it starts no more children. Each child is signalled separately, because
+        // it has its own session.
         let pid = postmaster.parse().ok().and_then(Pid::from_raw).expect("it is a number");
         kill_process(pid, signal).expect("it runs");
         let children = std::fs::read_to_string(format!("/proc/{postmaster}/task/{postmaster}/children"));
         for child in children.expect("Linux lists them").split_whitespace() {
-            // It may have ended since.
+            // The child may have exited in the meantime.
             let _ = kill_process(child.parse().ok().and_then(Pid::from_raw).expect("it is a number"), signal);
         }
     }
@@ -291,7 +290,8 @@ impl Drop for Postgres {
     }
 }
 
-/// A program of PostgreSQL, which refuses to run as root.
+/// A command that runs `program` as the user `postgres` if this process is root, because PostgreSQL refuses to run as
+/// root.
 pub(crate) fn as_postgres(program: &Path) -> Command {
     let mut command = if is_root() {
         let mut command = Command::new("setpriv");
@@ -325,7 +325,7 @@ mod tests {
         use std::io::Write as _;
         let Ok(mut stream) = TcpStream::connect(("127.0.0.1", server.port())) else { return false };
         stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
-        // The request for TLS: its length and its code.
+        // Postgres's `SSLRequest` message: its length and its code.
         stream.write_all(&[0, 0, 0, 8, 4, 210, 22, 47]).is_ok() && stream.read_exact(&mut [0]).is_ok()
     }
 

@@ -23,7 +23,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `words` with only the variables in `environment`. Its output is appended to `log`.
+    /// Starts the command line `words` with only the variables in `environment`. Its output is appended to `log`.
     pub fn start(name: &str, words: &[String], environment: &[(String, String)], log: &Path) -> anyhow::Result<Self> {
         let log = OpenOptions::new().create(true).append(true).open(log).context("the log can't be opened")?;
         let mut command = Command::new(&words[0]);
@@ -33,26 +33,25 @@ impl Process {
         Ok(Self { child, name: name.to_owned() })
     }
 
-    /// Sends a signal.
     pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         let pid = self.child.id().with_context(|| format!("{} has ended already", self.name))?;
         let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).context("the process ID is invalid")?;
         kill_process(pid, signal).with_context(|| format!("{} can't be signalled", self.name))
     }
 
-    /// Waits until it ends.
+    /// Waits until the process exits, or fails after a timeout.
     pub async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
         let ended = tokio::time::timeout(ENDED_WITHIN, self.child.wait()).await;
         Ok(ended.with_context(|| format!("{} did not end within {} s", self.name, ENDED_WITHIN.as_secs()))??)
     }
 
-    /// Kills it (SIGKILL).
+    /// Kills the process (SIGKILL), and waits until it has exited.
     pub async fn kill(mut self) -> anyhow::Result<()> {
         self.signal(Signal::KILL)?;
         self.ended().await.map(drop)
     }
 
-    /// Stops it with SIGTERM, and checks that it ends successfully.
+    /// Stops the process with SIGTERM, and checks that it ends successfully.
     pub async fn terminate(mut self) -> anyhow::Result<()> {
         self.signal(Signal::TERM)?;
         let status = self.ended().await?;
@@ -60,7 +59,7 @@ impl Process {
         Ok(())
     }
 
-    /// Whether it ended by itself.
+    /// Whether the process has exited.
     pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().is_ok_and(|status| status.is_some())
     }

@@ -26,12 +26,12 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    /// `prometheus-postgres-exporter`
+    /// Starts `prometheus-postgres-exporter` for the database at `url`.
     pub async fn of_postgres(url: &str) -> Self {
         Self::start("prometheus-postgres-exporter", &[], &[("DATA_SOURCE_NAME", url)]).await
     }
 
-    /// `prometheus-redis-exporter`
+    /// Starts `prometheus-redis-exporter` for the server at `url`.
     pub async fn of_redis(url: &str) -> Self {
         Self::start("prometheus-redis-exporter", &["--redis.addr", url], &[]).await
     }
@@ -49,13 +49,13 @@ impl Exporter {
 }
 
 impl Prometheus {
-    /// Starts it with these jobs, given as `(job, addresses)`, and one for itself. It scrapes every second. It uses the
-    /// rules of `dashboards/rules`, but alerts fire after one second instead of their usual delay.
+    /// Starts Prometheus with these jobs, given as `(job, addresses)`, and a job for itself. It scrapes every second.
+    /// It uses the rules of `dashboards/rules`, but alerts fire after one second instead of their usual delay.
     pub async fn start(jobs: &[(&str, Vec<String>)]) -> Self {
         Self::start_with(jobs, "groups: []").await
     }
 
-    /// The same with more rules, given as the contents of another file.
+    /// Starts Prometheus like [`Self::start`]. `more_rules` is the content of an additional rule file.
     pub async fn start_with(jobs: &[(&str, Vec<String>)], more_rules: &str) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let rules = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../dashboards/rules");

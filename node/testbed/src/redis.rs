@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use crate::{free_port, pause_briefly};
 
-/// Starts a server for each line on its input, after the previous server has ended. When its input ends, stops the last
-/// server and removes the files.
+/// A shell script that controls a Redis server with commands from stdin, such as `start` and `kill`. `start` waits
+/// until the previous server has ended. When stdin closes, the script stops the server and removes its files.
 const SUPERVISOR: &str = r#"
 root=$1; shift; pid=
 while read -r line; do
@@ -54,7 +54,8 @@ impl Redis {
         Self::start_with("")
     }
 
-    /// The same with additional settings, in which `ROOT` and `TLS_PORT` are replaced.
+    /// Starts a server with extra lines for `redis.conf`. In them, `ROOT` stands for the server's directory and
+    /// `TLS_PORT` for a free port.
     pub fn start_with(settings: &str) -> Self {
         Self::launch_program(&[], settings)
     }
@@ -72,7 +73,7 @@ impl Redis {
 
     /// Starts a server in cluster mode, without hash slots.
     pub(crate) fn in_cluster_mode() -> Self {
-        // The default port of the cluster bus is 10,000 higher, which may be above the last one.
+        // The cluster bus defaults to the server's port plus 10,000, which may be out of range.
         Self::start_with(&format!(
             "cluster-enabled yes\ncluster-port {}\ncluster-node-timeout 3000\nrepl-diskless-sync-delay 0\n\
              repl-ping-replica-period 1\n",
@@ -104,48 +105,46 @@ impl Redis {
         replica
     }
 
-    /// Its URL.
     pub fn url(&self) -> String {
         format!("redis://127.0.0.1:{}", self.port)
     }
 
-    /// Its port.
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// Its TLS port, if `tls-port TLS_PORT` is configured.
+    /// The server's TLS port, if `tls-port TLS_PORT` is configured.
     pub const fn tls_port(&self) -> u16 {
         self.tls_port
     }
 
-    /// A file in its directory.
+    /// The path of a file in the server's directory.
     pub fn file(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }
 
-    /// Stops it like a crash, without saving.
+    /// Stops the server like a crash, without saving.
     pub fn kill(&self) {
         self.tell("kill");
     }
 
-    /// Starts it again after [`Redis::kill`], with the data of its last dump.
+    /// Starts the server again after [`Redis::kill`], with the data of its last dump.
     pub fn launch(&self) {
         self.tell("start");
         self.wait_until_it_answers();
     }
 
-    /// Pauses it: it accepts connections but doesn't answer.
+    /// Pauses the server: it accepts connections but doesn't answer.
     pub fn pause(&self) {
         self.tell("pause");
     }
 
-    /// Continues it.
+    /// Resumes a paused server.
     pub fn resume(&self) {
         self.tell("resume");
     }
 
-    /// Deletes all its data.
+    /// Deletes all data on the server.
     pub fn flush(&self) {
         assert_eq!(self.ask(&["FLUSHALL"]), "OK");
     }
@@ -155,13 +154,13 @@ impl Redis {
         assert_eq!(self.ask(&["SAVE"]), "OK");
     }
 
-    /// Returns its dump, for [`Redis::restore`].
+    /// Saves a dump and returns its bytes, for [`Redis::restore`].
     pub fn keep_dump(&self) -> Vec<u8> {
         self.save();
         std::fs::read(self.file("dump.rdb")).expect("it was saved")
     }
 
-    /// Kills it, and starts it again with an older dump.
+    /// Kills the server, and starts it again with an older dump.
     pub fn restore(&self, dump: &[u8]) {
         self.kill();
         std::fs::write(self.file("dump.rdb"), dump).expect("the directory is writable");

@@ -6,14 +6,14 @@ use crate::redis::Redis;
 /// The servers of a cluster.
 #[derive(Debug)]
 pub struct RedisCluster {
-    /// In the order of their slots.
+    /// The primaries, in the order of their hash slots.
     pub primaries: [Redis; 3],
-    /// It follows the first primary.
+    /// The replica of the first primary.
     pub replica: Redis,
 }
 
 impl RedisCluster {
-    /// Returns when all servers know each other, and the replica is in sync.
+    /// Starts the cluster. Returns when all servers know each other, and the replica is in sync.
     pub async fn start() -> Self {
         let cluster = Self { primaries: [(); 3].map(|()| Redis::in_cluster_mode()), replica: Redis::in_cluster_mode() };
         let shards = [("1", "0", "5460"), ("2", "5461", "10922"), ("3", "10923", "16383")];
@@ -31,12 +31,11 @@ impl RedisCluster {
         cluster
     }
 
-    /// All servers.
     pub fn servers(&self) -> impl Iterator<Item = &Redis> {
         self.primaries.iter().chain([&self.replica])
     }
 
-    /// The replica gets the keys that exist now, but no later change.
+    /// Waits until the replica has all current keys, and then cuts off replication.
     pub async fn hold_replica_back(&self) {
         let has_all = || async { self.replica.ask(&["DBSIZE"]) == self.primaries[0].ask(&["DBSIZE"]) };
         eventually("the replica has all keys", has_all).await;
@@ -56,7 +55,7 @@ impl RedisCluster {
         run(&self.primaries[from], &["CLUSTER", "SETSLOT", slot, "MIGRATING", &id(&self.primaries[to])]);
     }
 
-    /// Completes the moves that were begun.
+    /// Completes the slot migrations that [`Self::begin_move`] started.
     pub fn finish_moves(&self) {
         let address = format!("127.0.0.1:{}", self.primaries[0].port());
         let output = self.primaries[0].ask(&["--cluster", "fix", &address, "--cluster-yes"]);

@@ -17,13 +17,13 @@ use tokio::time::Instant;
 /// A proxy that listens on its own port and forwards to a server.
 pub struct TcpProxy {
     address: SocketAddr,
-    /// Changes with each cut. Odd while connections are cut.
+    /// A counter that rises with each `cut` and `restore`. It is odd while connections are cut.
     cuts: Arc<watch::Sender<u64>>,
     delay_ms: Arc<AtomicU64>,
     target: Arc<AtomicU16>,
-    /// The connections that carry nothing any more, by the port from which the server sees them.
+    /// The connections whose traffic is dropped, by the source port that the server sees.
     silent: Arc<Mutex<Vec<u16>>>,
-    /// Dropped with the proxy, which ends its task.
+    /// The task that forwards connections. Dropping the proxy aborts it.
     _carrying: JoinSet<()>,
 }
 
@@ -47,7 +47,7 @@ impl TcpProxy {
                 let Ok(far) = TcpStream::connect(("127.0.0.1", port.load(Ordering::Relaxed))).await else { continue };
                 let (from, silenced) = (far.local_addr().expect("it is connected").port(), Arc::clone(&silenced));
                 let is_silent = move || silenced.lock().contains(&from);
-                // Otherwise, the second of two small messages would wait for 40 ms.
+                // With Nagle's algorithm, the second of two small messages would wait for 40 ms.
                 let _ = (near.set_nodelay(true), far.set_nodelay(true));
                 let (near, far) = (near.into_split(), far.into_split());
                 connections.spawn(carry(near.0, far.1, cut.clone(), Arc::clone(&slowing), is_silent.clone()));
@@ -57,12 +57,11 @@ impl TcpProxy {
         Self { address, cuts, delay_ms, target, silent, _carrying: carrying }
     }
 
-    /// The port of the proxy.
     pub const fn port(&self) -> u16 {
         self.address.port()
     }
 
-    /// Closes every connection, and each new one.
+    /// Closes all connections. New connections are closed too, until [`Self::restore`].
     pub fn cut(&self) {
         self.cuts.send_modify(|cuts| *cuts |= 1);
     }

@@ -61,7 +61,7 @@ pub(super) fn start_own_node(
 ) -> anyhow::Result<ServeNode> {
     let own = Arc::new(OwnMember { member, has_worked: AtomicBool::new(false) });
     let watched = Arc::clone(&own);
-    // Readiness must not depend on whether somebody has asked for it before.
+    // Polls until the member is healthy, so that `has_worked` is set even if nobody requests `/readyz`.
     background.start_endless("member watch", async move {
         while watched.condition() != Condition::Healthy {
             tokio::time::sleep(POLL_INTERVAL).await;

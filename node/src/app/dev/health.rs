@@ -26,7 +26,8 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 struct Database(Mutex<Condition>);
 
-/// The health of a node with these IDs, and the state of its database. A background task keeps both up to date.
+/// Starts a task that checks the database every second. Returns the node's health, and the database's state for the
+/// diagnosis.
 pub(super) async fn watch_health(
     store: &Arc<SqliteStore>,
     group: &Arc<Group>,
@@ -36,7 +37,7 @@ pub(super) async fn watch_health(
     let database = Arc::new(Database(Mutex::new(condition(store).await)));
     let (watched, store) = (Arc::clone(&database), Arc::clone(store));
     background.start_endless("database watch", async move { watched.watch(&store).await });
-    // Redirects need no IDs.
+    // The allocator is optional for readiness, because redirects need no IDs.
     let allocators = Optional(Allocators::with_reserved_ids(Arc::clone(group) as _, Arc::clone(ids) as _));
     (Health::new(vec![database.clone(), Arc::new(allocators)]), database)
 }

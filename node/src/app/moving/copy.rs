@@ -25,14 +25,14 @@ use super::pools::Pools;
 use crate::app::dev::open_store;
 use crate::data_dir::MovingDir;
 
-/// The copy, and what its allocator knows. It is deleted when this is dropped.
+/// A temporary copy of the data directory, and its allocator's state. Dropping this deletes the copy.
 pub(super) struct WorkingCopy {
     dir: TempDir,
-    /// That of the code key.
+    /// The fingerprint of the code key.
     pub(super) fingerprint: String,
     /// The identity of the allocator, and its floor of link keys.
     pub(super) links: LaneMark,
-    /// With the keys of scrambled ones.
+    /// All namespaces, including the encryption keys of scrambled namespaces.
     pub(super) namespaces: Vec<NamespaceReport>,
     pub(super) patterns: Vec<PatternReport>,
     pub(super) pools: Pools,
@@ -82,7 +82,8 @@ impl WorkingCopy {
 fn copy_files(source: &MovingDir, parent: &Path) -> io::Result<TempDir> {
     let from = source.path().canonicalize()?;
     let prefix = format!("stint-move-{}-", hex::encode(&Sha256::digest(from.as_os_str().as_encoded_bytes())[..8]));
-    // The source is locked, so its other copies are from runs that were killed. Those of other users can't be deleted.
+    // Deletes the copies that killed runs left behind. None is in use, because this process has locked the source.
+    // Errors are ignored, because other users' copies can't be deleted.
     for entry in fs::read_dir(parent)?.flatten() {
         if entry.file_name().to_string_lossy().starts_with(&prefix) {
             drop(fs::remove_dir_all(entry.path()));
@@ -95,8 +96,8 @@ fn copy_files(source: &MovingDir, parent: &Path) -> io::Result<TempDir> {
             fs::copy(from.join(name), dir.path().join(name))?;
         }
     }
-    // By this file's creation time, the allocator tells a restored backup from the original. It must judge the source,
-    // not this copy. It then replaces the link, and not the file.
+    // The allocator detects a restored backup by the creation time of `raft/original`. The symlink makes it check the
+    // source's file, not a new copy. When the allocator rewrites the file, it replaces only the symlink.
     symlink(from.join("raft/original"), dir.path().join("raft/original"))?;
     Ok(dir)
 }

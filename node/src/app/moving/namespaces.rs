@@ -13,10 +13,11 @@ use stint_model::ports::coordination::{Allocator, NamespaceReport, NamespaceStat
 
 use super::submit;
 
-/// The most granted IDs that are counted again. The allocators need a second for every [`MAX_IDS_AT_ONCE`].
+/// The largest total of granted IDs that a move carries over by taking as many IDs from the fleet. The allocators need
+/// a second for every [`MAX_IDS_AT_ONCE`].
 const MOST_COUNTED: u64 = 20 * MAX_IDS_AT_ONCE;
 
-/// How often, and at what intervals, a member is asked that may lag behind the leader.
+/// How often to poll an allocator that may lag behind the leader, before giving up.
 const ASKS: u32 = 100;
 const BETWEEN_ASKS: Duration = Duration::from_millis(100);
 
@@ -51,7 +52,7 @@ pub(super) async fn check_version(allocators: &dyn Allocator, has_compact: bool)
 }
 
 /// Whether the allocators can be told that a namespace never existed there. Otherwise, a group that was once restored
-/// would pause the small ones.
+/// would pause namespaces with few IDs.
 pub(super) async fn can_create_as_new(allocators: &dyn Allocator) -> bool {
     let links = Creation::Counter { name: NamespaceName::links(), spec: links_spec(), ordered: false };
     matches!(allocators.submit(links.request(true)).await, Ok(Reply::Namespace { .. }))
@@ -103,7 +104,8 @@ fn creation(source: &NamespaceReport) -> Creation {
         let (key, max_block) = (source.key, namespace.spec.max_block);
         return Creation::Shaped { name, shape, key, quota: Some(0), max_block };
     }
-    // Nodes create `links` at each start, with these settings. They get none of its keys while the database is closed.
+    // Nodes create `links` at each start, with these settings. It needs no quota of 0, because nodes draw no link keys
+    // until the move has finished.
     let spec = if name.is_links() { links_spec() } else { NamespaceSpec { quota: Some(0), ..namespace.spec } };
     if source.compact {
         Creation::CompactCounter { name, spec }
@@ -112,7 +114,8 @@ fn creation(source: &NamespaceReport) -> Creation {
     }
 }
 
-/// A namespace that exists already keeps its key. With another one, new counters would lead to IDs that were issued.
+/// Checks that a periodic or scrambled namespace has the source's kind and key. Creating an existing namespace doesn't
+/// replace its key, and with another key, new counters would map to IDs that were already issued.
 async fn check_shape(source: &NamespaceReport, allocators: &dyn Allocator) -> anyhow::Result<()> {
     let name = &source.status.name;
     if source.shape.is_some() {
@@ -126,7 +129,8 @@ async fn check_shape(source: &NamespaceReport, allocators: &dyn Allocator) -> an
     Ok(())
 }
 
-/// Raises all floors to those of the source. Returns the namespaces from a member that has applied all earlier takes.
+/// Raises each namespace's floor to its floor in the source. Returns the status of all namespaces, from a member that
+/// has caught up with the new floors.
 async fn raise_floors(
     source: &[NamespaceReport],
     allocators: &dyn Allocator,

@@ -1,7 +1,8 @@
 //! Creates the patterns of the source in the fleet's allocators.
 //!
-//! **Invariant: a pattern begins no namespace that the source has, and none below the source's floor.** So patterns
-//! move after all namespaces. Each is created without room, and gets its real limit only after its floor and its pause.
+//! **Invariant: a pattern creates no namespace that the source has, and none below the source's floor.** So patterns
+//! move after all namespaces. Each is created with `max_namespaces` 0, and gets its real limit only after its floor is
+//! raised and, if necessary, it is paused.
 
 use anyhow::{bail, ensure};
 use stint_idgen::allocator::{Command, Creation, PatternAction, PatternStatus, Reply};

@@ -1,7 +1,8 @@
 //! Creates the pools of worker IDs in the fleet's allocators, and sets their epoch.
 //!
 //! A service may use a worker ID until its lease ends, although `stint dev` has stopped. So the move itself leases each
-//! of these worker IDs from the fleet, for at least as long. It gets a certain one by shrinking the pool to it.
+//! of these worker IDs from the fleet, for at least as long. To get a specific worker ID, it temporarily shrinks the
+//! pool to that ID.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ const LONGEST_MS: u64 = MAX_WORKER_LEASE.as_secs() * 1_000;
 /// The pause before the allocators are asked again for a worker ID, or for a longer lease.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The pools of the source.
+/// The pools of worker IDs in the data directory that is being moved.
 pub(super) struct Pools {
     all: Vec<Pool>,
     epoch: Epoch,
@@ -33,12 +34,12 @@ pub(super) struct Pools {
 struct Pool {
     name: NamespaceName,
     workers: WorkerRange,
-    /// Each worker ID whose last lease hasn't ended, as a range, and that end in Unix milliseconds.
+    /// The unexpired leases: the worker ID (as a range of length 1), and the expiry in Unix milliseconds.
     running: Vec<(WorkerRange, u64)>,
 }
 
 impl Pools {
-    /// Reads them from an allocator that has just started, so that its clock is the current time.
+    /// Reads the pools from an allocator that has just started, so that its clock is the current time.
     pub(super) fn of(state: &State) -> Self {
         let (now_ms, mut scratch) = (state.clock_ms(), state.clone());
         let WorkerPools { pools, epochs, .. } = state.worker_pools(now_ms);
@@ -50,7 +51,7 @@ impl Pools {
         Self { all: pools.into_iter().map(pool).collect(), epoch: epochs.current(), now_ms }
     }
 
-    /// Whether they are those of a new cluster.
+    /// Whether the pools and the epoch still have their defaults, and no worker ID is leased.
     pub(super) fn are_unused(&self) -> bool {
         let is_unused =
             |pool: &Pool| pool.name.is_snowflake() && pool.workers == WorkerRange::default() && pool.running.is_empty();
@@ -58,7 +59,8 @@ impl Pools {
     }
 }
 
-/// Asks a scratch state for each worker ID, also for those that have left the pool. It says from when each is free.
+/// Finds the unexpired leases of a pool, by trying to lease each worker ID in a scratch copy of the state. This
+/// includes worker IDs that were removed from the pool.
 fn running(scratch: &mut State, name: &NamespaceName) -> Vec<(WorkerRange, u64)> {
     let now_ms = scratch.clock_ms();
     let mut apply =
@@ -142,16 +144,17 @@ async fn block(
         let reply = reply.context("the allocators don't answer")?;
         action = match (reply.worker_lease(), reply) {
             (Some((held, _)), _) if held.lease_until_ms >= until_ms => return Ok(()),
-            // The allocators' clock is behind, or the lease began up to a minute in the future.
+            // The lease ends too early, so renew it. The allocators' clock is behind, or the source's lease began up to
+            // a minute in the future.
             (Some((held, _)), _) => PoolAction::Renew {
                 holder: held.holder,
                 worker: held.worker,
                 lease: held.lease,
                 duration_ms: duration_ms(held.stamped_at_ms),
             },
-            // An earlier run has leased it.
+            // An earlier run of the move has already leased the worker ID for long enough.
             (_, Reply::Refused(Refusal::NoWorkerFree { free_at_ms })) if free_at_ms >= until_ms => return Ok(()),
-            // A node that has stopped had it, for at most a minute.
+            // A stopped node still holds the worker ID, for at most a minute. Retry.
             (_, Reply::Refused(Refusal::NoWorkerFree { .. })) => first(),
             (_, reply) => bail!("the allocators answered a request for a worker ID of `{name}` with {reply:?}"),
         };

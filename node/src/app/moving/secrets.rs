@@ -1,4 +1,4 @@
-//! Takes the code key and the admin key along, as files for the nodes. No key is printed, and no file is replaced.
+//! Saves the code key and the admin key as files for the fleet's nodes. No key is printed, and no file is replaced.
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
@@ -14,7 +14,7 @@ use crate::data_dir::MovingDir;
 
 const DEFAULT_DIR: &str = "stint-secrets";
 
-/// Where the keys are now.
+/// The files that contain the code key and the admin key after the move.
 #[derive(Default)]
 pub(super) struct Secrets {
     /// `None` if the code key is a setting, and wasn't saved.
@@ -64,7 +64,7 @@ impl Secrets {
     }
 }
 
-/// Returns what the file contains. If it doesn't exist, it is first written, for its owner only.
+/// Returns the file's content. A missing file is first created with `text`, readable only by its owner.
 fn read_or_write(dir: &Path, file: &Path, text: &str) -> io::Result<String> {
     if !file.try_exists()? {
         DirBuilder::new().recursive(true).mode(0o700).create(dir)?;

@@ -21,10 +21,11 @@ use tokio::time::{Instant, sleep};
 
 /// The pause between two attempts.
 const BETWEEN_TRIES: Duration = Duration::from_millis(250);
-/// The first attempts of a normal start fail, because no server has answered yet. They aren't logged.
+/// How long after the start failed checks aren't logged. The first attempts normally fail, because no server has
+/// answered yet.
 const QUIET_FOR: Duration = Duration::from_secs(2);
 
-/// The checks, and what they need.
+/// The startup checks of the database and of the sources of link keys.
 #[derive(Debug)]
 pub(super) struct StartChecks {
     pub(super) servers: Arc<Servers>,
@@ -72,12 +73,12 @@ impl StartChecks {
     async fn once(&self, unchecked: &mut &[IdSourceKind]) -> Result<(), Failure> {
         if let Some(stored) = self.servers.check().await? {
             same_code_key(&self.code_key, stored)?;
-            // From now on the node follows links, if necessary with data from replicas.
+            // From now on the node serves redirects, if necessary with data from replicas.
             self.servers.admit();
         } else if self.servers.status().primary.is_some() {
             self.servers.admit();
         }
-        // A replica is enough for this, so clicks can wait in Redis while the primary is down.
+        // The deployment ID can be read from a replica, so clicks can be buffered in Redis while the primary is down.
         let id = self.servers.deployment_id().await?;
         if let Some((redis, id)) = self.redis.as_ref().zip(id) {
             redis.set_deployment(id);

@@ -1,6 +1,6 @@
-//! The health of a shortener, for `/readyz`. The node is ready as soon as it can follow links. Everything else that is
-//! missing is only a note, because a proxy that removes the node would remove its redirects too. The exception
-//! is a new node that most allocators refuse: a rollout must not replace working nodes with it.
+//! The health of a shortener, for `/readyz`. The node is ready as soon as it can serve redirects. Everything else that
+//! is missing is only a note, because a proxy that removes the node would remove its redirects too. The exception is a
+//! new node that most allocators refuse: a rollout must not replace working nodes with it.
 
 use std::sync::Arc;
 
@@ -13,15 +13,15 @@ use stint_storage::postgres::servers::Servers;
 use super::deferred_keys::DeferredKeys;
 use crate::app::known_servers::LinkStorage;
 
-/// The servers of the database.
+/// The health check for the Postgres servers.
 #[derive(Debug)]
 struct Database(Arc<Servers>);
 
-/// Redis.
+/// The health check for Redis.
 #[derive(Debug)]
 struct Redis(RedisServer);
 
-/// What a shortener needs for a new link.
+/// Tells the diagnosis whether a shortener has what it needs to create links: the database and link keys.
 #[derive(Debug)]
 pub(super) struct SharedStorage {
     pub(super) servers: Arc<Servers>,

@@ -25,9 +25,11 @@ use tokio::time::timeout;
 use super::shortener::{configured_code_key, database_servers, redis_server, timeline_register};
 use crate::app::{allocators_client, check_start};
 
-/// How long to wait for the newest timeline. If no node has stored one yet, none arrives.
+/// The timeout for reading the newest Postgres timeline from the allocators or Redis. If no node has stored a timeline
+/// yet, the read never returns.
 const TIMELINE_WITHIN: Duration = Duration::from_millis(300);
-/// Above the time limits of all steps, in case a server stops answering between two of them.
+/// The timeout for the whole database check, in case a server hangs between two steps. It is longer than the steps' own
+/// timeouts.
 const DATABASE_WITHIN: Duration = Duration::from_secs(30);
 
 /// What a node with this configuration would find if it started now.
@@ -39,7 +41,7 @@ pub(crate) async fn rehearse_start(config: &Config) -> Overview {
     rehearsal.found
 }
 
-/// Its steps return an error where a node would exit.
+/// A dry run of a node's start. Its methods return an error where a real node would exit.
 struct Rehearsal<'a> {
     config: &'a Config,
     found: Overview,
@@ -126,7 +128,7 @@ impl Rehearsal<'_> {
                 IdSourceKind::Redis | IdSourceKind::Postgres => continue,
             };
             match fence::rehearse(allocator, &store, lane).await {
-                // A server that doesn't answer is a finding already.
+                // Unreachable servers were already reported by the earlier steps.
                 Err(FenceError::Allocator(_)) => {}
                 Err(FenceError::Store(error)) if error.retryable() => {}
                 compared => compared?,

@@ -77,7 +77,8 @@ pub(super) async fn start_shortener(
     let ports = Ports::bind(config)?;
     let settings = LinkSettings::read(config, ports.address)?;
     let code_key = configured_code_key(config)?;
-    // The fingerprint isn't secret. It stays the same when a database is replaced, so the fence of timelines spans both.
+    // The code key's fingerprint identifies the deployment. It isn't secret. It stays the same when the database is
+    // replaced, so the old and the new database share one timeline register.
     let deployment = code_key.fingerprint();
     let (label, background, has_allocators) = (label(&ports), Tasks::default(), !config.cluster.allocators.is_empty());
     let (redis, hints) = open_redis(config, &background).await?;
@@ -153,7 +154,7 @@ pub(super) fn configured_code_key(config: &Config) -> anyhow::Result<CodeKey> {
     code_key.expose().parse().context("the code key (codes.key)")
 }
 
-/// What the operator lets replace the database, for this start only.
+/// Which kind of database may replace the original at this start, according to `--adopt-database` and `--repair-ids`.
 const fn adopts(args: &ServeArgs) -> Adopts {
     match (args.repair_ids, args.adopt_database) {
         (true, _) => Adopts::Anything,

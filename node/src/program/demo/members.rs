@@ -1,7 +1,7 @@
 //! The processes of `stint demo`, and their temporary directory.
 //!
-//! No member outlives this process. Dropping one kills it, and if this process is killed, the member stops because its
-//! standard input is closed.
+//! No member outlives this process. Dropping a `Member` kills its process, and if this process is killed, the member
+//! stops because its standard input is closed.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -18,11 +18,11 @@ pub(super) const SIZE: usize = 3;
 
 /// The members that haven't ended.
 pub(super) struct Members {
-    /// Before `dir`, so that they have ended when it is deleted.
+    /// Declared before `dir`, so that the processes are killed before their directory is deleted.
     pub(super) running: Vec<Member>,
     /// The admin key.
     pub(super) key: String,
-    /// The settings that all of them share.
+    /// The environment variables that all members share.
     pub(super) environment: Vec<(String, String)>,
     dir: TempDir,
 }
@@ -78,13 +78,13 @@ impl Members {
             .arg(format!("--admin-listen={}", ports.admin))
             .arg("--data-dir")
             .arg(self.dir().join(format!("member-{number}")))
-            // The user's settings could name a real cluster.
+            // The user's environment variables could point to a real cluster.
             .env_clear()
             .envs(self.environment.iter().cloned())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(File::create(&log)?)
-            // Otherwise, the terminal would send Ctrl-C to the members too.
+            // Its own process group keeps the terminal from sending Ctrl-C to the member too.
             .process_group(0)
             .spawn()?;
         Ok(Member { number, ports, log, child })
@@ -107,7 +107,7 @@ impl Member {
         self.child.id()
     }
 
-    /// The last line of its log.
+    /// The last line of the member's log.
     pub(super) fn last_words(&self) -> String {
         let log = std::fs::read_to_string(&self.log).unwrap_or_default();
         log.lines().next_back().unwrap_or_default().to_owned()
@@ -116,13 +116,13 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // Its data is deleted, so it needn't stop in order. If this fails, it has ended already.
+        // The member's data is deleted, so it needs no graceful shutdown. `kill` fails only if it has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Ports that the system has chosen. All are held until the last one is known, so that they differ.
+/// Free ports for all members, chosen by the system. Each stays bound until all are chosen, so that they differ.
 fn free_ports() -> std::io::Result<Vec<Ports>> {
     let mut held = Vec::new();
     let mut free = || {

@@ -11,40 +11,43 @@ use stint_model::domain::statistics::tally::Tally;
 use super::queue::{SUBTRACTION, counts};
 use super::rows::Tallies;
 
-/// What some batches add to the statistics. Nodes of all releases lock the rows of links first, in the order of keys.
+/// The changes that a set of batches makes to the statistics. Links and groups are separate, because nodes of all
+/// releases must lock rows in the same order: links first, sorted by key.
 #[derive(Debug, Default)]
 pub(crate) struct Additions {
     /// The number of clicks by people, including those that a reset has discarded.
     pub(crate) clicks: u64,
     pub(crate) links: ByTable,
     pub(crate) groups: ByTable,
-    /// What resets subtract from groups.
+    /// The clicks to subtract from groups of links, because a link's statistics were reset.
     pub(crate) removed: ByTable,
-    /// The clicks of each link again, with the owner that it had at the time.
+    /// Each link's clicks, split by who owned the link at the time of the click.
     by_owner: BTreeMap<Subject, Vec<(OwnerId, Period, Tally)>>,
 }
 
-/// What is added to each of the three tables.
+/// The changes to `click_totals`, `click_days` and `click_quarters`.
 #[derive(Debug, Default)]
 pub(crate) struct ByTable {
-    /// The clicks by people.
+    /// Each subject's number of clicks, without bots.
     pub(crate) totals: BTreeMap<Subject, u64>,
     pub(crate) days: Tallies,
     pub(crate) quarters: Tallies,
 }
 
 impl Additions {
-    /// `batches` has the numbers and bytes of batches, and `resets` the rows of `click_resets`.
+    /// Decodes and adds up `batches`, the `(id, counts)` rows of `click_queue`. `resets` has the rows of
+    /// `click_resets`.
     pub(crate) async fn of(batches: Vec<(i64, Vec<u8>)>, resets: Vec<(i64, i64)>) -> sqlx::Result<Self> {
-        // On a busy node, a task that shares its thread with redirects gets too little of it to keep up with them.
+        // Runs on a blocking thread. On a busy node, an async task would compete with redirects for CPU time, and fall
+        // behind their clicks.
         let adding = tokio::task::spawn_blocking(move || Self::add_up(batches, &resets.into_iter().collect()));
         adding.await.map_err(|error| sqlx::Error::Decode(error.into()))?
     }
 
     fn add_up(batches: Vec<(i64, Vec<u8>)>, resets: &HashMap<i64, i64>) -> sqlx::Result<Self> {
         let mut additions = Self::default();
-        // A link is in many batches, and many links have the same groups. Adding up in these two steps saves most
-        // merges into large tallies.
+        // A link is in many batches, and many links have the same groups. Adding up first by link and then by set of
+        // groups saves most merges into large tallies.
         let mut by_link = BTreeMap::<(Subject, Period, Groups), Tally>::new();
         let mut by_groups = BTreeMap::<(Groups, Period), Tally>::new();
         for (id, bytes) in batches {
@@ -77,7 +80,7 @@ impl Additions {
         self.by_owner.keys().map(|link| link.number()).collect()
     }
 
-    /// Counts the links that were ever handed over for each of their owners too.
+    /// For the links that have ever changed owner (`handed_over`), also counts the clicks for each owner separately.
     pub(crate) fn count_by_owner(&mut self, handed_over: Vec<i64>) {
         for link in handed_over.into_iter().filter_map(Subject::from_number) {
             for (owner, period, tally) in self.by_owner.remove(&link).unwrap_or_default() {
@@ -86,7 +89,8 @@ impl Additions {
         }
     }
 
-    /// A reset has separate counts for a day and for its quarter hours.
+    /// Records a count to subtract from its groups. Unlike in `add`, a quarter hour doesn't also change its day,
+    /// because a reset queues separate counts for days.
     fn remove(&mut self, Count { period, tally, groups, .. }: &Count) {
         for group in groups.subjects() {
             match period {

@@ -1,4 +1,4 @@
-//! The numbers of the chunks that have arrived. Each is one bit in a row of `click_chunks`.
+//! Deduplicates chunks of clicks. Each chunk that has arrived is one bit in a row of `click_chunks`.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,8 @@ use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 /// How many chunk numbers of one process share a row.
 const SPAN: u64 = 64;
 
-/// The bits of some chunks, by their process and their group of 64. All transactions lock the rows in this order.
+/// A set of chunk IDs as bitmaps, keyed like the rows of `click_chunks`: by process and sequence number / 64. All
+/// transactions lock the rows in this order.
 pub(crate) type Spans = BTreeMap<(u128, i64), i64>;
 
 fn row_and_bit(id: ChunkId) -> ((u128, i64), i64) {
@@ -15,7 +16,7 @@ fn row_and_bit(id: ChunkId) -> ((u128, i64), i64) {
     ((id.process, span), 1_i64 << (id.seq % SPAN))
 }
 
-/// These numbers of chunks, with one bit for each.
+/// Converts chunk IDs to bitmaps, with one bit for each chunk.
 pub(crate) fn spans(ids: impl IntoIterator<Item = ChunkId>) -> Spans {
     let mut spans = Spans::new();
     for (span, bit) in ids.into_iter().map(row_and_bit) {
@@ -24,12 +25,13 @@ pub(crate) fn spans(ids: impl IntoIterator<Item = ChunkId>) -> Spans {
     spans
 }
 
-/// Whether a chunk was added whole: its number was recorded before, but not the mark that it is counted in subchunks.
+/// Whether a chunk was already queued unsplit: its ID `whole` was recorded before, but not the ID `mark`, which says
+/// that it was split into subchunks. `fresh` has the IDs that weren't recorded before.
 pub(crate) fn was_added_whole(whole: ChunkId, mark: ChunkId, mut fresh: Spans) -> bool {
     !take(&mut fresh, whole) && take(&mut fresh, mark)
 }
 
-/// The chunks whose bits are in `fresh`, each once.
+/// The chunks that arrive for the first time according to the bitmaps in `fresh`, without duplicates.
 pub(crate) fn fresh_chunks(chunks: &[ClickChunk], mut fresh: Spans) -> impl Iterator<Item = &ClickChunk> {
     chunks.iter().filter(move |chunk| take(&mut fresh, chunk.id))
 }

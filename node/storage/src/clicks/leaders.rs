@@ -8,15 +8,17 @@ use stint_model::domain::statistics::subject::Subject;
 
 use super::rows::TallyRow;
 
-/// A row of (subject, day, links).
+/// A row of `click_leaders`: the subject, the day, and the encoded list of its most-clicked links.
 pub(crate) type LeadersRow = (i64, i32, Vec<u8>);
 
-/// The links that have just got clicks, with their totals of the day, by the subject and day of a row.
+/// Candidates for the lists of most-clicked links. Maps (subject, day) to the links that were just clicked, each with
+/// its total for that day.
 #[derive(Debug, Default)]
 pub(crate) struct Contenders(BTreeMap<(i64, i32), Vec<(i64, u64)>>);
 
 impl Contenders {
-    /// `owners` has the owner of each link that people have clicked, unless it is deleted. `days` are the links' rows.
+    /// `owners` has the owner of each link that people have clicked, unless it is deleted. `days` are the links'
+    /// updated rows of `click_days`.
     pub(crate) fn new(owners: Vec<(i64, Option<i32>)>, days: &[TallyRow]) -> Self {
         let (owners, mut all): (HashMap<_, _>, _) = (owners.into_iter().collect(), Self::default());
         for row in days.iter().filter(|row| row.clicks > 0) {
@@ -28,12 +30,12 @@ impl Contenders {
         all
     }
 
-    /// The subjects and days of the rows that can change, in order.
+    /// The subjects and days of the `click_leaders` rows that can change, in order.
     pub(crate) fn rows(&self) -> (Vec<i64>, Vec<i32>) {
         self.0.keys().copied().unzip()
     }
 
-    /// The new content of those of these rows that change.
+    /// Merges the candidates into the `stored` rows of `click_leaders`. Returns only the rows that changed.
     pub(crate) fn changed(&self, stored: Vec<LeadersRow>) -> Vec<LeadersRow> {
         let change = |(subject, day, before): LeadersRow| {
             let mut leaders = Leaders::from_stored(&before);

@@ -13,17 +13,17 @@ use super::rows::stored;
 
 /// An owner's links are divided into 2^4 partitions. More partitions allow shorter transactions, but take more rows.
 const PARTITION_BITS: u32 = 4;
-/// A batch is closed when it costs this much. It then has about 230 subjects at most.
+/// The cost (see `Count::cost`) at which a batch is full. It then has about 230 subjects at most.
 const FULL_BATCH: usize = 32 << 10;
 /// The first byte of a batch's counts says whether they are added to the statistics, or subtracted after a reset.
 const ADDITION: u8 = 1;
 pub(super) const SUBTRACTION: u8 = 2;
 
-/// Returns the row for [`backlog`], from the batch `$1` on.
+/// Selects the ID and time of the oldest batch with an ID of at least `$1`, and the ID of the newest batch.
 pub(crate) const BACKLOG: &str =
     "SELECT id, at, (SELECT max(id) FROM click_queue) FROM click_queue WHERE id >= $1 ORDER BY id LIMIT 1";
-/// Returns the rows for [`batch`], from the batch `$2` on. The condition on `id` makes Postgres use the index. The table
-/// can have many empty pages, which it never gives back.
+/// Selects each owner's oldest `$1` batches with an ID of at least `$2`. The condition on `id` makes Postgres use the
+/// index instead of scanning the table, which can keep many empty pages.
 pub(crate) const BATCHES: &str = "
     SELECT id, owner_id, part, cost FROM (
         SELECT id, owner_id, part, cost, row_number() OVER (PARTITION BY owner_id ORDER BY id) AS place
@@ -43,7 +43,7 @@ pub(crate) const RESETS: &str = "SELECT key, last_batch FROM click_resets";
 pub(crate) const FORGET_RESETS: &str =
     "DELETE FROM click_resets WHERE coalesce(last_batch < (SELECT min(id) FROM click_queue), true)";
 
-/// A row to append.
+/// A row to insert into `click_queue`.
 #[derive(Debug)]
 pub(crate) struct NewBatch {
     pub(crate) clicks: i64,
@@ -93,7 +93,8 @@ fn fill_batch(owner: Option<OwnerId>, partition: i32, waiting: &mut impl Iterato
     }
 }
 
-/// A batch that subtracts each count from its groups. Its partition is -1, so that it is never dropped as excess.
+/// A batch that subtracts each count from its groups. Its partition is -1, so that [`DROP_EXCESS`] never deletes it
+/// from an overfull queue.
 pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
     let cost: usize = counts.iter().map(|count| count.cost() * count.groups.others.len()).sum();
     NewBatch {
@@ -105,13 +106,13 @@ pub(super) fn subtraction(owner: OwnerId, counts: &[Count]) -> NewBatch {
     }
 }
 
-/// Fibonacci hashing, so that keys with a common step are spread too.
+/// The partition of a link. Fibonacci hashing also spreads keys with a fixed stride, such as 16, 32, 48.
 fn partition_of(subject: Subject) -> i32 {
     let hash = subject.number().cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (hash.to_be_bytes()[0] >> (u8::BITS - PARTITION_BITS)).into()
 }
 
-/// The counts of a batch.
+/// Decodes the column `counts` of the batch `id`.
 pub(crate) fn counts(id: i64, bytes: &[u8]) -> sqlx::Result<Vec<Count>> {
     let unreadable = || format!("row {id} of click_queue is damaged, or from a newer release");
     let counts = bytes.strip_prefix(&[ADDITION]).or_else(|| bytes.strip_prefix(&[SUBTRACTION]));

@@ -12,7 +12,7 @@ use stint_model::ports::link_store::StoreError;
 use super::rows::numbers;
 use super::sums::{self, SumRows, Wanted};
 
-/// Takes the rows of a query, one by one.
+/// A callback that receives each row of a query.
 pub(crate) type Rows<'a> = dyn FnMut(HistoryRow<'_>) -> Result<(), StoreError> + Send + 'a;
 
 /// The statements that read clicks, on one connection.
@@ -27,14 +27,15 @@ pub(crate) trait ClickStatements: Send {
     /// Each subject, with the first day on which it has a row.
     async fn first_days(&mut self, subjects: &[i64]) -> sqlx::Result<Vec<(i64, Option<i32>)>>;
 
-    /// Runs [`sums::STAMP`].
+    /// The day's stamp: a version that changes whenever a link's clicks of that day change.
     async fn stamp(&mut self, day: Day) -> sqlx::Result<i64>;
 
-    /// Runs [`sums::FIND`].
+    /// Passes a tag's cached daily sums to `take`, unless they are outdated. See [`sums::FIND`].
     async fn sums(&mut self, wanted: Wanted, take: &mut SumRows<'_>) -> sqlx::Result<()>;
 }
 
-/// Answers a query.
+/// Reads the click history for `query`: from cached daily sums where they are valid, and otherwise from the links'
+/// rows.
 pub(crate) async fn history(db: &mut dyn ClickStatements, query: &HistoryQuery) -> sqlx::Result<History> {
     let mut history = query.builder();
     let summed = sums::add_valid(db, query, &mut history).await?;

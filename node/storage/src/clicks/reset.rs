@@ -16,9 +16,9 @@ use stint_model::ports::click_store::Reset;
 use super::queue::{NewBatch, subtraction};
 use super::rows::{Tallies, TallyRow};
 
-/// Returns the rows for [`Owners::new`].
+/// Selects the former owners of the link `$1`, oldest first.
 pub(crate) const FORMER_OWNERS: &str = "SELECT version, owner_id FROM former_owners WHERE key = $1 ORDER BY version";
-/// Each changes up to three rows.
+/// The batch size for subtractions. Each count changes up to three rows of statistics.
 const COUNTS_PER_BATCH: usize = 100;
 
 /// The owners that a link has had.
@@ -26,7 +26,8 @@ pub(crate) struct Owners<'a> {
     reset: &'a Reset,
     first: OwnerId,
     later: BTreeSet<OwnerId>,
-    /// The day of the last hand-over by a release that didn't record owners. Nobody knows who got the clicks until then.
+    /// The day of the last hand-over by a release that didn't record owners. Clicks up to that day can't be attributed
+    /// to an owner.
     unknown_until: Option<Day>,
 }
 
@@ -50,7 +51,8 @@ impl<'a> Owners<'a> {
         self.later.iter().chain([&self.first]).map(|owner| link.while_owned_by(*owner)).chain([link]).collect()
     }
 
-    /// The batches for these deleted rows. Days come first, because they correct the totals.
+    /// The batches that subtract a link's deleted rows from its groups. Days are queued before quarter hours, because
+    /// days also correct the totals.
     pub(crate) fn subtractions(&self, days: Vec<TallyRow>, quarters: Vec<TallyRow>) -> Vec<NewBatch> {
         let days = self.counts(days, |day| Period::Day(Day(day)));
         let mut counts = days.chain(self.counts(quarters, |quarter| Period::Quarter(Quarter(quarter))));
@@ -79,7 +81,8 @@ impl<'a> Owners<'a> {
         })
     }
 
-    /// What to subtract from the sums of an owner, or from those of all links. Visitors can't be subtracted.
+    /// What to subtract from the sums of an owner, or from the sums of all links if `owner` is `None`. Visitors can't
+    /// be subtracted.
     fn count(&self, owner: Option<OwnerId>, period: Period, tally: Tally) -> Count {
         let mut others = vec![Subject::links_of(owner), Subject::domain(owner, self.reset.domain)];
         others.extend(self.reset.domain.map(|_| Subject::further_domains(owner)));

@@ -46,12 +46,12 @@ impl TallyRow {
     }
 }
 
-/// The tallies with the keys of their rows, in order.
+/// Converts tallies to a sorted list of `((key, period), tally)`.
 pub(crate) fn additions(tallies: &Tallies) -> Vec<Addition<'_>> {
     tallies.iter().map(|((subject, period), tally)| ((subject.number(), *period), tally)).collect()
 }
 
-/// The row that results from each addition, and the row in `held` that it replaces.
+/// Merges each addition into its stored row in `held`. Returns each new row, with the old row if there was one.
 pub(crate) fn merged_rows<'a>(added: &[Addition<'_>], held: &'a [TallyRow]) -> Vec<(TallyRow, Option<&'a TallyRow>)> {
     let held: HashMap<_, _> = held.iter().map(|row| ((row.key, row.period), row)).collect();
     let merge = |&(key, added): &Addition<'_>| {
@@ -74,12 +74,12 @@ pub(crate) fn remainder(rows: &[TallyRow], removed: &Tallies) -> Tallies {
     rows.iter().filter_map(rest).collect()
 }
 
-/// The numbers of these subjects.
+/// The subjects as values of the column `key`.
 pub(crate) fn numbers(subjects: &[Subject]) -> Vec<i64> {
     subjects.iter().map(|subject| subject.number()).collect()
 }
 
-/// The number in the form that databases store. There are never more than 2^63 clicks.
+/// Converts a click count to the databases' signed integer. There are never more than 2^63 clicks.
 pub(crate) fn stored(clicks: u64) -> i64 {
     i64::try_from(clicks).unwrap_or(i64::MAX)
 }

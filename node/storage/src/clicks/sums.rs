@@ -1,7 +1,8 @@
-//! Makes and finds the sums of past days in `tag_sums`, in any database.
+//! Caches each tag's click sums for past days in `tag_sums`, in any database.
 //!
-//! A trigger gives a day a new stamp whenever a link's row of that day changes. A sum is stored with the stamp from
-//! before its rows were read, and is found only while the day still has that stamp. So making a sum needs no lock.
+//! A trigger gives a day a new stamp (a version) whenever a link's row of that day changes. A sum is stored with the
+//! stamp from before its rows were read, and is found only while the day still has that stamp. So making a sum needs no
+//! lock.
 
 use std::collections::BTreeSet;
 
@@ -14,27 +15,28 @@ use super::reads::ClickStatements;
 use super::rows::numbers;
 use crate::postgres::row::decode_error;
 
-/// The sums with the key `$1` from day `$2` to `$3` whose rows haven't changed. Without `$4`, only their links.
+/// Selects the cached sums of the tag `$1` for the days `$2` to `$3`, unless their stamp is outdated. If `$4` is false,
+/// the large columns `whole` and `quarters` are NULL.
 pub(crate) const FIND: &str = "
     SELECT day, links, CASE WHEN $4 THEN whole END, CASE WHEN $4 THEN quarters END
     FROM tag_sums LEFT JOIN click_day_stamps AS now USING (day)
     WHERE key = $1 AND day BETWEEN $2 AND $3 AND tag_sums.stamp = coalesce(now.stamp, 0)";
-/// The stamp of day `$1`.
+/// Selects the stamp of day `$1`: a version that changes whenever a link's clicks of that day change.
 pub(crate) const STAMP: &str = "SELECT coalesce((SELECT stamp FROM click_day_stamps WHERE day = $1), 0)";
-/// Stores a sum.
+/// Inserts or replaces a tag's cached sum for one day.
 pub(crate) const SAVE: &str = "
     INSERT INTO tag_sums (key, stamp, day, links, whole, quarters) VALUES ($1, $2, $3, $4, $5, $6)
     ON CONFLICT (key, day) DO UPDATE SET
         stamp = excluded.stamp, links = excluded.links, whole = excluded.whole, quarters = excluded.quarters";
 
-/// The parameters of [`FIND`].
+/// The parameters of [`FIND`]: the tag's key, the first day, the last day, and whether to read the counts too.
 pub(crate) type Wanted = (i64, i32, i32, bool);
-/// A row of [`FIND`].
+/// A row of `tag_sums`: `day`, `links`, `whole` and `quarters`.
 pub(crate) type SumRow = (i32, Vec<u8>, Option<Vec<u8>>, Option<Vec<u8>>);
-/// Takes such rows, one by one.
+/// A callback that receives each row of `tag_sums` that a query finds.
 pub(crate) type SumRows<'a> = dyn FnMut(SumRow) -> sqlx::Result<()> + Send + 'a;
 
-/// Adds the valid sums that can stand in for rows of `query`, and returns their days.
+/// Adds the valid cached sums for `query` to `history`. Returns their days, whose rows then needn't be read.
 pub(super) async fn add_valid(
     db: &mut dyn ClickStatements,
     query: &HistoryQuery,
@@ -67,7 +69,8 @@ pub(crate) async fn missing(
     Ok((first.0..today.0).rev().map(Day).filter(|day| !summed.contains(day)).collect())
 }
 
-/// Adds up a day, and returns its stamp too. `None` if it has a valid sum, for example from another node.
+/// Adds up the clicks of `links` on one day. Returns the day's stamp and the sum, or `None` if a valid sum is already
+/// cached, for example by another node.
 pub(crate) async fn add_up(
     db: &mut dyn ClickStatements,
     of: SumsOf,

@@ -49,7 +49,7 @@ const REQUESTS: [Request; 12] = [
 ];
 
 impl Request {
-    /// Gives the request something to do for the link with this number.
+    /// Creates the link `number`, and queues a click on it if this kind of request needs one.
     async fn prepare(self, store: &dyn Store, clicks: &dyn ClickStore, number: u16) {
         insert(store, [limited(number.into(), 9)]).await;
         if matches!(self, Self::CountClicks | Self::DiscardQueuedClicks | Self::ResetClicks) {
@@ -80,7 +80,7 @@ impl Request {
     }
 }
 
-/// Lets `work` wait so many times, and drops it when it waits once more. Returns whether it has finished before.
+/// Polls `work`, and cancels it when it is pending more than `waits` times. Returns whether it finished first.
 async fn finishes_within(mut waits: u32, work: impl Future<Output = ()>) -> bool {
     let mut work = pin!(work);
     poll_fn(|context| match work.as_mut().poll(context) {

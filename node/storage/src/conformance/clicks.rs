@@ -39,7 +39,7 @@ fn click(subject: Subject, quarter: Quarter, visitor: u32, referrer: &'static st
     Count::new(subject, Period::Quarter(quarter), tally)
 }
 
-/// Appends chunks to the queue, and counts all of it.
+/// Appends chunks to the queue, and moves the whole queue into the statistics.
 pub(crate) async fn add(store: &dyn ClickStore, chunks: &[ClickChunk]) -> u64 {
     store.enqueue(chunks, at(0)).await.unwrap();
     count_all(store).await

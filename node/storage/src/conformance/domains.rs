@@ -14,14 +14,14 @@ fn domain(number: i32) -> DomainId {
     DomainId::new(number).unwrap()
 }
 
-/// The same link on a further domain. Its generated code is `code-N`, with the number of its key.
+/// Puts `new` on the further short domain `number`. Its generated code is `code-N`, with the number of its key.
 fn on(number: i32, new: NewLink) -> NewLink {
     let names = NameSet { domain: Some(domain(number)), older_than: Some(domain(number)) };
     let codes = Codes { own: alias(&format!("code-{}", new.key.get())), key_of_alias: None, names };
     NewLink { place: Place::on(domain(number)), codes: Some(Box::new(codes)), ..new }
 }
 
-/// The same link on the first domain, after this domain was registered.
+/// Puts `new` on the first short domain, as if it was created after the domain `number` was registered.
 fn after(number: i32, new: NewLink) -> NewLink {
     NewLink { place: Place::first(Some(domain(number))), ..new }
 }

@@ -115,7 +115,7 @@ pub(crate) async fn an_owner_sees_only_its_own_links(store: &dyn Store) {
     assert_eq!(pages(store, Some(3), None, 10).await, [0; 0]);
 }
 
-/// Domain 1 has more links than the tests' stores compare one by one, and domain 2 has fewer.
+/// Covers both query plans: domain 1 has more links than the threshold `on_domain::FEW`, and domain 2 has fewer.
 pub(crate) async fn every_list_and_search_can_be_limited_to_a_domain(store: &dyn Store) {
     let link = |number: i64| NewLink {
         created_at: at(number),

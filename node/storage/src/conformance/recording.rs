@@ -44,7 +44,7 @@ async fn records(store: &dyn Store, number: i64) -> Records {
     store.stores().records.find_records(key(number)).await.unwrap()
 }
 
-/// The pages of the bin.
+/// The keys of the links in the bin, page by page.
 async fn pages(store: &dyn Store, owner: Option<i64>, now: UnixMs, limit: usize) -> Vec<Vec<i64>> {
     let (mut pages, mut query) =
         (Vec::new(), BinQuery { owner: owner.map(OwnerId), with_anonymous: false, after: None, now, limit });
@@ -138,7 +138,7 @@ pub(crate) async fn a_link_comes_back_from_the_bin_with_everything(store: &dyn S
     let actions: Vec<_> = history.entries.iter().map(|entry| entry.action).collect();
     assert_eq!((actions, binned), (vec![Action::Binned, Action::Restored], None));
 
-    // An admin can take a link out of its owner's reach that the owner has deleted first.
+    // If an admin deletes a link that is already in the bin, its owner can no longer restore it.
     insert(store, [new(2)]).await;
     edit(store, 2, BIN).await.unwrap();
     edit(store, 2, Edit::Bin { reclaim_until: None }).await.unwrap();
@@ -185,7 +185,8 @@ pub(crate) async fn a_hand_over_moves_everything_that_names_the_owner(store: &dy
     let handed = edit(store, 1, Edit::HandOver { to: OwnerId(2), pointers: vec![key(2)], names }).await.unwrap();
     assert_eq!((found(store, 1).await, found(store, 2).await.owner), (handed.clone(), OwnerId(2)));
     assert_eq!([listed(store, 1).await, listed(store, 2).await], [[0; 4], [1; 4]]);
-    // The request is still the old owner's. The use case then refuses to show the link.
+    // The idempotency key still belongs to the old owner, so the store replays the request. The use case then refuses
+    // to show the link.
     let repeated = create(store, NewLink { key: key(9), ..request }).await;
     assert_eq!(repeated, CreateOutcome::Replayed { link: handed, created: true });
     insert(store, [reusable(3, address).tagged(&["a", "b"])]).await;

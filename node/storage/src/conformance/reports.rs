@@ -51,7 +51,7 @@ impl Dice {
     }
 }
 
-/// The clicks of each link. They must add up to those of the links' history.
+/// Reads each link's clicks, and checks that their sum equals the total in the links' combined history.
 async fn read(
     store: &dyn ClickStore,
     links: i64,

@@ -20,7 +20,7 @@ async fn unindexed(store: &dyn Store, owner: Option<i64>) -> Vec<i64> {
     unindexed_with(store, owner, &search_terms("://")[0], |_| true).await
 }
 
-/// Those of them that the store offers to a search for `words`, if `keep` accepts their text.
+/// The keys of the unindexed links that the store returns as candidates for `words`, and whose text `keep` accepts.
 async fn unindexed_with(
     store: &dyn Store,
     owner: Option<i64>,
@@ -129,7 +129,7 @@ pub(crate) async fn any_part_of_any_field_is_found_in_any_script(store: &dyn Sto
 }
 
 pub(crate) async fn matches_are_paged_newest_first(store: &dyn Store) {
-    // Many more than are compared without the index. Some have the same time.
+    // Enough links that the search must use the index. Some have the same creation time.
     let links = (1..=40).map(|number| NewLink {
         created_at: at(number * 7 % 20),
         owner: OwnerId(1 + number % 2),
@@ -175,7 +175,8 @@ pub(crate) async fn a_link_is_found_only_by_its_current_text(store: &dyn Store) 
     assert_eq!(found(store, None, None, "example.com", 10).await, [3, 1]);
 }
 
-/// So a new field that the search finds needs no change to the trigger `queue_changed_link`.
+/// Any change queues the link for indexing, so a new searchable field needs no change to the trigger
+/// `queue_changed_link`.
 pub(crate) async fn a_link_is_indexed_again_whichever_field_has_changed(store: &dyn Store) {
     insert(store, [new(1)]).await;
     index_all(store).await;
@@ -184,7 +185,7 @@ pub(crate) async fn a_link_is_indexed_again_whichever_field_has_changed(store: &
     assert_eq!(unindexed(store, None).await, [1]);
 }
 
-/// Postgres looks up only the rare parts of a text, unless too many links have them.
+/// Postgres looks up only the rare trigrams of a text, unless too many links have them.
 pub(crate) async fn a_text_with_common_and_rare_parts_must_match_as_a_whole(store: &dyn Store) {
     let target = |number| match number {
         1 | 2 => "https://common.example/rare",
@@ -206,7 +207,7 @@ pub(crate) async fn a_batch_of_the_index_ends_at_its_cost_and_can_leave_out_the_
     let long = |number| new(number).leading_to(&format!("https://a.example/{}", "x".repeat(5000)));
     insert(store, [new(1)]).await;
     store.create((2..=11).map(long).collect()).await.unwrap();
-    // A link costs its bytes, and those of its text.
+    // The cost of indexing a link is its size plus the size of its search text, in bytes.
     for (cost, skipped, left) in [(25_000, 1, &[1, 5, 6, 7, 8, 9, 10, 11][..]), (1, 1, &[1, 6, 7, 8, 9, 10, 11])] {
         assert!(store.index_links(&text_of, IndexBatch { cost, skipped }).await.unwrap().cost >= cost);
         assert_eq!(unindexed(store, None).await, left);

@@ -1,4 +1,4 @@
-//! The sums of past days change no report, whatever happens to the links and their clicks.
+//! Reports are the same with and without the cached daily sums, whatever happens to the links and their clicks.
 
 use jiff::tz::TimeZone;
 use stint_model::domain::statistics::calendar::{Calendar, Interval};
@@ -27,7 +27,7 @@ fn click(number: i64, days_ago: u16, referrer: &str) -> Count {
     Count::new(link(number), Period::Quarter(TODAY.back(days_ago).noon()), tally)
 }
 
-/// Makes the missing sums, and returns how many days ago each was.
+/// Computes the missing daily sums. Returns their days, as numbers of days before today.
 async fn sum_up(store: &dyn ClickStore, links: &[Subject]) -> Vec<i32> {
     let missing = store.unsummed_days(TAG, links, TODAY).await.unwrap();
     for day in &missing {
@@ -37,7 +37,7 @@ async fn sum_up(store: &dyn ClickStore, links: &[Subject]) -> Vec<i32> {
     missing.iter().map(|day| TODAY.0 - day.0).collect()
 }
 
-/// Reads a report from the links' rows and with their sums. Both must be the same.
+/// Reads a report with and without the cached daily sums, and checks that the results are equal.
 async fn read(store: &dyn ClickStore, query: HistoryQuery, calendar: &Calendar) -> Figures {
     let query = HistoryQuery { by_subject: Some(calendar.window()), ..query };
     let plain = store.history(&query).await.unwrap();

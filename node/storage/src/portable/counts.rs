@@ -12,7 +12,7 @@ pub(crate) async fn count_links(database: &impl Statements, owner: OwnerId, most
     Ok(rows.first().map_or(0, |(count,)| count.unsigned_abs()))
 }
 
-/// Finds up to `most` tags. Each is one step in the index, however many links have it.
+/// Finds up to `most` of an owner's tags. Each tag costs one index lookup, however many links have it.
 pub(crate) async fn tags_in_use(
     database: &impl Statements,
     owner: OwnerId,

@@ -60,7 +60,8 @@ fn hash(stored: Vec<u8>) -> Result<ApiKeyHash, StoreError> {
 
 #[async_trait]
 impl<S: Statements> KeyStore for Portable<S> {
-    /// While the primary is down, a key that was revoked in the last seconds before may still work.
+    /// While the primary is down, this reads a replica. So a key that was revoked seconds before the outage may still
+    /// work.
     async fn find_key(&self, hash: ApiKeyHash) -> Result<Option<KeyRecord>, StoreError> {
         let find = concat!("SELECT ", columns!(), " FROM api_keys WHERE hash = $1 AND revoked_at IS NULL");
         self.0.read("find an API key", find, &[Value::Bytes(&hash.0)]).await?.pop().map(record).transpose()

@@ -70,7 +70,7 @@ struct InvitationRow {
     expires_at: i64,
 }
 
-/// The rows of one person follow each other.
+/// Groups rows, one for each membership, into people. The rows of each person must be adjacent.
 fn people(rows: Vec<PersonRow>) -> Result<Vec<Person>, StoreError> {
     let mut people: Vec<Person> = Vec::new();
     for row in rows {
@@ -176,7 +176,8 @@ impl<S: Statements> PeopleStore for Portable<S> {
         Ok(!self.0.read::<(i64,)>("find anybody with a password", find, &[]).await?.is_empty())
     }
 
-    /// While the primary is down, somebody who was removed in the last seconds before may still be found.
+    /// While the primary is down, this reads a replica. So a person who was removed seconds before the outage may still
+    /// be found.
     async fn find_person(&self, id: PersonId) -> Result<Option<Person>, StoreError> {
         Ok(people(self.0.read("find a person", people_where!("people.id = $1"), &[number(id.0)]).await?)?.pop())
     }

@@ -20,12 +20,12 @@ use stint_model::ports::record_store::{BinPage, BinQuery, RecordStore};
 use super::{Portable, Statements, Value, number, text};
 use crate::columns::{key, moment};
 
-/// Returns one [`RecordsRow`] for the link `$1`.
+/// Selects the edit history and the bin entry of the link `$1`. Always returns one [`RecordsRow`].
 pub(crate) const FIND: &str = "
     SELECT (SELECT entries FROM link_history WHERE key = $1), deleted_at, deleted_by, content
     FROM (SELECT 1) AS one LEFT JOIN link_bin ON link_bin.key = $1";
 
-/// The history, and the columns of the bin.
+/// A link's edit history, and `deleted_at`, `deleted_by` and `content` from `link_bin`.
 pub(crate) type RecordsRow = (Option<String>, Option<i64>, Option<String>, Option<String>);
 
 /// A page of the bin, up to `$5` bytes. Both databases know the length of a value without reading it.
@@ -48,7 +48,7 @@ macro_rules! bin_page {
 struct StoredContent {
     url: TargetUrl,
     expires_at: Option<UnixMs>,
-    /// The maximum, and the visits so far.
+    /// The visit limit, as `(max_visits, visits)`.
     limit: Option<(i64, i64)>,
     title: Option<String>,
     notes: Option<String>,
@@ -57,7 +57,8 @@ struct StoredContent {
     options: RedirectOptions,
 }
 
-/// What an edit writes after the link's row, whose trigger may have erased the old records.
+/// An edit's writes to the history, the bin and the owner columns. They must follow the update of the link's row, whose
+/// trigger may erase the old history and bin entry.
 pub(crate) struct EditWrites<'a> {
     before: &'a Link,
     edit: &'a Edit,
@@ -112,7 +113,7 @@ impl<S: Statements> RecordStore for Portable<S> {
     }
 
     async fn keys_below(&self, name: &Alias, limit: usize) -> Result<Vec<Key>, StoreError> {
-        // `0` is the character after `/`.
+        // The range of all aliases with the prefix `name/`: in ASCII, `0` follows `/`.
         let (first, end) = (format!("{name}/"), format!("{name}0"));
         let list = "SELECT key FROM aliases WHERE alias > $1 AND alias < $2 ORDER BY alias LIMIT $3";
         let values = [text(&first), text(&end), number(limit)];
@@ -122,7 +123,7 @@ impl<S: Statements> RecordStore for Portable<S> {
 }
 
 impl<'a> EditWrites<'a> {
-    /// For an edit of the link `before`, which has these `records` afterwards.
+    /// `before` is the link before the edit, and `records` are its history and bin entry after the edit.
     pub(crate) fn new(before: &'a Link, edit: &'a Edit, records: Option<Records>) -> Self {
         let history = records.as_ref().map(|records| records.history.to_stored());
         let binned = records.and_then(|records| records.binned).map(|binned| {
@@ -149,7 +150,8 @@ impl<'a> EditWrites<'a> {
         }
         if let Edit::HandOver { to, pointers, .. } = self.edit {
             let (to, created_at) = (number(to.0), number(self.before.created_at.get()));
-            // A pointer needs no new version. Its owner is only read from the store, for a new name near it.
+            // Pointers change owner without a new version. Their owner is never read from a cache: it only matters when
+            // the store checks a new name for conflicts.
             for row in std::iter::once(&self.before.key).chain(pointers) {
                 all.push(("UPDATE links SET owner_id = $2 WHERE key = $1", vec![number(row.get()), to]));
             }

@@ -14,7 +14,7 @@ use crate::columns::key;
 #[async_trait]
 impl<S: Statements> SharedStatsStore for Portable<S> {
     async fn share(&self, what: &Shareable, secret: &str, by: Maker, now: UnixMs) -> Result<(), StoreError> {
-        // After a hand-over, the row is that of the former team.
+        // If the link has changed owner, the former team's row may still exist. Only then is the row replaced.
         let put = "INSERT INTO shared_statistics (key, owner_id, secret, tag, created_at, made_by)
                    VALUES ($1, $2, $3, $4, $5, coalesce($6, (SELECT made_by FROM api_keys WHERE id = $7)))
                    ON CONFLICT (key) DO UPDATE

@@ -12,11 +12,12 @@ use stint_model::ports::short_domain_store::{DomainFeature, Registered, ShortDom
 use super::{Portable, Row, Statements, Value, number, text};
 
 const CORRUPT: StoreError = StoreError::Corrupt { what: "short_domains" };
-/// How often a registration is tried. Each failure means that another one has succeeded.
+/// How often registering a domain or host is tried. An attempt fails only if a concurrent registration has won.
 const TRIES: usize = 64;
 
-/// One row with only the version if that is `$1`, or if there are no domains. Earlier releases are recognised by how
-/// their statement begins: see `postgres::older_nodes`.
+/// Selects all short domains and the version of their list. If the version is still `$1`, or there are no domains, the
+/// result is one row with only the version. Earlier releases are recognised by how their statement begins: see
+/// `postgres::older_nodes`.
 const LIST: &str = "
     SELECT value AS version, id, host, serves, inherits_names, given_words, is_ready, is_http, port,
            short_domains.name, teams, is_closed, home_url, unknown_url, expired_url, logo
@@ -25,7 +26,8 @@ const UPDATE: &str = "
     UPDATE short_domains SET is_http = $2, port = $3, name = $4, teams = $5, is_closed = $6,
                              home_url = $7, unknown_url = $8, expired_url = $9
     WHERE host = $1 AND serves IS NULL RETURNING id";
-/// It compares the settings themselves, because nodes of earlier releases wouldn't count a version.
+/// Updates a domain's settings if they still have the old values `$10` to `$17` (compare-and-swap). A version column
+/// wouldn't work, because nodes of earlier releases wouldn't increment it.
 const CHANGE: &str = "
     UPDATE short_domains SET is_http = $2, port = $3, name = $4, teams = $5, is_closed = $6,
                              home_url = $7, unknown_url = $8, expired_url = $9
@@ -33,7 +35,8 @@ const CHANGE: &str = "
       AND (is_http, port, name, teams, is_closed, home_url, unknown_url, expired_url)
           IS NOT DISTINCT FROM ($10, $11, $12, $13, $14, $15, $16, $17)
     RETURNING id";
-/// With a sequence, a lower number could be committed after a higher one. SQLite's parser needs the `WHERE`.
+/// Inserts a domain with the ID `max(id) + 1`. With a sequence, a lower ID could be committed after a higher one.
+/// SQLite's parser needs the `WHERE`.
 const INSERT: &str = "
     INSERT INTO short_domains
         (id, is_ready, host, is_http, port, name, teams, is_closed, home_url, unknown_url, expired_url)
@@ -51,7 +54,7 @@ const REMOVE: &str = "
       AND NOT EXISTS (SELECT 1 FROM aliases WHERE alias > $2 AND alias < $3)
     RETURNING id";
 
-/// What differs between the database of one node and that of several.
+/// The operations that differ between SQLite, which has one node, and Postgres, which has several nodes and replicas.
 pub(crate) trait Nodes: Statements {
     /// Runs a query that no replica may answer.
     fn read_latest<R: Row>(
@@ -61,7 +64,7 @@ pub(crate) trait Nodes: Statements {
         values: &[Value<'_>],
     ) -> impl Future<Output = Result<Vec<R>, StoreError>> + Send;
 
-    /// See [`ShortDomainStore::has_nodes_without`].
+    /// Whether any running node is too old to support `feature`.
     fn find_older_nodes(&self, feature: DomainFeature) -> impl Future<Output = Result<bool, StoreError>> + Send;
 }
 
@@ -183,7 +186,7 @@ fn stored_teams(settings: &DomainSettings) -> Option<String> {
     settings.teams.as_ref().map(|teams| teams.iter().map(|team| team.0.to_string()).collect::<Vec<_>>().join(","))
 }
 
-/// The settings in the order of the statements.
+/// A domain's settings as SQL parameters, in the order that [`INSERT`], [`UPDATE`] and [`CHANGE`] expect.
 fn values<'a>(settings: &'a DomainSettings, teams: Option<&'a str>) -> [Value<'a>; 8] {
     let DomainSettings { is_http, port, name, teams: _, is_closed, home_url, unknown_url, expired_url } = settings;
     [

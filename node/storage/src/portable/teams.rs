@@ -9,7 +9,8 @@ use stint_model::ports::people_store::Holding;
 
 use super::{Statements, number, text};
 
-/// A query with one row for each [`Holding`] of the team `$1` at the time `$2`.
+/// A query for what keeps the team `$1` from being removed at the time `$2`: one row for each [`Holding`], such as
+/// `links`.
 macro_rules! holdings {
     () => {
         "SELECT 'people' WHERE EXISTS (
@@ -30,10 +31,10 @@ pub(super) fn team((id, name): (i32, String)) -> Team {
     Team { id: OwnerId(id.into()), name: Title::from_stored(name) }
 }
 
-/// A removed team comes back if something is made under the name that it was given then.
+/// Finds or creates the team with this name. Passing the placeholder name of a removed team restores that team.
 pub(super) async fn put_team(database: &impl Statements, name: &Title) -> Result<Team, StoreError> {
     let name = [text(name.as_str())];
-    // An insert uses up a number even if the team exists, and single sign-on asks for it at each sign-in.
+    // Reads first: an insert uses up an ID even if the team exists, and single sign-on calls this at each sign-in.
     let find = "SELECT id, name FROM owners WHERE name = $1 AND removed_at IS NULL";
     if let Some(row) = database.read("find a team", find, &name).await?.pop() {
         return Ok(team(row));
@@ -86,7 +87,7 @@ pub(super) async fn remove_team(database: &impl Statements, team: OwnerId, now: 
     ] {
         database.write::<()>(REMOVE, delete, &values[..1]).await?;
     }
-    // A key that has only expired could still be rotated.
+    // Revokes the team's expired API keys, which could otherwise be rotated into working keys.
     let revoke = "UPDATE api_keys SET revoked_at = $2 WHERE owner_id = $1 AND revoked_at IS NULL";
     database.write::<()>(REMOVE, revoke, &values[..2]).await?;
     Ok(true)

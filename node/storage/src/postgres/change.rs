@@ -47,7 +47,7 @@ impl PgStore {
             };
             let confirmed = match edited {
                 Ok(_) => self.servers.confirm_if_slow(&primary, started).await,
-                // An earlier attempt may have made the change.
+                // The edit may be refused because an earlier attempt made it. Wait until that commit is replicated.
                 Err(_) => self.servers.confirm(&primary).await,
             };
             return confirmed.map(|()| edited).map_err(failed(operation));

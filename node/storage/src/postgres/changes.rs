@@ -7,23 +7,23 @@ use stint_model::ports::link_store::StoreError;
 use super::{PgStore, failed};
 use crate::columns::key;
 
-/// `$1` the last number read, `$2` numbers that were missing before it, `$3` the limit. The first part only needs
-/// missing numbers up to `$1`, because the second part finds all later ones.
+/// Selects up to `$3` changes: those after the sequence number `$1`, and those in `$2`, the gaps of earlier reads. The
+/// first `SELECT` only needs gaps up to `$1`, because the second finds all later changes.
 const READ: &str = "
     (SELECT seq, key, version FROM changes WHERE seq = ANY($2) AND seq <= $1)
     UNION ALL
     (SELECT seq, key, version FROM changes WHERE seq > $1 ORDER BY seq LIMIT $3)
     ORDER BY seq LIMIT $3";
 
-/// Adds a first entry to an empty record, whether it is new or was emptied. The entry changes nothing, because no link
-/// has version 0. The lock waits for changes in progress, so that none of them appears later with a lower number.
+/// Inserts a placeholder entry if the table `changes` is empty. The entry changes nothing, because no link has
+/// version 0. The lock waits for changes in progress, so that none of them appears later with a lower number.
 const BEGIN: &str = "
     LOCK TABLE changes IN SHARE ROW EXCLUSIVE MODE;
     INSERT INTO changes (key, version) SELECT 1, 0 WHERE NOT EXISTS (SELECT FROM changes)";
 
-/// Finds the highest number up to which all entries are old, and deletes the entries before it. The numbers are not
-/// strictly in the order of time. If a higher number were deleted before a lower one, the record would have an
-/// undetected gap.
+/// Deletes old rows of `changes`. Finds the highest sequence number up to which all entries are over an hour old, and
+/// deletes the entries before it. The numbers are not strictly in the order of time. If a higher number were deleted
+/// before a lower one, the record would have an undetected gap.
 const FORGET: &str = "
     DELETE FROM changes WHERE seq <
         (SELECT max(seq) FROM (SELECT seq, max(at) OVER (ORDER BY seq) AS latest FROM changes ORDER BY seq LIMIT 10000)

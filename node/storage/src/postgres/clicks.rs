@@ -168,10 +168,10 @@ impl ClickStore for PgClickStore {
     }
 }
 
-/// Begins a transaction that changes the statistics, after the one before has ended.
+/// Begins a transaction that changes the statistics. A row lock on `click_turn` serializes these transactions.
 ///
-/// Its statements join thousands of keys with a table. Postgres would often read the whole table for that, and keep this
-/// plan while the table grows.
+/// Hash and merge joins are disabled. To join thousands of keys, Postgres would often scan the whole table, and keep
+/// this plan while the table grows.
 async fn begin_counting(pool: &PgPool) -> sqlx::Result<Transaction<'static, Postgres>> {
     let mut transaction = pool.begin().await?;
     let lock = "SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)

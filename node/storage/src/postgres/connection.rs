@@ -21,18 +21,20 @@ const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a connection may be used. Replacing connections spreads them over all servers that a host name resolves to.
 const LARGEST_AGE: Duration = Duration::from_mins(30);
 
-/// What each session of a node needs, with the values as `pg_settings` shows them. Times are in milliseconds.
+/// The Postgres settings for each session of a node, with the values as `pg_settings` shows them. Times are in
+/// milliseconds.
 pub(super) const SESSION_SETTINGS: [(&str, &str); 6] = [
     ("statement_timeout", "5000"),
-    // Shorter than that of statements, so that the error shows the cause.
+    // Shorter than `statement_timeout`, so that the error shows the cause.
     ("lock_timeout", "4000"),
-    // These two free the locks of a node that freezes: between two statements, or while it receives a large answer.
+    // These two timeouts free the locks of a node that freezes: between two statements, or while it receives a large
+    // answer.
     ("idle_in_transaction_session_timeout", "10000"),
     ("tcp_user_timeout", "10000"),
     // Every statement has an index. Postgres would read small tables as a whole instead, and continue to do so while
     // they grow, because it plans a statement only once for each connection.
     ("enable_seqscan", "off"),
-    // A compiled plan takes longer to make than these statements run.
+    // JIT compilation takes longer than running these statements.
     ("jit", "off"),
 ];
 
@@ -56,8 +58,8 @@ pub(super) fn pool_options(largest: u32) -> PgPoolOptions {
         .max_connections(largest)
         .acquire_timeout(ACQUIRE_TIMEOUT)
         .max_lifetime(LARGEST_AGE)
-        // Testing would take a round trip before each statement. Instead, the statement is repeated if its connection
-        // is dead.
+        // A ping would take a round trip before each statement. Instead, the statement is repeated if its connection is
+        // dead.
         .test_before_acquire(false)
 }
 

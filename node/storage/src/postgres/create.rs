@@ -28,14 +28,14 @@ use super::{PgStore, failed};
 /// The pause between attempts while there is no primary.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// What happened to the earlier attempts to create a batch.
+/// What happened to the earlier attempts to create a batch of links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Earlier {
-    /// There was none.
+    /// This is the first attempt.
     None,
-    /// They had no effect.
+    /// All earlier attempts failed without any effect.
     Undone,
-    /// One of them may have been committed.
+    /// An earlier attempt may have been committed.
     InDoubt,
 }
 
@@ -64,7 +64,7 @@ impl PgStore {
         }
     }
 
-    /// Makes one attempt. If it fails, `earlier` says what it may have done.
+    /// Makes one attempt to create the batch. After a failure, `earlier` says whether the attempt may have committed.
     async fn create_once(
         &self,
         primary: &Primary,
@@ -104,7 +104,8 @@ impl PgStore {
     }
 }
 
-/// Creates the pointer of an edit in its transaction, unless the name already leads to the link.
+/// Inserts the row that reserves a link's new name, in the edit's transaction. Does nothing if the name already leads
+/// to the link.
 pub(super) async fn create_pointer(
     connection: &mut PgConnection,
     pointer: &NewLink,

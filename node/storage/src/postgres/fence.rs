@@ -14,17 +14,19 @@ use stint_model::ports::link_store::{FenceStore, LaneMark, StoreError};
 use super::PgStore;
 use super::servers::JUMP;
 
-/// `$1` lane, `$2` source, `$3` timeline, `$4` the jump. Only lanes 1 and 2 rely on their marks to avoid repeating
-/// keys.
+/// Creates a lane's row unless it exists, and returns its source and mark. `$1` is the lane, `$2` the source and `$3`
+/// the timeline. After a promotion, lanes 1 and 2 (Redis and Postgres) start at the mark `$4`: only they rely on their
+/// marks to avoid repeating keys.
 const CLAIM: &str = "
     INSERT INTO lanes (lane, source, mark, timeline)
     VALUES ($1, $2, CASE WHEN $1 IN (1, 2) AND $3 > 1 THEN $4 ELSE 0 END, $3)
     ON CONFLICT (lane) DO UPDATE SET source = lanes.source RETURNING source, mark";
 
-/// `$1` lane, `$2` source, `$3` start, `$4` end.
+/// Records the block from `$3` to `$4` in the mark of lane `$1` with the source `$2`, unless the block starts below the
+/// mark.
 const FENCE: &str = "UPDATE lanes SET mark = $4 WHERE lane = $1 AND source = $2 AND mark <= $3";
 
-/// `$3` how many IDs are needed.
+/// Reserves `$3` IDs by raising the mark of lane `$1` with the source `$2`. Returns the end of the block.
 const TAKE: &str = "UPDATE lanes SET mark = mark + $3 WHERE lane = $1 AND source = $2 RETURNING mark";
 
 #[async_trait]

@@ -20,8 +20,9 @@ use crate::transfer::{COPIED, Digest, Rows, Schema, Source, Table, TransferError
 /// How many bytes of rows are sent at once.
 const CHUNK: usize = 256 << 10;
 
-/// Waits for other moves, and for the transaction of one that was killed. The lock's number is "move" in ASCII. Limits
-/// that suit a node's requests don't suit a whole table. Only Postgres 17 and later have the last one.
+/// Begins a transaction, and waits for the advisory lock ("move" in ASCII) that another or a killed move may hold.
+/// Disables the timeouts, which are too short for copying a table. `transaction_timeout` exists only from Postgres 17
+/// on.
 const BEGIN: &str = "
     BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL application_name = 'stint move';
@@ -33,11 +34,11 @@ const BEGIN: &str = "
     WHERE name IN ('statement_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout');
     SELECT pg_advisory_xact_lock(1836021349)";
 
-/// A connection to the primary.
+/// A connection to the primary of the database that `stint move` fills.
 #[derive(Debug)]
 pub struct Intake {
     connection: PgConnection,
-    /// `host:port/name`.
+    /// The database's name in messages: `host:port/name`.
     pub database: String,
     /// What the operator should know, one line each.
     pub warnings: Vec<String>,
@@ -46,9 +47,9 @@ pub struct Intake {
 /// What a database records about moves.
 #[derive(Debug, Default)]
 pub struct Record {
-    /// Its random identity, which it keeps if its address changes.
+    /// The database's random ID, which it keeps if its address changes.
     pub database_id: Option<String>,
-    /// The move that has claimed it.
+    /// The ID of the move that has claimed the database.
     pub claimed_by: Option<String>,
     /// The fingerprint of the code key, or [`MOVING`].
     code_key: Option<String>,
@@ -89,7 +90,7 @@ impl Intake {
         Ok(schema)
     }
 
-    /// Returns the identity of the database. If it has none, it gets this one.
+    /// Returns the database's ID. If it has none yet, `random` is stored as its ID.
     pub async fn identify(&mut self, random: &str) -> Result<String, TransferError> {
         let identify = format!(
             "INSERT INTO settings (name, value) VALUES ('database_id', {})
@@ -106,7 +107,8 @@ impl Intake {
         if record.claimed_by.as_deref() == Some(id) {
             return Ok(());
         }
-        // A role may lack the right to lock the audit log. Each of its entries needs a node that runs.
+        // The audit tables aren't locked, because the role may lack that privilege. Only a running node writes to them,
+        // and `check_no_nodes` rules that out.
         let locked = COPIED.iter().map(|(name, _)| *name).filter(|name| !name.starts_with("audit"));
         let locked = locked.collect::<Vec<_>>().join(", ");
         self.execute(&format!("LOCK settings, lanes, {locked} IN EXCLUSIVE MODE")).await?;
@@ -119,7 +121,7 @@ impl Intake {
         self.set("code_key", MOVING).await
     }
 
-    /// Begins a step that no other run of this move makes at the same time. [`Self::commit`] ends it.
+    /// Begins a transaction under the lock that excludes other runs of `stint move`. [`Self::commit`] ends it.
     pub async fn begin_step(&mut self) -> Result<(), TransferError> {
         self.execute(BEGIN).await?;
         if self.record().await?.is_finished() {
@@ -175,7 +177,8 @@ impl Intake {
         copy.finish().await.map(drop).map_err(TransferError::Target)
     }
 
-    /// Opens the database for nodes with this code key. `links` is the lane of the allocators.
+    /// Completes the move, so that nodes with this code key can use the database. `links` has the source and mark for
+    /// the allocators' lane of link keys.
     pub async fn finish(&mut self, fingerprint: &str, links: &LaneMark) -> Result<(), TransferError> {
         self.begin_step().await?;
         for (table, column, sequence) in self.sequences().await? {
@@ -192,7 +195,7 @@ impl Intake {
         self.commit().await
     }
 
-    /// The table, the column and the sequence of each column that numbers its rows.
+    /// The table, name and sequence of each identity column in the copied tables.
     async fn sequences(&mut self) -> Result<Vec<(String, String, String)>, TransferError> {
         self.rows(&format!(
             "SELECT name, quote_ident(attname), pg_get_serial_sequence(name, attname) FROM {}, pg_attribute

@@ -1,4 +1,4 @@
-//! Finds and lists links, and implements the rest of the store's port.
+//! Finds and lists links, and implements the rest of [`LinkStore`].
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -52,7 +52,7 @@ impl LinkStore for PgStore {
         };
         let found: Vec<(String, Vec<u8>, i64, bool)> = self.servers.read(operation, find).await?;
         if !found.is_empty() {
-            // The caller confirms these links.
+            // The caller reports these links as created, so wait until they are replicated.
             self.servers.confirm(&*self.servers.writable_primary()?).await.map_err(failed(operation))?;
         }
         found.into_iter().map(|(key, hash, link, created)| earlier_request(key, hash, link, created)).collect()
@@ -157,9 +157,9 @@ async fn find_aliases(pool: PgPool, aliases: Vec<String>) -> Result<HashMap<Stri
     rows.into_iter().map(|(alias, key)| Ok((alias, columns::key(key).map_err(decode_error)?))).collect()
 }
 
-/// The statement is unnamed, so that Postgres plans it for this owner. A plan for an owner with few links would sort
-/// all links of an owner with many. The transaction keeps a connection pooler from sending parts of the statement to
-/// different servers.
+/// Reads one page of links. The statement is unnamed, so that Postgres plans it for this owner. A plan for an owner
+/// with few links would sort all links of an owner with many. The transaction keeps a connection pooler from sending
+/// parts of the statement to different servers.
 async fn list(pool: PgPool, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error> {
     let (mut created_at, key) =
         query.after.map_or((UnixMs::MAX.get(), i64::MAX), |after| (after.created_at.get(), after.key.get()));
@@ -186,11 +186,12 @@ async fn list(pool: PgPool, query: &ListQuery) -> Result<Vec<Link>, sqlx::Error>
     Ok(links)
 }
 
-/// All lists have the same parameters: owner, tag, the creation time and key of the last link before, and the limit.
+/// The SQL for one page of links. All variants have the same parameters: owner, tag, the creation time and key of the
+/// previous page's last link, and the limit.
 pub(super) fn list_statement(query: &ListQuery, has_few_links: bool) -> String {
     let on_domain = on_domain(query.domain);
     select_page(&match (query.owner, &query.tag) {
-        // With EXISTS, the planner could go through the tag's index after all.
+        // Scans the domain's links. With EXISTS instead of the scalar subquery, the planner could scan the tag's index.
         (Some(_), Some(_)) if has_few_links => format!(
             "FROM links WHERE owner_id = $1 AND url IS NOT NULL AND (created_at, key) < ($3, $4) AND {on_domain}
                AND (SELECT true FROM link_tags AS tagged WHERE tagged.owner_id = $1 AND tagged.tag = $2
@@ -208,7 +209,7 @@ pub(super) fn list_statement(query: &ListQuery, has_few_links: bool) -> String {
              ORDER BY created_at DESC, key DESC LIMIT $5"
         ),
         (None, _) if query.deleted => format!("FROM links WHERE key < $4 AND {on_domain} ORDER BY key DESC LIMIT $5"),
-        // The order is the same as in the other lists. NULLS LAST selects its index.
+        // NULLS LAST doesn't change the order. It makes the planner use the index over all owners' links.
         (None, _) => format!(
             "FROM links WHERE url IS NOT NULL AND (created_at, key) < ($3, $4) AND {on_domain}
              ORDER BY created_at DESC NULLS LAST, key DESC NULLS LAST LIMIT $5"

@@ -39,7 +39,8 @@ pub async fn migrate(url: &str) -> Result<MigrateReport, MigrateError> {
 }
 
 /// Migrates the database on the server that accepts writes. If several processes do this at the same time, each
-/// migration is applied by one of them while the others wait. `say` learns of sessions that hold a migration up.
+/// migration is applied by one of them while the others wait. `say` is called with a message when other sessions block
+/// a migration.
 ///
 /// # Errors
 /// [`MigrateError`]. Each migration is applied completely or not at all.

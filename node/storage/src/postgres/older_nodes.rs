@@ -11,10 +11,12 @@ use super::PgStore;
 use crate::portable::short_domains::Nodes;
 use crate::portable::{Row, Value, bind};
 
-/// A node without domains calls itself `stint`, and later ones `stint node`. If its operator has chosen another name, it
-/// is still recognised by the statement that it sends every 400 ms. With `$1`, the statement of a node without the
-/// options of hosts counts too. A pooler keeps the connections of a node that has stopped, so only busy ones count. Of
-/// another role's connections, Postgres shows only the name.
+/// Finds a connection of an older node. A node without short domains has the `application_name` `stint`, and newer
+/// nodes have `stint node`. If its operator has chosen another name, it is recognized by the statement that it sends
+/// every 400 ms. If `$1` is true, nodes without `DomainFeature::HostOptions` are found too.
+///
+/// A pooler keeps the connections of a stopped node, so only recently active connections count. For another role's
+/// connections, Postgres shows only the name.
 const FIND: &str = "
     SELECT pid FROM pg_stat_activity
     WHERE datname = current_database()
@@ -22,7 +24,8 @@ const FIND: &str = "
            OR ($1 AND query ~ '^[[:space:]]*SELECT value AS version, id, host, is_ready,'))
       AND coalesce(state <> 'idle' OR state_change > now() - interval '3 seconds', true)
     LIMIT 1";
-/// A connection shows only its latest statement. So it is looked at several times, for longer than 400 ms.
+/// How often `pg_stat_activity` is sampled. It shows only each connection's latest statement, so the samples must span
+/// the 400 ms between two polls of an older node.
 const LOOKS: usize = 20;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(25);
 

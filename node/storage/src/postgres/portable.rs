@@ -26,7 +26,7 @@ impl Statements for PgStore {
         let run = |pool: PgPool| async move { bind(sql, values).fetch_all(&pool).await };
         let (primary, rows) = self.servers.write(operation, was_rolled_back, run).await?;
         if rows.is_empty() {
-            // An earlier attempt may have made the change.
+            // No row may have matched because an earlier attempt made the change. Wait until that commit is replicated.
             self.servers.confirm(&primary).await.map_err(failed(operation))?;
         }
         Ok(rows.into_iter().next())

@@ -31,8 +31,8 @@ pub(super) fn select_links(rest: &str) -> String {
     format!("SELECT {} {rest}", names.map(|name| format!("links.{name}")).collect::<Vec<_>>().join(", "))
 }
 
-/// The same for a sorted page, without the rows that certainly don't fit into it. A link weighs at least half as much
-/// as these columns. Postgres knows the lengths without reading long values.
+/// Like [`select_links`], but omits the rows that certainly don't fit into a page of [`PAGE_BYTES`]. A link's weight is
+/// at least half the length of `url` and `options`. Postgres knows these lengths without reading long values.
 pub(super) fn select_page(rest: &str) -> String {
     let (sorted, limit) = (select_links(rest), 2 * PAGE_BYTES);
     format!(
@@ -48,7 +48,7 @@ pub(super) fn link(row: LinkRow) -> Result<Link, sqlx::Error> {
     Link::try_from(row).map_err(decode_error)
 }
 
-/// Wraps the store's own error in the driver's type. `failed` unwraps it.
+/// Wraps a [`StoreError`] in a sqlx error. `postgres::failed` unwraps it again.
 pub(crate) fn decode_error(error: StoreError) -> sqlx::Error {
     sqlx::Error::Decode(Box::new(error))
 }
@@ -58,12 +58,12 @@ pub(super) fn owner_id(owner: OwnerId) -> i32 {
     i32::try_from(owner.0).unwrap_or(-1)
 }
 
-/// The parameter for a cell with a number.
+/// The SQL parameter for an integer cell.
 pub(super) const fn integer(cell: &Cell<'_>) -> Option<i64> {
     if let Cell::Integer(number) = cell { *number } else { None }
 }
 
-/// The parameter for any other cell. Tags are separated by commas, which no tag contains.
+/// The SQL parameter for a cell with text or tags. Tags are separated by commas, which no tag contains.
 pub(super) fn text<'a>(cell: &'a Cell<'_>) -> Option<Cow<'a, str>> {
     match cell {
         Cell::Integer(_) => None,
@@ -72,7 +72,7 @@ pub(super) fn text<'a>(cell: &'a Cell<'_>) -> Option<Cow<'a, str>> {
     }
 }
 
-/// The expression that converts such a parameter to the value of its column.
+/// The SQL expression that converts a parameter to its column's type. Comma-separated tags become an array.
 pub(super) fn stored(parameter: &str, cell: &Cell<'_>) -> String {
     if let Cell::Tags(_) = cell { format!("string_to_array({parameter}, ',')") } else { parameter.to_owned() }
 }

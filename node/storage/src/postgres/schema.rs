@@ -23,29 +23,20 @@ pub enum SchemaError {
     /// The server can't be reached, or doesn't accept connections now.
     #[error("the database server {server} can't be reached")]
     Unreachable {
-        /// Which server.
         server: String,
-        /// What the driver said.
         #[source]
         source: sqlx::Error,
     },
-    /// The server rejects the user.
     #[error("the database server {server} refuses the user `{user}`: check name and password")]
     Credentials {
-        /// Which server.
         server: String,
-        /// Which user.
         user: String,
-        /// What the server said.
         #[source]
         source: sqlx::Error,
     },
-    /// The server has no such database.
     #[error("the database server {server} has no such database: create it first")]
     NoDatabase {
-        /// Which server, with the database.
         server: String,
-        /// What the server said.
         #[source]
         source: sqlx::Error,
     },
@@ -54,49 +45,39 @@ pub enum SchemaError {
     /// There is no schema yet.
     #[error("the database {server} has no schema yet: run `stint migrate`")]
     Missing {
-        /// Which database.
         server: String,
     },
-    /// The tables are in a schema that the role doesn't see.
     #[error(
         "the database {server} has Stint's tables in the schema {schema}, which this role doesn't see: grant it USAGE \
          on the schema and add the schema to its search_path, or run `stint migrate` to start a second deployment"
     )]
     Hidden {
-        /// Which database.
         server: String,
-        /// Where the tables are.
         schema: String,
     },
-    /// The schema is of an older version.
     #[error("the database {server} has schema {version}, and this program needs {known}: run `stint migrate`")]
     Older {
-        /// Which database.
         server: String,
-        /// Its schema.
+        /// The database's schema version.
         version: i64,
         /// The newest schema that this program knows.
         known: i64,
     },
-    /// The schema is of a newer version that this program can't work with.
     #[error(
         "the database {server} has schema {version}, which needs a newer version of Stint (this one knows {known})"
     )]
     Newer {
-        /// Which database.
         server: String,
-        /// Its schema.
+        /// The database's schema version.
         version: i64,
         /// The newest schema that this program knows.
         known: i64,
     },
-    /// The schema has the same version numbers as this program's, but was created by other migrations.
     #[error(
         "the database {server} has a schema that no release of Stint created (version {version} differs): run \
          `stint migrate` on a new, empty database"
     )]
     Foreign {
-        /// Which database.
         server: String,
         /// The first schema version that differs.
         version: i64,
@@ -107,33 +88,22 @@ pub enum SchemaError {
          a superuser, then `stint migrate` again (both belong to PostgreSQL's contrib modules)"
     )]
     Extension {
-        /// Which database.
         server: String,
-        /// What the server said.
         #[source]
         source: sqlx::Error,
     },
-    /// The server refuses a statement for a reason with a known cure.
     #[error("the database {server} refuses {operation}: {remedy}")]
     Refused {
-        /// Which database.
         server: String,
-        /// What was tried.
         operation: &'static str,
-        /// What to change.
         remedy: &'static str,
-        /// What the server said.
         #[source]
         source: sqlx::Error,
     },
-    /// A statement failed.
     #[error("the database {server} can't be used: {operation} failed")]
     Failed {
-        /// Which database.
         server: String,
-        /// What was tried.
         operation: &'static str,
-        /// What the driver said.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
@@ -179,7 +149,8 @@ pub(super) async fn fitting(connection: &mut PgConnection, server: &str) -> Resu
     if let Some(made) = applied.iter().find(differs) {
         return Err(SchemaError::Foreign { server: server.to_owned(), version: made.version });
     }
-    // Also read if the schema isn't newer: a role that can't read the settings must not wait for them for ever.
+    // Read even if the schema isn't newer, so that a role without access to `settings` fails here instead of retrying
+    // for ever.
     let least = least_version(connection).await.map_err(explain(server, READING))?;
     let known = newest_known();
     if version > known && least.is_none_or(|least| least > known) {
@@ -214,7 +185,8 @@ async fn least_version(connection: &mut PgConnection) -> Result<Option<i64>, sql
 #[derive(sqlx_macros::FromRow)]
 pub(super) struct Applied {
     pub(super) version: i64,
-    /// The checksum of its text, in hexadecimal digits. Bytes would arrive in the form that `bytea_output` chooses.
+    /// The checksum of the migration's SQL, in hex. Read as `bytea`, its format would depend on the setting
+    /// `bytea_output`.
     checksum: String,
 }
 

@@ -28,11 +28,11 @@ use crate::on_domain::{key_on_domain, on_domain, total_on_domain};
 use crate::page::{read_links, read_page};
 use crate::portable::counts::{count_links, tags_in_use};
 
-/// How many links a search compares before it uses the index. Tests have few links, and should reach the index.
+/// How many of the newest links a search scans before it uses the index. Small in tests, so that they reach the index.
 const COMPARED: i64 = if cfg!(test) { 5 } else { 20_000 };
 
-/// The matches among the newest links, in their order. `$5` has the words. `LIKE` would start to compare a word again
-/// at each position of the text.
+/// SQL fragments for [`of_newest`] that select the links with all the words in `$5`, newest first. They use `strpos`,
+/// because `LIKE` would start to compare a word again at each position of the text.
 const NEWEST: [&str; 2] = [
     "SELECT key",
     "WHERE strpos(text, ($5::text[])[1]) > 0
@@ -42,12 +42,14 @@ const NEWEST: [&str; 2] = [
               AND tagged.created_at = link.created_at AND tagged.key = link.key))
      LIMIT $7",
 ];
-/// When the oldest of them was created. No row if there are no older ones.
+/// SQL fragments for [`of_newest`] that select the creation time of the oldest scanned link. There is no row if the
+/// scan ran out of links before its limit.
 const OLDEST: [&str; 2] = ["SELECT min(created_at)", "HAVING count(*) = $4"];
 
-/// A query about the newest links before a position, from what comes before them and what comes after.
+/// Builds the query `{select} FROM (…) {rest}`. The subquery returns the newest `$4` links before the cursor
+/// `($2, $3)`.
 fn of_newest([select, rest]: [&str; 2], query: &ListQuery) -> AssertSqlSafe<String> {
-    // NULLS LAST selects the index for all owners.
+    // NULLS LAST makes the planner use the index over all owners' links.
     let (whose, nulls) = if query.owner.is_some() { ("owner_id = $1", "") } else { ("true", "NULLS LAST") };
     let newest =
         format!("{whose} AND (created_at, key) < ($2, $3) ORDER BY created_at DESC {nulls}, key DESC {nulls} LIMIT $4");
@@ -63,8 +65,9 @@ fn of_newest([select, rest]: [&str; 2], query: &ListQuery) -> AssertSqlSafe<Stri
     AssertSqlSafe(format!("{select} FROM ({links}) AS link {rest}"))
 }
 
-/// The matches among older links. Without MATERIALIZED, Postgres might go through all links in order and compare each.
-/// The index looks up `$5` and `$8`. `$9` has the keys of all links with `$5`, if they are known, and `$10` the others.
+/// The query that searches the trigram index, for links that the scan of the newest links didn't reach. Without
+/// MATERIALIZED, Postgres might go through all links in order and compare each. The index looks up the patterns `$5`
+/// and `$8`. `$9` has the keys of all links with `$5`, if they are known. `$10` has the remaining search words.
 ///
 /// `IS TRUE` hides a condition from the indexes by owner and time. Until Postgres has analyzed a large import, it
 /// expects few links there, and would read them all.
@@ -127,7 +130,7 @@ impl LinkSearch for PgStore {
         self.servers.run_on(&primary, work).await.map_err(failed("index links"))
     }
 
-    /// A batch blocks nothing else, and only has to stay well below the time limit of a statement.
+    /// Indexing a batch of links blocks nothing else, and only has to stay well below the statement timeout.
     fn batch_time(&self) -> Duration {
         Duration::from_secs(1)
     }
@@ -152,15 +155,15 @@ impl LinkSearch for PgStore {
     }
 }
 
-/// As for other lists, Postgres makes a new plan for each search: a text can be common or rare, and an owner can have
-/// one link or most of them.
+/// Searches with unnamed statements, so that Postgres makes a new plan for each search: a text can be common or rare,
+/// and an owner can have one link or most of them.
 async fn search(pool: PgPool, query: &ListQuery, words: &Words) -> Result<Vec<Link>, sqlx::Error> {
     let (created_at, key) =
         query.after.map_or((UnixMs::MAX.get(), i64::MAX), |after| (after.created_at.get(), after.key.get()));
     let owner = query.owner.map(owner_id);
     let limit = i64::try_from(query.limit).unwrap_or(i64::MAX);
     let letters: Vec<String> = words.all().map(to_letters).collect();
-    // All statements see the same links.
+    // One transaction, so that all statements read the same snapshot.
     let mut transaction = pool.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ").await?;
     let newest =
         sqlx::query_scalar::<_, i64>(of_newest(NEWEST, query)).persistent(false).bind(owner).bind(created_at).bind(key);
@@ -203,7 +206,7 @@ async fn by_clicks(
 ) -> Result<Vec<(Link, i64)>, sqlx::Error> {
     let (clicks, key) = after.map_or((i64::MAX, i64::MAX), |after| (after.clicks, after.key.get()));
     let mut transaction = pool.begin().await?;
-    // NULLS LAST selects the index for all owners.
+    // NULLS LAST makes the planner use the index over all owners' links.
     let (whose, nulls) = if owner.is_some() { ("= $1", "") } else { ("IS NOT NULL", "NULLS LAST") };
     let statement = select_page(&format!(
         ", total.clicks FROM click_totals AS total JOIN links USING (key)

@@ -91,9 +91,8 @@ pub struct Servers {
 /// The primary of one timeline.
 #[derive(Debug)]
 pub struct Primary {
-    /// Its connections.
     pub(super) pool: PgPool,
-    /// Its timeline, as all nodes count it.
+    /// The primary's timeline, including the offset that nodes add to the number from Postgres.
     pub(super) timeline: u32,
     watched: Pool,
 }
@@ -103,7 +102,7 @@ impl Primary {
         Self { pool: pool.connections.clone(), timeline, watched: pool }
     }
 
-    /// Reports that one of its connections didn't answer. They are all replaced after the next check.
+    /// Reports that a connection to the primary timed out. The whole pool is replaced after the next check.
     pub(super) fn report_silence(&self) {
         self.watched.report_silence();
     }
@@ -232,12 +231,12 @@ impl Servers {
         Ok(primary)
     }
 
-    /// What the commits of the primary wait for.
+    /// Whether the primary's commits are local, replicated synchronously, or stuck waiting for a standby.
     pub(super) fn commits(&self) -> Commits {
         self.tracker.commits()
     }
 
-    /// A replica that isn't too far behind, if there is one. Each call returns the next one.
+    /// A replica that isn't too far behind, if there is one. Replicas are chosen round-robin.
     pub(super) fn replica(&self) -> Option<PgPool> {
         if !self.is_admitted() {
             return None;
@@ -247,7 +246,8 @@ impl Servers {
         rotation.get(turn.checked_rem(rotation.len())?).cloned()
     }
 
-    /// Notes how a statement on a replica ended. A slow one is no failure: the primary takes over long reports.
+    /// Records the outcome of a replica read in the metrics. A timeout isn't counted as a failure, because long reports
+    /// fall back to the primary.
     pub(super) fn note_replica_read(&self, error: Option<&sqlx::Error>) {
         if let Some(metrics) = self.tracker.metrics.as_ref().filter(|_| !error.is_some_and(concerns_server)) {
             metrics.replica_reads.note_error(error.map(ToString::to_string));

@@ -25,11 +25,11 @@ pub(super) const MAX_RETRY_TIME: Duration = Duration::from_secs(2);
 /// How long to wait for a replica if the primary can be asked instead. A replica that hangs is only taken out of
 /// rotation seconds later.
 const REPLICA_ANSWERED_WITHIN: Duration = Duration::from_millis(500);
-/// A write that took longer may have waited for a standby until somebody cancelled it. The driver doesn't pass on the
-/// server's warning about this.
+/// A write that took longer than this may have waited for a standby until somebody cancelled the wait, and so may not
+/// be replicated. The driver doesn't pass on the server's warning about this.
 const MAY_BE_CANCELLED_AFTER: Duration = Duration::from_millis(100);
 
-/// A transaction that changes nothing, but is written to the log. So its commit waits until a standby has everything
+/// A transaction that changes nothing, but is written to the WAL. So its commit waits until a standby has everything
 /// that was committed before. The lock conflicts with no change that Stint makes.
 const EMPTY_COMMIT: &str = "SELECT FROM settings WHERE name = 'schema_min_version' FOR KEY SHARE";
 
@@ -100,7 +100,8 @@ impl Servers {
         self.run_on(primary, sqlx::query(EMPTY_COMMIT).execute(&primary.pool)).await.map(drop)
     }
 
-    /// Does the same after a write that began at `began`, unless it was too quick to have been cancelled.
+    /// Waits for the synchronous standby ([`Self::confirm`]) if the write that started at `began` was slow. Somebody
+    /// may have cancelled that write's own wait for the standby.
     pub(super) async fn confirm_if_slow(&self, primary: &Primary, began: Instant) -> Result<(), sqlx::Error> {
         if began.elapsed() > MAY_BE_CANCELLED_AFTER { self.confirm(primary).await } else { Ok(()) }
     }
@@ -144,7 +145,8 @@ pub(super) fn within<T>(
     boxed_within(time_limit, work).map(|answer| answer.unwrap_or_else(|_| Err(no_answer())))
 }
 
-/// Work that may open a connection needs a large future, and each one around it would have its own copy.
+/// Boxes `work`, and adds a timeout. A future that may open a connection is large, and unboxed it would enlarge every
+/// future that wraps it.
 fn boxed_within<F: Future>(time_limit: Duration, work: F) -> Timeout<Pin<Box<F>>> {
     timeout(time_limit, Box::pin(work))
 }

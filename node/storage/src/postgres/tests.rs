@@ -36,7 +36,7 @@ pub(super) fn open(url: &str) -> PgStore {
     PgStore::new(Arc::new(Servers::single(url, 5).unwrap()), &Tasks::default())
 }
 
-/// A store with one connection, which can end all others.
+/// A store with a single connection, so that it survives running [`KILL_OTHERS`].
 pub(super) fn open_single(url: &str) -> PgStore {
     PgStore::new(Arc::new(Servers::single(url, 1).unwrap()), &Tasks::default())
 }
@@ -49,7 +49,7 @@ pub(super) fn logging_database() -> String {
     url
 }
 
-/// How many prepared statements such a database has executed so far.
+/// How many prepared statements a [`logging_database`] has executed so far.
 pub(super) fn executed(url: &str) -> usize {
     let start = format!("{} LOG:  execute ", url.rsplit('/').next().unwrap());
     shared().log().lines().filter(|line| line.starts_with(&start)).count()
@@ -118,7 +118,7 @@ async fn deleting_erases_what_the_link_held() {
 
 #[tokio::test]
 async fn a_cancelled_request_leaves_no_transaction_open() {
-    // The proxy runs on this thread, so no answer can arrive before its request has waited.
+    // The proxy runs on this thread, so each round trip is pending at least once, and can be cancelled there.
     let proxy = TcpProxy::to(shared().port()).await;
     let store = open_single(&database().replace(&format!(":{}/", shared().port()), &format!(":{}/", proxy.port())));
     let has_open_transaction = async || {

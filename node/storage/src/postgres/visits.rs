@@ -7,8 +7,8 @@ use stint_model::ports::link_store::{StoreError, VisitOutcome};
 
 use super::PgStore;
 
-/// Locks the links in the order of their keys, then adds as many visits to each as are wanted and left. If a lock had
-/// to wait, both parts use the row as it is once it is locked.
+/// Locks the links in the order of their keys, then adds the requested visits to each, up to its `max_visits`. After
+/// waiting for a lock, both CTEs see the latest version of the row.
 const COUNT: &str = "
     WITH held AS (
         SELECT links.key, greatest(0, least(wanted.visits, links.max_visits - links.visits)) AS granted
@@ -35,7 +35,7 @@ impl PgStore {
             async move { query.fetch_all(&pool).await }
         };
         let granted: Vec<(i64, i64)> = self.run_unrepeatable("count visits", count).await?;
-        // If several requests want a visit of the same link, the first ones get those that are left.
+        // If several requests want a visit of the same link, the earliest requests get the remaining visits.
         let mut left: BTreeMap<i64, i64> = granted.into_iter().collect();
         let outcomes = keys.into_iter().map(|key| match left.get_mut(&key.get()) {
             None => VisitOutcome::NotLimited,

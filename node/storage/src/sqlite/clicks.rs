@@ -146,7 +146,7 @@ impl ClickStore for SqliteStore {
                 quarter.0,
             ),
             ("DELETE FROM click_leaders WHERE rowid IN (SELECT rowid FROM click_leaders WHERE day < ? LIMIT ?)", day.0),
-            // A sum has about as many bytes as a hundred other rows.
+            // Smaller batches, because a row of `tag_sums` is about a hundred times as large as other rows.
             ("DELETE FROM tag_sums WHERE rowid IN (SELECT rowid FROM tag_sums WHERE day < ? LIMIT ? / 100 + 1)", day.0),
             (
                 "UPDATE tag_sums SET quarters = NULL WHERE rowid IN

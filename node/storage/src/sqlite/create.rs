@@ -20,7 +20,7 @@ use crate::{columns, link_row};
 
 type Transact<'a> = Transaction<'a, Sqlite>;
 
-/// Inserts links, each from the array of [`new_row`].
+/// Inserts links from a JSON array, whose elements [`new_row`] builds.
 static INSERT: LazyLock<String> = LazyLock::new(|| {
     let names = link_row::list(3, |_, name, _| name.to_owned());
     let values = link_row::list(3, |index, _, _| format!("value ->> {index}"));
@@ -42,7 +42,7 @@ impl SqliteStore {
     }
 }
 
-/// Creates the pointer of an edit, unless its name already leads to the link.
+/// Inserts the row that reserves a link's new name. Does nothing if the name already leads to the link.
 pub(super) async fn create_pointer(
     transaction: &mut Transact<'_>,
     pointer: &NewLink,
@@ -130,7 +130,7 @@ async fn find_targets(
     Ok(keys)
 }
 
-/// Inserts new links with everything that belongs to them, and requests.
+/// Inserts new links with their targets, aliases, tags, click totals and idempotency keys.
 async fn insert(transaction: &mut Transact<'_>, inserts: &Inserts<'_>) -> Result<(), StoreError> {
     let links = || inserts.links.iter().map(|(new, _)| *new);
     let target = |(new, reusable): &(&NewLink, Option<i64>)| {

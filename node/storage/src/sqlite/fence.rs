@@ -17,7 +17,7 @@ impl FenceStore for SqliteStore {
     }
 
     async fn find_lane(&self, lane: Lane) -> Result<Option<LaneMark>, StoreError> {
-        // Uses the connection for writing, because it sees every claim.
+        // Reads on the write connection, which sees the result of every earlier `claim_lane`.
         let sql = "SELECT source, mark FROM lanes WHERE lane = $1";
         self.write("read an ID lane", sql, &[number(lane as u8)]).await?.map(lane_mark).transpose()
     }

@@ -46,7 +46,7 @@ pub(super) async fn newest(pool: &SqlitePool, query: ListQuery) -> sqlx::Result<
             "SELECT links.* FROM links CROSS JOIN link_tags AS tagged USING (owner_id, created_at, key)
              WHERE {live} AND tagged.tag = ?5 AND {page}"
         ),
-        // Only the time in which the domain has links is searched.
+        // Scans the tag's index only between the creation times of the domain's oldest and newest link.
         (Some(_), Some(_)) if matches!(domain, OnDomain::Further(_)) => format!(
             "SELECT links.* FROM link_tags AS tagged CROSS JOIN links USING (key)
              WHERE tagged.owner_id = ?1 AND tagged.tag = ?5 AND {on_domain}

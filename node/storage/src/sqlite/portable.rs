@@ -41,7 +41,7 @@ impl Nodes for SqliteStore {
         self.read(operation, sql, values).await
     }
 
-    /// Only one process can have the data directory, and an older one refuses its schema.
+    /// Always false: only one process can use the data directory, and an older release refuses the schema.
     fn find_older_nodes(&self, _: DomainFeature) -> impl Future<Output = Result<bool, StoreError>> + Send {
         std::future::ready(Ok(false))
     }

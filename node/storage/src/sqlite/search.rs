@@ -30,17 +30,18 @@ use crate::portable::counts::{count_links, tags_in_use};
 
 /// After this time, SQLite gives up a search.
 const LONGEST_SEARCH: Duration = Duration::from_secs(5);
-/// After how many of its steps SQLite checks the time.
+/// How many virtual machine instructions SQLite runs between two checks of a search's deadline.
 const STEPS_PER_CHECK: i32 = 1000;
 /// The maximum number of links that are indexed in one transaction.
 const INDEXED_AT_ONCE: i64 = 500;
 /// How many links that aren't indexed are read at a time.
 const READ_AT_ONCE: i64 = 1000;
 
-/// How many links a search compares before it uses the index. Tests have few links, and should reach the index.
+/// How many of the newest links a search scans before it uses the index. Small in tests, so that they reach the index.
 const COMPARED: i64 = if cfg!(test) { 5 } else { 20_000 };
 
-/// The matches among the newest links. CROSS JOIN makes SQLite compare them in order, and stop when it has enough.
+/// SQL fragments for [`of_newest`] that select the matches among the newest links. CROSS JOIN makes SQLite compare them
+/// in order, and stop when it has enough.
 const NEWEST: [&str; 2] = [
     "SELECT links.*",
     "CROSS JOIN link_search USING (key) CROSS JOIN links USING (key)
@@ -51,10 +52,12 @@ const NEWEST: [&str; 2] = [
               AND tagged.created_at = links.created_at AND tagged.key = links.key))
      LIMIT ?7",
 ];
-/// When the oldest of them was created. No row if there are no older ones.
+/// SQL fragments for [`of_newest`] that select the creation time of the oldest scanned link. There is no row if the
+/// scan ran out of links before its limit.
 const OLDEST: [&str; 2] = ["SELECT min(created_at)", "HAVING count(*) = ?4"];
 
-/// A query about the newest links before a position, from what comes before them and what comes after.
+/// Builds the query `{select} FROM (…) {rest}`. The subquery returns the newest `?4` links before the cursor
+/// `(?2, ?3)`.
 fn of_newest([select, rest]: [&str; 2], query: &ListQuery) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!(
         "{select} FROM (SELECT key, created_at FROM links WHERE {} AND (created_at, key) < (?2, ?3)
@@ -63,7 +66,7 @@ fn of_newest([select, rest]: [&str; 2], query: &ListQuery) -> AssertSqlSafe<Stri
     ))
 }
 
-/// The matches among older links.
+/// The query that searches the full-text index, for links that the scan of the newest links didn't reach.
 fn older(domain: OnDomain) -> AssertSqlSafe<String> {
     let on_domain = key_on_domain(domain);
     AssertSqlSafe(format!("
@@ -125,7 +128,7 @@ impl LinkSearch for SqliteStore {
         Ok(indexed)
     }
 
-    /// A batch blocks all other writes.
+    /// Indexing a batch of links must be quick, because it blocks all other writes in SQLite.
     fn batch_time(&self) -> Duration {
         Duration::from_millis(100)
     }
@@ -156,7 +159,7 @@ async fn search(connection: &mut SqliteConnection, query: &ListQuery, words: &Wo
     let limit = i64::try_from(query.limit).unwrap_or(i64::MAX);
     let letters: Vec<String> = words.all().map(to_letters).collect();
     let others = Value::from(&letters[1..]).to_string();
-    // All statements see the same links.
+    // One transaction, so that all statements read the same snapshot.
     let mut transaction = connection.begin().await?;
     let newest = sqlx::query_as(of_newest(NEWEST, query)).bind(owner).bind(created_at).bind(key);
     let newest = newest.bind(COMPARED).bind(&letters[0]).bind(&query.tag).bind(limit).bind(&others);
@@ -171,12 +174,12 @@ async fn search(connection: &mut SqliteConnection, query: &ListQuery, words: &Wo
         }
     }
     transaction.commit().await?;
-    // Links of the same millisecond can be among the newest and the older ones.
+    // Removes duplicates: both queries can return the links from the millisecond in which the scan ended.
     keep_newest(&mut links, query.limit);
     Ok(links)
 }
 
-/// The search in the language of the full-text index. Letters need no escaping.
+/// Builds the FTS5 `MATCH` expression. The output of `to_letters` needs no escaping.
 fn full_text_query(query: &ListQuery, words: &Words) -> String {
     let contains = |term: &str| format!("text : \"{}\"", to_letters(term));
     let mut parts = words.indexed().map(contains).collect::<Vec<_>>();

@@ -17,7 +17,7 @@ use crate::new_links::target_hash;
 /// How many rows of `targets` are converted at once.
 const TARGETS_AT_ONCE: u32 = 5_000;
 
-/// A copy of the database with the current schema. Reading changes it.
+/// A throwaway copy of `stint.db` with the current schema. [`Source::read`] rewrites its table `targets`.
 #[derive(Debug)]
 pub struct Source(SqliteConnection);
 
@@ -25,7 +25,7 @@ pub struct Source(SqliteConnection);
 pub struct Lines<'a> {
     rows: BoxStream<'a, sqlx::Result<SqliteRow>>,
     table: &'a Table,
-    /// For each column, in how many rows its text was repaired.
+    /// For each column, the number of rows in which NUL characters or invalid UTF-8 were replaced.
     repaired: Vec<u64>,
 }
 

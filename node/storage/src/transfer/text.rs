@@ -10,7 +10,7 @@ use sqlx::sqlite::SqliteRow;
 /// The type of a column in Postgres.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// An integer up to this one.
+    /// An integer type, with its maximum value.
     Integer(i64),
     Boolean,
     Text,
@@ -20,7 +20,7 @@ pub(super) enum Kind {
     Texts,
 }
 
-/// What became of a value.
+/// Whether a value was written unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Written {
     Exactly,
@@ -43,7 +43,7 @@ impl Digest {
 }
 
 impl Kind {
-    /// Converts a result of `format_type`.
+    /// Parses a type name from Postgres's `format_type`. `None` if the move doesn't support the type.
     pub(super) fn of(name: &str) -> Option<Self> {
         Some(match name {
             "smallint" => Self::Integer(i16::MAX.into()),
@@ -60,7 +60,7 @@ impl Kind {
 
     /// Appends the value at `index`. Returns `None` if it isn't of this kind.
     pub(super) fn write(self, row: &SqliteRow, index: usize, out: &mut Vec<u8>) -> Option<Written> {
-        // SQLite gives numbers as their digits.
+        // Reads every value as bytes. SQLite converts numbers to decimal text.
         let Some(bytes) = row.try_get_unchecked::<Option<&[u8]>, _>(index).ok()? else {
             out.extend(b"\\N");
             return Some(Written::Exactly);

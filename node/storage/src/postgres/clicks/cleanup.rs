@@ -7,7 +7,8 @@ use stint_model::ports::link_store::StoreError;
 use super::PgClickStore;
 use crate::postgres::failed;
 
-/// Changes the oldest rows of a table. The indexes by age have the negative period.
+/// Builds a statement that deletes or updates a batch of a table's oldest rows. It negates the period, because the
+/// indexes are on `-day` and `-quarter`.
 #[rustfmt::skip]
 macro_rules! oldest {
     ($table:literal, $period:literal, $limit:literal) => {
@@ -38,7 +39,7 @@ pub(super) const CHUNKS: &str = "
 pub(super) const DAYS: [&str; 5] = [
     oldest!("click_days", "day", "$2"),
     oldest!("click_leaders", "day", "$2"),
-    // A sum has about as many bytes as a hundred other rows.
+    // Smaller batches, because a row of `tag_sums` is about a hundred times as large as other rows.
     oldest!("tag_sums", "day", "$2 / 100 + 1"),
     // Only older releases fill these two tables.
     oldest!("summed_days", "day", "$2"),
@@ -49,7 +50,7 @@ pub(super) const QUARTERS_OF_SUMS: &str =
     oldest!("UPDATE tag_sums SET quarters = NULL", "tag_sums", "day", "$2 / 100 + 1", "quarters IS NOT NULL");
 
 impl PgClickStore {
-    /// Runs the next batch of each statement. Returns the number of rows.
+    /// Runs each cleanup statement for one batch, from its position in `sweep`. Returns the number of affected rows.
     pub(super) async fn forget(
         &self,
         statements: &[&'static str],

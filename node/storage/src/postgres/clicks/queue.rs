@@ -17,10 +17,11 @@ use crate::clicks::queue;
 
 /// How often the queue is searched from its very beginning, for example for batches with low numbers after a failover.
 const WHOLE_QUEUE_EVERY: Duration = Duration::from_secs(10);
-/// A batch can become visible after others that got higher numbers.
+/// How many IDs before the oldest known batch a scan starts, because a batch can commit after batches with higher IDs.
 const LATE_BATCHES: i64 = 1000;
 
-/// Where to look for batches. While a dump runs, Postgres keeps all counted batches, and would read them each time.
+/// The batch ID at which scans of the queue start. While a dump runs, Postgres can't vacuum deleted batches, and a scan
+/// from the beginning would read all these dead rows.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct QueueStart {
     batch: i64,
@@ -67,7 +68,8 @@ impl ClickQueue for PgClickStore {
     }
 
     async fn acquire_lease(&self, process: u128, time: Duration) -> Result<bool, StoreError> {
-        // A turn that ends far ahead was taken while the server's clock was wrong.
+        // A lease that ends more than a minute ahead counts as expired: it was taken while the server's clock was
+        // wrong.
         let take = "UPDATE click_turn SET process = $1, until = now() + make_interval(secs => $2)
                     WHERE process = $1 OR until NOT BETWEEN now() AND now() + interval '1 minute'";
         let take = |pool: PgPool| async move {
@@ -102,8 +104,8 @@ impl ClickQueue for PgClickStore {
         self.write("count clicks", count).await
     }
 
-    /// Only a reset, and deleting or handing over one of the clicked links, wait for the transaction. They give up
-    /// after 4 s.
+    /// Counting transactions can be long here: they only block a reset, and deleting or handing over a clicked link.
+    /// These requests time out after 4 s.
     fn transaction_time(&self) -> TransactionTime {
         TransactionTime { usual: Duration::from_secs(1), longest: Duration::from_secs(3) }
     }
@@ -116,7 +118,7 @@ impl ClickQueue for PgClickStore {
     }
 }
 
-/// Returns the numbers of the batches.
+/// Inserts batches into `click_queue`, and returns their IDs.
 pub(super) async fn append(
     transaction: &mut Transaction<'_, Postgres>,
     batches: &[queue::NewBatch],
@@ -137,7 +139,7 @@ pub(super) async fn append(
     .await
 }
 
-/// Records the numbers of chunks. Returns which of them are new.
+/// Records chunk IDs in `click_chunks`, for deduplication. Returns the IDs that weren't recorded before.
 async fn record_chunks(transaction: &mut Transaction<'_, Postgres>, spans: &Spans, now: UnixMs) -> sqlx::Result<Spans> {
     let processes: Vec<String> = spans.keys().map(|(process, _)| format!("{process:032x}")).collect();
     let numbers: Vec<i64> = spans.keys().map(|(_, span)| *span).collect();

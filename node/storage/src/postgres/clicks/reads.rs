@@ -13,10 +13,11 @@ use crate::postgres::streams::next_row;
 
 /// The rows of a [`HistoryQuery`].
 ///
-/// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on most
-/// days. So the many parts without details are only looked up for the links in `clicked`, and not before the oldest
-/// quarter hour that is kept. They come first, because they keep only Postgres busy, and a page reads another period
-/// meanwhile. `(SELECT $1)` saves the planner an estimate for each subject. Only the days gain from one.
+/// Each lookup in `click_quarters` costs as much as several rows of days, and most links of a tag have no clicks on
+/// most days. So the many ranges of quarter hours that need no details (`plain`) are only looked up for the links in
+/// `clicked`, and not before the oldest quarter hour that is kept. These ranges come first: they keep only Postgres
+/// busy, so the node can read another period for the same page meanwhile. `(SELECT $1)` saves the planner an estimate
+/// for each subject. Only the last `SELECT`, on `click_days`, gains from these estimates.
 const HISTORY: &str = "
     WITH part AS (
         SELECT * FROM unnest($4::integer[], $5::integer[], $6::boolean[], $7::boolean[])

@@ -13,13 +13,14 @@ use crate::clicks::rows::{
     Addition, ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored,
 };
 
-/// The statements for a table of tallies.
+/// The SQL statements for `click_days` or `click_quarters`.
 struct TallyTable {
     /// Returns the rows with these keys and periods.
     read: &'static str,
-    /// Inserts rows, or replaces them if they are as they were read. Returns the keys and periods of those that it wrote.
+    /// Inserts rows, or updates them if their counts haven't changed since the read. Returns the keys and periods of
+    /// the written rows.
     write: &'static str,
-    /// Deletes the rows that `read` returns, and returns them.
+    /// Deletes and returns the rows with the given keys and periods.
     take: &'static str,
     /// Deletes all rows of some subjects, and returns them without their visitors.
     take_all: &'static str,
@@ -72,7 +73,7 @@ macro_rules! tally_table {
 const DAYS: TallyTable = tally_table!("click_days", "day");
 const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
 
-/// Adds clicks.
+/// Applies `added` to the totals, days, quarter hours and lists of most-clicked links.
 pub(super) async fn add(transaction: &mut Transaction<'_, Postgres>, added: &Additions) -> Result<(), sqlx::Error> {
     let owners = add_totals(transaction, &added.links).await?;
     let days = add_tallies(transaction, &DAYS, &added.links.days).await?;
@@ -130,7 +131,7 @@ async fn note_leaders(transaction: &mut Transaction<'_, Postgres>, links: &Conte
     sqlx::query(replace).bind(subjects).bind(days).bind(links).execute(&mut **transaction).await.map(drop)
 }
 
-/// Returns the owner of each subject that is a live link.
+/// Adds clicks to `click_totals`. Returns each subject's key, with the owner if it is a link that isn't deleted.
 async fn add_totals(
     transaction: &mut Transaction<'_, Postgres>,
     added: &ByTable,
@@ -154,7 +155,7 @@ async fn add_totals(
     .await
 }
 
-/// Returns the rows with their new numbers of clicks.
+/// Merges `tallies` into the rows of `table`, and returns the updated rows.
 async fn add_tallies(
     transaction: &mut Transaction<'_, Postgres>,
     table: &TallyTable,
@@ -170,8 +171,9 @@ async fn add_tallies(
     Ok(written)
 }
 
-/// Reads the rows without locking them, because a lock is written to the log too. A node of an older release, which
-/// takes no turns, may change one meanwhile. That addition stays in `left`.
+/// One optimistic attempt to write the additions in `left`. Rows aren't locked, because row locks are written to the
+/// WAL. A node of an older release ignores the lock on `click_turn`, and may change a row between the read and the
+/// write. That row's addition stays in `left` for a retry.
 async fn try_to_add(
     transaction: &mut Transaction<'_, Postgres>,
     table: &TallyTable,

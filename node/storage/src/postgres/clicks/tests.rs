@@ -51,7 +51,7 @@ fn chunk(seq: u64, from: i64, links: i64) -> ClickChunk {
 #[tokio::test]
 async fn one_process_has_the_lease_until_it_ends() {
     let (store, ()) = fresh().await;
-    // The turn of an hour stands for a clock that was set back.
+    // The lease of an hour simulates a clock that was set back.
     for (process, seconds, expected) in [(1, 50, true), (2, 50, false), (1, 0, true), (2, 3600, true), (3, 50, true)] {
         assert_eq!(store.acquire_lease(process, Duration::from_secs(seconds)).await.unwrap(), expected, "{process}");
     }
@@ -65,7 +65,7 @@ async fn what_an_older_node_writes_after_a_row_was_read_is_kept() {
         "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
     let url = migrated().await;
     let (node, pool) = (PgClickStore::new(connected(&url)), PgPool::connect(&url).await.unwrap());
-    // First both insert the row, then both change it.
+    // The two nodes race to insert the row in the first pass, and to update it in the second.
     for seq in [1, 2] {
         let mut older = pool.begin().await.unwrap();
         sqlx::query(BOT).execute(&mut *older).await.unwrap();

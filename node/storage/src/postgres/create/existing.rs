@@ -50,7 +50,7 @@ struct FoundRow {
     request_hash: Option<Vec<u8>>,
     created: Option<bool>,
     name: Option<String>,
-    /// The owner that made the request. The link may have been handed to another one since.
+    /// The owner that made the request. The link may have been handed to another owner since.
     requester: Option<i32>,
 }
 
@@ -61,7 +61,7 @@ pub(super) async fn find(
     batch: &[NewLink],
     earlier: Earlier,
 ) -> Result<Existing, sqlx::Error> {
-    // In the order of the index, which is faster. Equal targets are looked up once.
+    // Sorted, because lookups in index order are faster. Equal targets are looked up once.
     let mut targets: Vec<i64> = batch.iter().filter_map(reusable_hash).collect();
     targets.sort_unstable();
     targets.dedup();

@@ -12,8 +12,9 @@ use crate::postgres::row::{self, Statement, owner_id};
 const FIRST_COLUMN: usize = 15;
 
 static INSERT: Statement = Statement::new(|| statement(""));
-/// If another owner has created `shop` since the read, `shop/login` must not be inserted. So the names in the last
-/// parameter, which were free, are inserted a second time if they exist now. That fails like any other conflict.
+/// The insert for aliases with unused parent paths. If another owner has created `shop` since the read, `shop/login`
+/// must not be inserted. So the names in the last parameter, which were free, are inserted a second time if they exist
+/// now. That fails like any other conflict.
 static INSERT_BELOW: Statement = Statement::new(|| {
     let last = FIRST_COLUMN + link_row::columns().len();
     statement(&format!(
@@ -58,7 +59,8 @@ fn statement(more_aliases: &str) -> String {
     )
 }
 
-/// For each of [`link_row::columns`]: its parameter, counted from `first`, its name, and the value to store.
+/// Three SQL lists with an entry for each of [`link_row::columns`]: the array parameters (numbered from `first`), the
+/// column names, and the expressions to store.
 pub(super) fn arrays_and_values(first: usize) -> [String; 3] {
     let arrays = link_row::list(first, |number, _, cell| match cell {
         Cell::Integer(_) => format!("${number}::bigint[]"),
@@ -68,7 +70,7 @@ pub(super) fn arrays_and_values(first: usize) -> [String; 3] {
     [arrays, names, link_row::list(first, |_, name, cell| row::stored(name, cell))]
 }
 
-/// Inserts new links and requests. Returns whether there were any.
+/// Inserts new links and idempotency keys. Returns whether there were any.
 pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) -> Result<bool, sqlx::Error> {
     if inserts.links.is_empty() && inserts.requests.is_empty() {
         return Ok(false);
@@ -96,7 +98,7 @@ pub(super) async fn run(connection: &mut PgConnection, inserts: &Inserts<'_>) ->
     query.execute(connection).await.map(|_| true)
 }
 
-/// Adds a list for each of [`link_row::columns`].
+/// Binds one array for each of [`link_row::columns`], with the values of all new links.
 pub(super) fn bind_columns<'q>(
     mut query: Query<'q, Postgres, PgArguments>,
     inserts: &Inserts<'_>,

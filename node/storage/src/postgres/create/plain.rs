@@ -8,8 +8,9 @@ use super::insert::{arrays_and_values, bind_columns};
 use crate::new_links::{Existing, names_to_find, starting_clicks};
 use crate::postgres::row::{Statement, owner_id};
 
-/// Inserts nothing if one of the targets is known. That is no error, so Postgres doesn't log it. The order of tables
-/// and rows is that of the general statement, which prevents deadlocks between the two.
+/// Inserts plain links, or nothing if one of their targets already has a link. That is no error, so Postgres doesn't
+/// log it. Tables and rows are written in the same order as in `insert.rs`, which prevents deadlocks between the two
+/// statements.
 static INSERT: Statement = Statement::new(|| {
     let [arrays, names, values] = arrays_and_values(5);
     format!(
@@ -36,7 +37,7 @@ pub(super) fn is_plain(new: &NewLink) -> bool {
     !has_name && new.idempotency.is_none() && starting_clicks(new).is_none()
 }
 
-/// Creates all links. If one of their targets is known, it creates none and returns `None`.
+/// Creates all links. If one of their targets already has a link, it creates none and returns `None`.
 pub(super) async fn create(
     connection: &mut PgConnection,
     batch: &[NewLink],

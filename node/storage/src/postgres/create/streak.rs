@@ -13,33 +13,33 @@ use stint_model::ports::link_store::{CreateOutcome, NewLink};
 use super::plain::is_plain;
 use crate::new_links::{Existing, Inserts, keys_to_find, names_to_find};
 
-/// Smaller batches always read first.
+/// The minimum size of a batch that skips the read for conflicts although its links aren't plain.
 const LARGE_BATCH: usize = 128;
-/// After so many links without a conflict, the next ones probably have none either.
+/// After this many consecutive links without a conflict, large batches skip the read for conflicts.
 pub(super) const LONG_STREAK: usize = 4096;
 
-/// How many links in a row were read without finding anything.
+/// The number of consecutive new links for which the read before the insert found no conflict.
 #[derive(Debug)]
 pub(in crate::postgres) struct Streak(AtomicUsize);
 
 /// How a batch is created.
 pub(super) enum Plan<'a> {
     ReadFirst,
-    /// The insert does nothing if a target is known.
+    /// Skip the read for conflicts. The insert does nothing if a target already has a link.
     Plain,
-    /// The insert fails if anything is known.
+    /// Skip the read for conflicts. A unique index fails the insert if there is a conflict.
     AssumeNew(Vec<CreateOutcome>, Inserts<'a>),
 }
 
 impl Default for Streak {
-    /// Nothing was found yet.
+    /// Starts at 1, because 0 means that the last read found a conflict.
     fn default() -> Self {
         Self(1.into())
     }
 }
 
 impl Streak {
-    /// Takes note of what the read for a batch has found.
+    /// Extends the streak if the read for `batch` found no conflict, and resets it otherwise.
     pub(super) fn note(&self, batch: &[NewLink], found: &Existing) {
         if found.is_empty() {
             self.0.fetch_add(batch.len(), Relaxed);
@@ -48,7 +48,7 @@ impl Streak {
         }
     }
 
-    /// The plan for the first attempt.
+    /// Decides whether the first attempt to create `batch` can skip the read for conflicts.
     pub(super) fn plan<'a>(&self, batch: &'a [NewLink]) -> Plan<'a> {
         let length = self.0.load(Relaxed);
         if length > 0 && batch.iter().all(is_plain) {

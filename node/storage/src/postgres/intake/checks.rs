@@ -6,12 +6,13 @@ use super::{Intake, copied_names, literal};
 use crate::postgres::schema::lacking;
 use crate::transfer::{COPIED, Rows, TransferError};
 
-/// Nodes write `lanes` when they start, and then read `changes` twice a second. So if nobody waits for these tables
-/// during these looks, no node is running.
+/// How often to poll for sessions that are blocked on `lanes` or `changes`. Nodes write `lanes` when they start, and
+/// then read `changes` twice a second. So if no poll finds a blocked session, no node is running.
 const LOOKS: u32 = 15;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
 
-/// Unlike `pg_stat_activity`, this shows all roles, and not the idle connections of a pooler.
+/// Finds sessions that wait for a lock on `changes` or `lanes`. Unlike `pg_stat_activity`, `pg_locks` shows all roles,
+/// and not the idle connections of a pooler.
 const WAITING: &str = "
     SELECT '' FROM pg_locks WHERE NOT granted AND relation IN ('changes'::regclass, 'lanes'::regclass)
       AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";

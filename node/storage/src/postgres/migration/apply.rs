@@ -6,8 +6,9 @@
 use sqlx::migrate::Migration;
 use sqlx::{AssertSqlSafe, Executor as _, PgConnection};
 
-/// Waits until no other process migrates. The lock's number is "stint" in ASCII. A pooler may pass on the short time
-/// limits that a node has set for its own session.
+/// Begins a migration's transaction, and takes the advisory lock that excludes other migrations. The lock's number is
+/// "stint" in ASCII. The timeouts are reset, because a pooler may pass on the short timeouts that a node has set for
+/// its own session.
 ///
 /// While the migration waits for a table, all requests for that table wait behind it. So it waits only just long enough
 /// for Postgres to cancel an autovacuum, which happens after a second.

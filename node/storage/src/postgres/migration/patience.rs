@@ -1,4 +1,4 @@
-//! Waits for long transactions, such as that of a dump, without holding up the nodes.
+//! Retries a migration that long transactions block, such as a dump's, without blocking the nodes' requests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,8 @@ const LOCK_HOLDERS: &str = "
     WHERE granted AND relation IN (SELECT oid FROM tables)
           AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// A transaction that stays may hold only tables that the migration doesn't need.
+/// The longest pause before a migration is retried, even if the suspected blockers are still there. They may only lock
+/// tables that the migration doesn't need.
 const RETRY_AT_LEAST_EVERY: Duration = Duration::from_mins(1);
 
 /// Repeats [`apply`] until it gets its locks.
@@ -32,7 +33,7 @@ pub(super) async fn apply_when_unblocked(
     loop {
         let mut blockers = lock_holders(connection).await?;
         match apply(connection, migration, is_first).await {
-            // The time limit for a lock, or a deadlock.
+            // A lock timeout, or a deadlock.
             Err(error) if matches!(code(&error), Some("55P03" | "40P01")) => {}
             outcome => return outcome,
         }

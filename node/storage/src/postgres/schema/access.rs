@@ -8,7 +8,8 @@ use stint_model::domain::warning::Warning;
 
 use crate::migrations;
 
-/// The roles under which PostgREST answers anybody on Supabase and Neon. Row-level security without a policy stops them.
+/// Finds Stint's tables that PostgREST's public roles on Supabase and Neon can access. Tables with row-level security
+/// are skipped, because without a policy it denies all access.
 const EXPOSED: &str = "
     SELECT string_agg(DISTINCT rolname::text, ', '), string_agg(DISTINCT full_name, ', ')
     FROM tables, pg_roles
@@ -16,7 +17,8 @@ const EXPOSED: &str = "
       AND has_schema_privilege(pg_roles.oid, relnamespace, 'USAGE')
       AND has_table_privilege(pg_roles.oid, tables.oid, 'SELECT, INSERT, UPDATE, DELETE')";
 
-/// Nodes only add to the audit log.
+/// Finds the table privileges that a node needs and the current role lacks. The append-only audit tables need no UPDATE
+/// or DELETE.
 const LACKING: &str = "
     SELECT string_agg(DISTINCT privilege, ', '), string_agg(DISTINCT full_name, ', '), quote_ident(current_user)
     FROM tables, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS privilege
@@ -54,7 +56,7 @@ pub(in crate::postgres) async fn lacking(connection: &mut PgConnection) -> Optio
     check(connection, LACKING, warning).await
 }
 
-/// The warning for the row of `query`. If the query fails, that is the warning.
+/// Runs `query`, and passes its row to `warning`. If the query fails, returns a warning with the error.
 async fn check<R: for<'r> FromRow<'r, PgRow>>(
     connection: &mut PgConnection,
     query: &str,
@@ -69,12 +71,13 @@ async fn check<R: for<'r> FromRow<'r, PgRow>>(
     }
 }
 
-/// A schema with Stint's tables, if the connection sees none.
+/// If Stint's tables aren't on the connection's search path, returns another schema that has them.
 pub(in crate::postgres) async fn tables_elsewhere(connection: &mut PgConnection) -> sqlx::Result<Option<String>> {
     connection.fetch_all(sqlx::raw_sql(ELSEWHERE)).await?.first().map(|row| row.try_get(0)).transpose()
 }
 
-/// `query`, in which `tables` are the rows of `pg_class` for Stint's tables. Their schema may contain others.
+/// Prefixes `query` with the CTE `tables`: the rows of `pg_class` for Stint's tables, without other tables in the same
+/// schema.
 pub(in crate::postgres) fn about_tables(query: &str) -> AssertSqlSafe<String> {
     let names = table_names().join(",");
     AssertSqlSafe(format!(

@@ -11,7 +11,7 @@ use crate::letters::to_letters;
 use crate::postgres::row::{self, LinkRow, Statement, owner_id, select_links};
 use crate::postgres::streams::next_row;
 
-/// The first of these entries of the queue, up to 1,024 links.
+/// Limits a query on `search_queue` to its first entries, whose key ranges cover at most 1,024 links.
 macro_rules! first_entries {
     ($entries:literal) => {
         concat!(
@@ -23,11 +23,12 @@ macro_rules! first_entries {
     };
 }
 
-/// The next entries of the queue. Other nodes skip them while this transaction is open.
+/// Locks the next entries of `search_queue`. Other nodes skip them while this transaction is open.
 const TAKE: &str = first_entries!("SELECT * FROM search_queue ORDER BY id OFFSET $1 LIMIT 256 FOR UPDATE SKIP LOCKED");
-/// The entries of the queue after a position.
+/// Selects the next entries of `search_queue` after the ID `$1`, without locking them.
 pub(super) const WAITING: &str = first_entries!("SELECT * FROM search_queue WHERE id > $1 ORDER BY id LIMIT 256");
-/// The links of these entries, in their order. Those that certainly don't fit into `$4` bytes aren't sent.
+/// Selects the links in the key ranges of queue entries, in queue order. Omits links that certainly don't fit into `$4`
+/// bytes.
 static LINKS: Statement = Statement::new(|| {
     select_links(
         ", links.entry FROM (
@@ -38,12 +39,13 @@ static LINKS: Statement = Statement::new(|| {
          ) AS links WHERE coalesce(bytes_before, 0) < 2 * $4 ORDER BY entry, key",
     )
 });
-/// Removes the entries `$1` from the queue, up to the key `$3` of the entry `$2`.
+/// Deletes the indexed entries among `$1` from the queue. Indexing stopped at the key `$3` of the entry `$2`, so the
+/// rest of that entry and all later entries stay.
 const FINISH: &str = "
     WITH rest AS (UPDATE search_queue SET first_key = $3 + 1 WHERE id = $2 AND last_key > $3)
     DELETE FROM search_queue WHERE id = ANY($1) AND (id, last_key) <= ($2, $3)";
-/// Writes texts in the order of their keys, so that two nodes can't wait for each other. Leaves out links that are
-/// indexed already.
+/// Upserts search texts in the order of their keys, so that two nodes can't deadlock. Leaves out links that are indexed
+/// already.
 const INDEX: &str = "
     INSERT INTO link_search (key, created_at, owner_id, text)
     SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::integer[], $4::text[]) AS link (key) ORDER BY key
@@ -59,7 +61,7 @@ struct QueuedRow {
 
 /// Indexes the next links. The connection must be in a transaction.
 pub(super) async fn index(connection: &mut PgConnection, text_of: &TextOf, batch: IndexBatch) -> sqlx::Result<Indexed> {
-    // The index sorts new entries within this memory.
+    // Postgres sorts new index entries within `work_mem`.
     sqlx::query("SET LOCAL work_mem = '64MB'").execute(&mut *connection).await?;
     let entries: Vec<(i64, i64, i64)> =
         sqlx::query_as(TAKE).bind(i64::from(batch.skipped)).fetch_all(&mut *connection).await?;
@@ -88,9 +90,9 @@ pub(super) async fn index(connection: &mut PgConnection, text_of: &TextOf, batch
     Ok(Indexed { cost: cost.max(1), waiting: left.map_or(0, i64::unsigned_abs) })
 }
 
-/// Writes the texts of links. Deleted links have none.
+/// Writes the links' search texts to `link_search`, and removes deleted links, whose text is `None`.
 async fn write(connection: &mut PgConnection, mut texts: Vec<(Link, Option<String>)>) -> sqlx::Result<()> {
-    // Ranges can overlap.
+    // A link can appear twice, because the key ranges in the queue can overlap.
     texts.sort_unstable_by_key(|(link, _)| link.key);
     texts.dedup_by_key(|(link, _)| link.key);
     let live = || texts.iter().filter_map(|(link, text)| Some((link, text.as_deref()?)));

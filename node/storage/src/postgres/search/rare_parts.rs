@@ -1,7 +1,8 @@
-//! Searches for a text by its rare parts.
+//! Searches for a text by its rare trigrams.
 //!
-//! Postgres reads the list of links for each trigram of a text. Those of `https` or `github` are very long, and exclude
-//! hardly any link. It is faster to look up only the rare trigrams, and to compare the few links that have them.
+//! Postgres reads the list of links for each trigram of a text. The lists for `https` or `github` are very long, and
+//! exclude hardly any link. It is faster to look up only the rare trigrams, and to compare the few links that have
+//! them.
 
 use std::collections::HashMap;
 
@@ -9,10 +10,11 @@ use sqlx::PgConnection;
 
 /// The percentage of the table's pages that are sampled to estimate how common a trigram is. Tests have few links.
 const SAMPLED: f32 = if cfg!(test) { 100.0 } else { 0.1 };
-/// If this many links have the rare parts, comparing them would take longer than reading all lists.
+/// If this many links have the rare trigrams, comparing their texts is slower than an index lookup of all trigrams.
 const TOO_MANY: u16 = if cfg!(test) { 5 } else { 5_000 };
 
-/// Reads the same pages each time, so they stay in memory. Neighbours are often similar, so it uses one link in 11.
+/// Samples search texts, to estimate how common trigrams are. Reads the same pages each time, so they stay cached.
+/// Adjacent links are often similar, so only one link in 11 is used.
 const SAMPLE: &str =
     "SELECT left(text, 256) FROM link_search TABLESAMPLE SYSTEM ($1) REPEATABLE (0) WHERE key % 11 = 0 LIMIT 500";
 const CANDIDATES: &str = "SELECT key, strpos(text, $2) > 0 FROM link_search WHERE text LIKE $1 LIMIT $3";

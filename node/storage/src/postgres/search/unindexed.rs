@@ -1,5 +1,6 @@
-//! Reads the links that wait for the search index. Only the node can decide whether one matches, but sending it there
-//! costs several times as much as a look in Postgres. So links that certainly don't match stay in the database.
+//! Reads the links that wait for the search index. Only the node can decide whether one matches, but sending a link to
+//! the node costs several times as much as prefiltering it in Postgres. So links that certainly don't match stay in the
+//! database.
 
 use sqlx::postgres::PgPool;
 use stint_idgen::Key;
@@ -10,9 +11,9 @@ use crate::link_row::{self, Cell};
 use crate::postgres::row::{self, Statement, select_links};
 use crate::postgres::streams::next_row;
 
-/// The links in some ranges of keys that have the keys `$4`, or whose columns contain `$5` or `$6`. Escapes, Punycode
-/// and letters outside ASCII are searched in another form than they are stored in, so links with them are sent too.
-/// `encode` writes such letters with backslashes.
+/// Selects the unindexed links that may match a search: their key is in `$4`, or their columns contain `$5` or `$6`.
+/// Escapes, Punycode and letters outside ASCII are searched in another form than they are stored in, so links with them
+/// are sent too. `encode` writes such letters with backslashes.
 static POSSIBLE: Statement = Statement::new(|| {
     let texts = link_row::columns().into_iter().filter(|(_, cell)| !matches!(cell, Cell::Integer(_)));
     let texts = texts.map(|(name, _)| format!("links.{name}")).collect::<Vec<_>>().join(", ");
@@ -27,7 +28,7 @@ static POSSIBLE: Statement = Statement::new(|| {
     ))
 });
 
-/// Passes the next of these links to `each`, and returns where to continue.
+/// Passes the next batch of unindexed links that may match to `each`. Returns the queue position to continue from.
 pub(super) async fn read(
     pool: PgPool,
     owner: Option<i32>,

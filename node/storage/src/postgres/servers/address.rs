@@ -18,13 +18,13 @@ pub(super) struct Address {
     pub(super) notes: Notes,
 }
 
-/// What a URL says besides the driver's options.
+/// What was parsed from a database URL besides sqlx's connection options.
 pub(super) struct Notes {
-    /// `host:port/name`.
+    /// The database's name in messages: `host:port/name`.
     pub(super) database: String,
     /// The search path, if the URL has one.
     pub(super) search_path: Option<SearchPath>,
-    /// Why more is checked than `sslmode` says.
+    /// If another URL parameter forces a stricter TLS mode than `sslmode`, the message that explains this.
     pub(super) why_stronger: Option<&'static str>,
     /// What doesn't work as the URL's author may expect, one line each.
     pub(super) warnings: Vec<Warning>,
@@ -43,9 +43,9 @@ impl Address {
         })?;
         url.query_pairs_mut().clear().extend_pairs(&parameters.for_driver);
         let options = PgConnectOptions::from_url(&url).map_err(|error| unreadable(error.to_string()))?;
-        // The driver passes brackets to the resolver, which doesn't understand them.
+        // The driver passes the brackets of an IPv6 address to the resolver, which doesn't understand them.
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
-        // PgBouncer rejects this start-up parameter, and servers since version 12 don't need it.
+        // PgBouncer rejects the startup parameter `extra_float_digits`, and servers since version 12 don't need it.
         let mut options = options.host(&host).extra_float_digits(None);
         if options.get_application_name().is_none() {
             options = options.application_name("stint node");
@@ -73,8 +73,8 @@ fn name(options: &PgConnectOptions) -> String {
     }
 }
 
-/// The driver reads the files when it connects. They are checked here, because a missing one would later look like an
-/// unreachable server.
+/// Sets the TLS mode and the certificate files. The driver reads the files when it connects. They are checked here,
+/// because a missing file would later look like an unreachable server.
 fn with_tls(options: PgConnectOptions, parameters: &Parameters, server: &str) -> Result<PgConnectOptions, ProbeError> {
     let tls = parameters.tls();
     let check = |parameter: &str, file: &str| match std::fs::read(file) {

@@ -13,13 +13,10 @@ use crate::postgres::schema::{SchemaError, check_schema};
 /// Why the database can't be used, or can't be used yet.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckError {
-    /// There is no server to check.
     #[error("no database server is available")]
     NoServer(#[source] NoPrimary),
-    /// The schema doesn't fit.
     #[error(transparent)]
     Schema(#[from] SchemaError),
-    /// A statement failed.
     #[error("the table `settings` can't be read")]
     Read(#[source] sqlx::Error),
     /// The database has only a part of its data so far.
@@ -27,7 +24,6 @@ pub enum CheckError {
     Moving,
 }
 
-/// Reads and writes are not allowed yet.
 #[derive(Debug, thiserror::Error)]
 #[error("the database was not checked yet; see /readyz")]
 pub(super) struct NotAdmitted;

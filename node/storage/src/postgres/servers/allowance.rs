@@ -1,10 +1,11 @@
-//! What the primary allows the nodes' role: connections, and new links.
+//! Reads the limits of the nodes' Postgres role: how many connections it may open, and whether it may insert links.
 
 use sqlx::{Executor as _, FromRow as _, PgConnection};
 use stint_model::domain::database::ConnectionBudget;
 
-/// Each node has one connection for its checks, whose statements all begin with this comment. An ordinary role doesn't
-/// see the `backend_type` of other roles' sessions, but only clients have both a role and a database.
+/// Selects the role's connection limit, the number of other nodes, and whether the role may insert links. Nodes are
+/// counted by their health-check connections, whose statements all begin with `/* stint check */`. An ordinary role
+/// doesn't see the `backend_type` of other roles' sessions, but only clients have both a role and a database.
 const ALLOWANCE: &str = "/* stint check */
 SELECT least(current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
                  - coalesce(current_setting('reserved_connections', true)::integer, 0)
@@ -19,13 +20,13 @@ FROM pg_stat_activity WHERE datname IS NOT NULL";
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allowance {
     connections: u32,
-    /// The nodes besides the one that has asked.
+    /// How many other nodes are connected to the database.
     pub(super) other_nodes: u32,
     pub(super) may_create: bool,
 }
 
 impl Allowance {
-    /// `None` if the server refuses to tell.
+    /// Reads the role's limits. `None` if the server rejects the query.
     pub(super) async fn read(connection: &mut PgConnection) -> sqlx::Result<Option<Self>> {
         let row = match connection.fetch_one(sqlx::raw_sql(ALLOWANCE)).await {
             Err(sqlx::Error::Database(_)) => return Ok(None),
@@ -36,7 +37,7 @@ impl Allowance {
         Ok(Some(Self { connections, other_nodes, may_create }))
     }
 
-    /// The budget if all nodes have this pool size.
+    /// The available and the needed connections, assuming that all nodes have this pool size.
     pub(super) const fn budget(self, pool_size: u32) -> ConnectionBudget {
         ConnectionBudget { available: self.connections, nodes: self.other_nodes + 1, per_node: pool_size + 1 }
     }

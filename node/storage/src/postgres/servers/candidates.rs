@@ -46,7 +46,8 @@ impl State {
         candidates
     }
 
-    /// The lineage of a server that says it is a primary, and whether it accepts writes.
+    /// If the server at `index` says it is a primary: the index, its cluster and timeline, and whether it accepts
+    /// writes.
     fn claim(&self, index: usize) -> Option<(usize, Lineage, bool)> {
         let check = self.seen[index].check.as_ref()?.as_ref().ok()?;
         let writable = matches!(check.role, Role::Primary { writable: true, .. });

@@ -1,4 +1,4 @@
-//! What a server is: a primary or a replica, of which database cluster, and how far its log is.
+//! The health-check query: whether a server is a primary or a replica, its database cluster, and its WAL position.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use tokio::time::Instant;
 use super::allowance::Allowance;
 use crate::postgres::connection::code;
 
-/// Reads everything about a server, with functions that any role may call. It uses the flushed position of the log,
-/// because the written one can go back in a crash. The name of a WAL file begins with the timeline, which only a
-/// primary can tell.
+/// Reads everything about a server, with functions that any role may call. It uses the flushed WAL position, because
+/// the written one can go back in a crash. The name of a WAL file begins with the timeline, which only a primary can
+/// tell.
 const CHECK: &str = "/* stint check */
 SELECT pg_is_in_recovery() AS in_recovery,
        (SELECT system_identifier FROM pg_control_system()) AS system,
@@ -27,7 +27,8 @@ SELECT pg_is_in_recovery() AS in_recovery,
        extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp())::float8 AS replay_age,
            (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS unix_ms";
 
-/// The same for a server that doesn't show its log, such as Amazon Aurora. It counts as being on timeline 1.
+/// The health-check query for a server without WAL functions, such as Amazon Aurora. A primary counts as being on
+/// timeline 1.
 const CHECK_WITHOUT_LOG: &str = "/* stint check */
 SELECT (SELECT system_identifier FROM pg_control_system()) AS system,
        current_setting('transaction_read_only') = 'on' AS read_only,
@@ -37,73 +38,72 @@ SELECT (SELECT system_identifier FROM pg_control_system()) AS system,
        NULL::float8 AS replay_age,
            (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS unix_ms";
 
-/// The result of a check.
+/// The result of one health check of a Postgres server.
 #[derive(Clone, Debug)]
 pub(super) struct Check {
-    /// When it began.
+    /// When the check began.
     pub(super) at: Instant,
     pub(super) answered_at: Instant,
     /// The server's clock.
     pub(super) unix_ms: u64,
-    /// Who has held a snapshot for too long, if it is a primary.
+    /// On a primary, a description of the session or slot that has held a snapshot for too long, and so blocks vacuum.
     pub(super) old_snapshot: Option<String>,
     pub(super) pooler_warning: Option<Warning>,
     /// The identity that a cluster shares with its replicas.
     pub(super) system: i64,
-    /// What the server is.
     pub(super) role: Role,
-    /// Whether it shows its log. If not, its timeline, position and lag are unknown.
+    /// Whether the server supports the WAL functions. If not, its timeline, WAL position and lag are unknown.
     pub(super) shows_log: bool,
-    /// What its commits wait for.
+    /// Whether commits are local, replicated synchronously, or stuck waiting for a standby.
     pub(super) commits: Commits,
-    /// The replicas for which they wait, if it is a primary.
+    /// On a primary with synchronous replication, how many standbys are needed and how many are connected.
     pub(super) standbys: Option<Standbys>,
-    /// What it allows the nodes, if it is a primary.
+    /// On a primary, the connection limit and the insert privilege of the nodes' role.
     pub(super) allowance: Option<Allowance>,
-    /// Why it has refused a newer connection than that of the check, if it is a primary.
+    /// The error with which a primary rejected the last new connection, while the check's older connection still works.
     pub(super) refusal: Option<String>,
 }
 
 /// What the commits of a server wait for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::postgres) enum Commits {
-    /// Only its own disk.
+    /// Commits wait only for the server's own disk.
     #[default]
     Local,
-    /// A synchronous standby.
+    /// Commits wait for a synchronous standby.
     Replicated,
-    /// A synchronous standby that doesn't answer.
+    /// Commits hang, because the synchronous standby doesn't answer.
     Stuck,
 }
 
-/// The primary has no synchronous standby. Each further change would occupy a connection on it until it has one.
+/// Writes are refused, because the primary has lost its synchronous standby. Each write would block a connection until
+/// a standby is back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("commits wait for a synchronous standby that doesn't answer")]
 pub struct StuckCommits;
 
-/// What a server is.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Role {
-    /// It isn't in recovery.
+    /// The server isn't in recovery.
     Primary {
         timeline: u32,
-        /// How far it has flushed its log.
+        /// The WAL position (LSN) that the primary has flushed.
         position: u64,
-        /// Whether it takes writes.
+        /// False if `transaction_read_only` is on.
         writable: bool,
     },
-    /// It is in recovery.
+    /// The server is in recovery.
     Replica(Progress),
 }
 
 /// The progress of a replica.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Progress {
-    /// How far it has replayed the log.
+    /// The WAL position (LSN) that the replica has replayed.
     pub(super) replayed: u64,
-    /// How far it has received the log.
+    /// The WAL position (LSN) that the replica has received.
     pub(super) received: Option<u64>,
-    /// The timeline that it receives, if the role may see it.
+    /// The timeline that the replica streams. `None` if the database role may not see it.
     pub(super) following: Option<u32>,
     /// Whether an operator has paused replay.
     pub(super) paused: bool,
@@ -111,19 +111,19 @@ pub(super) struct Progress {
     pub(super) replay_age: Option<Duration>,
 }
 
-/// What identifies the primary that a connection must lead to.
+/// Identifies a primary by its database cluster and timeline. Connections for writing are checked against it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Lineage {
     /// The cluster's system identifier.
     pub(super) system: i64,
-    /// The timeline, as Postgres counts it.
+    /// The timeline that Postgres reports, without the offset that nodes add.
     pub(super) timeline: u32,
-    /// As in [`Check::shows_log`].
+    /// Whether the server supports the WAL functions. Amazon Aurora doesn't.
     pub(super) shows_log: bool,
 }
 
 impl Check {
-    /// The lineage, if the server is a primary.
+    /// The database cluster and timeline, if the server is a primary.
     pub(super) const fn lineage(&self) -> Option<Lineage> {
         match self.role {
             Role::Primary { timeline, .. } => {
@@ -140,13 +140,13 @@ pub(super) async fn check_primary(connection: &mut PgConnection, lineage: Lineag
     Ok((check.lineage() == Some(lineage)).then_some(check))
 }
 
-/// Whether the server refused a function that reads its log: as not supported (0A000), because of its settings (55000),
-/// or as unknown (42883).
+/// Whether the server refused a WAL function: as not supported (0A000), because of its settings (55000), or as unknown
+/// (42883).
 pub(super) fn hides_log(error: &sqlx::Error) -> bool {
     ["0A000", "55000", "42883"].map(Some).contains(&code(error))
 }
 
-/// Reads the role of the connected server. With `shows_log`, also reads its timeline and the position of its log.
+/// Reads the role of the connected server. With `shows_log`, also reads its timeline and WAL position.
 pub(super) async fn check(connection: &mut PgConnection, shows_log: bool) -> sqlx::Result<Check> {
     let at = Instant::now();
     // Not prepared, so that nothing is left in the session and PgBouncer can share it.

@@ -1,4 +1,5 @@
-//! The row of `settings` with the deployment's ID, and the place of the tables for which the ID is valid.
+//! The row of `settings` with the deployment's ID. The row also records the system identifier and the OID of `lanes`,
+//! and the ID is valid only while both match.
 //!
 //! **Invariant: a copy from a dump keeps the ID only if it is adopted in place of the original.**
 
@@ -7,7 +8,8 @@ use stint_model::domain::deployment::DeploymentId;
 
 use super::restores::marks_table;
 
-/// `$1` is whether the database is being adopted.
+/// Stores a new random deployment ID if the database has none, or is a copy. A copy that is being adopted (`$1`) keeps
+/// the original's ID.
 const ASSIGN: &str = concat!(
     "INSERT INTO settings (name, value) VALUES ('deployment', right(gen_random_uuid()::text, 12) || ' ' || ",
     marks_table!(),
@@ -21,12 +23,12 @@ const READ: &str = concat!(
     marks_table!()
 );
 
-/// Gives the database an ID, unless it has a valid one.
+/// Gives the database a deployment ID, unless it has a valid one.
 pub(super) async fn assign(transaction: &mut PgConnection, is_adopted: bool) -> sqlx::Result<()> {
     sqlx::query(ASSIGN).persistent(false).bind(is_adopted).execute(transaction).await.map(drop)
 }
 
-/// `None` until a node has used the primary.
+/// Reads the deployment ID. `None` until a node has used the primary, which assigns the ID.
 pub(super) async fn read(pool: &PgPool) -> sqlx::Result<Option<DeploymentId>> {
     let digits: Option<String> = sqlx::query_scalar(READ).fetch_optional(pool).await?;
     Ok(digits.and_then(|digits| u64::from_str_radix(&digits, 16).ok()).map(DeploymentId))

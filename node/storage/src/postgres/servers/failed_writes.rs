@@ -1,4 +1,4 @@
-//! Remembers the write_blockers that only a write can find: a full disk, and locks or a load that make new links time out.
+//! Remembers the problems that only a write can reveal: a full disk, and locks or a load that make new links time out.
 
 use std::time::Duration;
 
@@ -8,35 +8,36 @@ use tokio::time::Instant;
 
 use crate::postgres::connection::code;
 
-/// How long a failure counts if no link is created after it.
+/// How long a timed-out write is reported as a problem, unless a link is created in the meantime.
 const TIMED_OUT_FOR: Duration = Duration::from_mins(1);
 const FULL_FOR: Duration = Duration::from_mins(5);
-/// Short links still fit into the pages of a full disk, so a success within this time proves nothing.
+/// The minimum time for which a full disk is reported. Small rows still fit into existing pages, so a successful insert
+/// within this time proves nothing.
 const FULL_AT_LEAST: Duration = Duration::from_secs(30);
 
-/// The last such write_blocker.
+/// The last write that failed because of a full disk or a timeout.
 #[derive(Debug, Default)]
 pub(in crate::postgres) struct FailedWrites(Mutex<Option<Failure>>);
 
 #[derive(Clone, Debug)]
 struct Failure {
     at: Instant,
-    /// The primary of another timeline has its own disk and locks.
+    /// The timeline of the primary on which the write failed. The failure doesn't apply to a new primary.
     timeline: u32,
     write_blocker: WriteBlocker,
 }
 
 impl FailedWrites {
-    /// Notes the error of any statement on the primary.
+    /// Records the error of any statement on the primary, if it means that the disk is full (53100).
     pub(in crate::postgres) fn note_error(&self, timeline: u32, error: &sqlx::Error) {
         if code(error) == Some("53100") {
             self.note(timeline, Cause::DiskFull, error);
         }
     }
 
-    /// Notes why links weren't created. Reports may time out too, but that stops nobody else.
+    /// Records a timeout while creating links. Timeouts of reports aren't recorded, because they affect nobody else.
     pub(in crate::postgres) fn note_failed_links(&self, timeline: u32, error: &sqlx::Error) {
-        // The time limits for a lock, and for a statement.
+        // 55P03: lock timeout. 57014: statement timeout.
         if matches!(code(error), Some("55P03" | "57014")) {
             self.note(timeline, Cause::WritesTimeOut, error);
         }
@@ -46,7 +47,7 @@ impl FailedWrites {
         self.0.lock().take_if(|last| last.write_blocker.cause != Cause::DiskFull || last.at.elapsed() >= FULL_AT_LEAST);
     }
 
-    /// What is in the way on the primary of this timeline.
+    /// The recent write failure on the primary of this timeline, if there is one.
     pub(super) fn write_blocker(&self, timeline: u32) -> Option<WriteBlocker> {
         let Failure { at, write_blocker, .. } = self.0.lock().clone().filter(|last| last.timeline == timeline)?;
         (at.elapsed() < if write_blocker.cause == Cause::DiskFull { FULL_FOR } else { TIMED_OUT_FOR })

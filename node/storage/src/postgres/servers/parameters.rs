@@ -7,7 +7,7 @@
 use sqlx::postgres::PgSslMode;
 use url::Url;
 
-/// What the driver reads by itself.
+/// The URL parameters that are passed to sqlx unchanged.
 const FOR_DRIVER: [&str; 9] = [
     "host",
     "hostaddr",
@@ -20,11 +20,12 @@ const FOR_DRIVER: [&str; 9] = [
     "statement-cache-capacity",
 ];
 
-/// Parameters that look like a misspelt protection, but whose absence weakens nothing.
+/// Parameters that look like a misspelt security setting, but can be ignored safely.
 const HARMLESS: [&str; 7] =
     ["sslcompression", "sslsni", "sslpassword", "sslmaxprotocolversion", "sslkeylogfile", "sslfactory", "gsslib"];
 
-/// Protections whose misspelt names don't begin with `ssl` or `tls`.
+/// Security-relevant parameters. An unknown name that looks like a typo of one of them is refused, even if it doesn't
+/// begin with `ssl` or `tls`.
 const PROTECTIONS: [&str; 8] = [
     "sslmode",
     "sslrootcert",
@@ -38,7 +39,7 @@ const PROTECTIONS: [&str; 8] = [
 
 const VERIFY_INSTEAD: &str = "remove it and use sslmode=verify-full";
 
-/// How much of a connection is protected, from least to most.
+/// The values of `sslmode`, from the weakest to the strictest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Tls {
     Disable,
@@ -52,16 +53,16 @@ pub(super) enum Tls {
 #[derive(Default)]
 pub(super) struct Parameters {
     pub(super) for_driver: Vec<(String, String)>,
-    /// `sslrootcert`, unless it is `system`.
+    /// The CA certificates from `sslrootcert`, as a path or PEM. `None` for `sslrootcert=system`.
     pub(super) roots: Option<String>,
     pub(super) certificate: Option<String>,
     pub(super) key: Option<String>,
     pub(super) search_path: Option<String>,
-    /// The names of those that have no effect.
+    /// The names of the URL parameters that have no effect.
     pub(super) ignored: Vec<String>,
-    /// `sslmode`.
+    /// The value of `sslmode`, if the URL has it.
     mode: Option<Tls>,
-    /// The strongest mode that another parameter needs, and a sentence that says so.
+    /// The strictest TLS mode that a parameter other than `sslmode` implies, and a message that explains why.
     needed: Option<(Tls, &'static str)>,
     forbids_certificate: bool,
 }
@@ -74,8 +75,8 @@ pub(super) struct Unusable {
 }
 
 impl Parameters {
-    /// Reads the query of `url`. As in libpq, the last value of a parameter applies, and an empty one means none
-    /// unless it must be a mode.
+    /// Reads the query of `url`. As in libpq, the last value of a parameter applies, and an empty value counts as
+    /// unset, except for `sslmode` and `channel_binding`.
     pub(super) fn read(url: &Url) -> Result<Self, Unusable> {
         let pairs: Vec<_> = url.query_pairs().map(|(name, value)| (spelling(&name), name, value)).collect();
         let mut parameters = Self::default();
@@ -105,13 +106,13 @@ impl Parameters {
         Ok(parameters)
     }
 
-    /// The mode to connect with.
+    /// The effective TLS mode: `sslmode`, or a stricter mode that another parameter implies.
     pub(super) fn tls(&self) -> Tls {
         let given = self.mode.unwrap_or(Tls::Prefer);
         self.needed.map_or(given, |(needed, _)| needed.max(given))
     }
 
-    /// Why the mode is stronger than `sslmode` says, if it is.
+    /// If another URL parameter forces a stricter TLS mode than `sslmode`, the message that explains this.
     pub(super) fn why_stronger(&self) -> Option<&'static str> {
         self.needed.filter(|(needed, _)| Some(*needed) > self.mode).map(|(_, why)| why)
     }
@@ -125,9 +126,9 @@ impl Parameters {
             ("sslcert", _) => self.certificate = Some(value.to_owned()),
             ("sslkey", _) => self.key = Some(value.to_owned()),
             ("searchpath", _) => self.search_path = Some(value.to_owned()),
-            // Prisma's parameter is one name, whose case matters.
+            // Prisma's `schema` is a single case-sensitive name, so it is quoted.
             ("schema", _) => self.search_path = Some(format!("\"{}\"", value.replace('"', "\"\""))),
-            // Like channel binding, a checked name ensures that only the real server gets the password.
+            // Like channel binding, verifying the host name ensures that only the real server gets the password.
             ("channelbinding", "require") => self.need(
                 Tls::VerifyFull,
                 "Stint has no channel binding, so channel_binding=require means sslmode=verify-full",
@@ -138,7 +139,7 @@ impl Parameters {
             }
             ("sslnegotiation", "direct") => self.need(Tls::Require, "sslnegotiation=direct means sslmode=require"),
             ("sslcertmode", "disable") => self.forbids_certificate = true,
-            // This is what happens anyway.
+            // These values match what the driver does anyway.
             ("channelbinding" | "gssencmode", "disable")
             | ("sslcertmode", "allow")
             | ("sslnegotiation", "postgres")
@@ -222,7 +223,7 @@ impl From<Tls> for PgSslMode {
     }
 }
 
-/// One spelling for the names that different drivers give to a parameter.
+/// Normalizes a parameter's name across drivers: `ssl-ca` and `sslRootCert` both become `sslrootcert`.
 fn spelling(name: &str) -> String {
     match name.trim().to_ascii_lowercase().replace(['-', '_'], "").as_str() {
         "sslca" => "sslrootcert",
@@ -278,7 +279,7 @@ mod tests {
         }
     }
 
-    /// The rest of PostgreSQL 18's list, and what Prisma, JDBC and Supabase add.
+    /// The names are libpq's remaining parameters in PostgreSQL 18, and the parameters of Prisma, JDBC and Supabase.
     #[test]
     fn all_other_parameters_are_named_as_ignored() {
         let names = "passfile connect_timeout client_encoding fallback_application_name keepalives keepalives_idle \

@@ -19,7 +19,7 @@ use crate::postgres::connection::{ANSWERED_WITHIN, no_answer, pool_options, set_
 /// A connection that was idle for longer is tested before it is used, because firewalls and restarts close idle
 /// connections.
 const TESTED_AFTER_IDLE: Duration = Duration::from_secs(10);
-/// How long that test may take. This leaves the caller time to open a new connection.
+/// The timeout for pinging an idle connection. It leaves the caller time to open a new connection.
 const TEST_DEADLINE: Duration = Duration::from_secs(1);
 /// A pool counts as blocked if all its connections are in use, and none was taken or returned for this long.
 const BLOCKED_AFTER: Duration = ANSWERED_WITHIN.saturating_add(Duration::from_secs(1));
@@ -31,14 +31,13 @@ pub(super) struct Pool {
     signs: Arc<Signs>,
 }
 
-/// What shows whether the connections of a pool work.
+/// The liveness of a pool: whether a connection has timed out, and when a connection was last used.
 #[derive(Debug)]
 struct Signs {
     is_silent: AtomicBool,
     last_use: Mutex<Instant>,
 }
 
-/// The connection leads to another server.
 #[derive(Debug, thiserror::Error)]
 #[error("this connection leads to a server that is not the current primary")]
 struct WrongServer;
@@ -71,7 +70,7 @@ impl Pool {
             })
             .after_release(move |connection, _| {
                 let signs = Arc::clone(&returned);
-                // This only waits if the caller has stopped waiting for a statement.
+                // `flush` only waits if the caller was cancelled while its statement was still running.
                 Box::pin(async move { signs.expect_answer(ANSWERED_WITHIN, connection.flush()).await })
             })
             .connect_lazy_with(options);
@@ -93,7 +92,8 @@ impl Pool {
 
     /// Gives out no more connections. Those in use are closed when they are returned.
     pub(super) fn close(&self) {
-        // The driver would keep the idle ones until all others are returned, which a silent one never is.
+        // Drops the idle connections now. sqlx would keep them until all others are returned, and a hung connection
+        // never is.
         while let Some(idle) = self.connections.try_acquire() {
             drop(idle.detach());
         }

@@ -12,13 +12,14 @@ use super::probe_error::ProbeError;
 use super::server::{CONNECT_DEADLINE, Server};
 use crate::postgres::connection::SESSION_SETTINGS;
 
-/// What a session has if nobody has changed it.
+/// Selects the session's default settings, before any `SET`, and the name of its role.
 const DEFAULTS: &str =
     "SELECT name, coalesce(reset_val, '') FROM pg_settings UNION ALL SELECT 'role', quote_ident(session_user)";
-/// A busy pooler can assign the same session again by chance.
+/// How often the test for shared sessions is repeated, because a busy pooler can assign the same session again by
+/// chance.
 const TRIALS: usize = 3;
 
-/// Whether the server is such a pooler. Also sets [`Server::is_pooled`].
+/// Whether the server is a connection pooler in transaction mode. Also sets [`Server::is_pooled`].
 pub(super) async fn detect(server: &Server) -> bool {
     if let Ok(Ok(is_pooled)) = timeout(CONNECT_DEADLINE, Box::pin(shares_sessions(server))).await {
         server.is_pooled.store(is_pooled, Ordering::Relaxed);
@@ -43,7 +44,8 @@ async fn session(connection: &mut PgConnection) -> sqlx::Result<i32> {
     connection.fetch_one(sqlx::raw_sql("SELECT pg_backend_pid()")).await?.try_get(0)
 }
 
-/// A warning with the cure, if the role lacks settings. A time limit of the operator's choice is fine.
+/// Returns a warning with the `ALTER ROLE` statements to run, if the role's defaults lack any of the
+/// [`SESSION_SETTINGS`]. Any timeout other than 0 is accepted.
 ///
 /// # Errors
 /// If commits wouldn't wait for the disk.

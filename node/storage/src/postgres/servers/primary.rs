@@ -22,7 +22,8 @@ use super::tracker::{Candidate, Tracker};
 use crate::postgres::connection::{code, lacks_connections};
 use crate::postgres::refusal::is_permanent;
 
-/// How long the register may take to answer. This is longer than its clients try.
+/// The timeout for the timeline register (the allocators or Redis). It is longer than the retries of their clients
+/// take.
 const REGISTER_DEADLINE: Duration = Duration::from_secs(8);
 /// How long reading or recording a timeline in the database may take.
 const RECORD_DEADLINE: Duration = Duration::from_secs(5);
@@ -34,9 +35,11 @@ const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(1);
 pub struct Deployment {
     /// Where all nodes record the highest timeline. Without it, a node only knows the timelines that it has seen itself.
     pub register: Option<Arc<dyn TimelineRegister>>,
-    /// The fingerprint of the code key. The timeline of a database with another one is never announced.
+    /// The fingerprint of the code key. The timeline of a database with another code key is never written to the
+    /// register.
     pub code_key: Option<String>,
-    /// What the first primary may be besides the original database, which it then replaces for all nodes.
+    /// Whether the first primary that this node finds may be a copy or an empty database. That database then replaces
+    /// the original for all nodes.
     pub adopts: Adopts,
 }
 
@@ -136,14 +139,15 @@ pub(super) async fn choose(tracker: Arc<Tracker>, deployment: Deployment, stop: 
 struct Chooser<'a> {
     tracker: &'a Tracker,
     deployment: Deployment,
-    /// The primary that was chosen last. The register has confirmed its timeline, unless it is optional.
+    /// The primary that was chosen last. The register has confirmed its timeline, unless the register is optional.
     used: Option<Used>,
-    /// The server that had diverged in the last round. It gets the next number only in the second round: the server
-    /// with the complete data may return, and nodes of older versions announce a timeline before they record it.
+    /// The candidate that the last attempt refused because it lacks data of its timeline. It gets a new timeline number
+    /// only in the second attempt: the server with the complete data may return, and nodes of older versions announce a
+    /// timeline before they record it.
     diverged: Option<Candidate>,
 }
 
-/// What a server says about itself, and its database about earlier uses.
+/// A candidate for the primary: its cluster, timeline and WAL position, and what nodes have recorded in its database.
 #[derive(Debug)]
 struct Found {
     lineage: Lineage,
@@ -152,7 +156,8 @@ struct Found {
 }
 
 impl Chooser<'_> {
-    /// Uses the first candidate that passes. Returns false if there are candidates, but all were refused.
+    /// Makes the first candidate that passes all checks the primary. Returns false if there are candidates, but all
+    /// were refused.
     async fn try_candidates(&mut self) -> bool {
         let mut candidates = self.tracker.state().candidates(self.tracker);
         let diverged = self.diverged.take();
@@ -247,7 +252,8 @@ impl Chooser<'_> {
         }
         // The server can already be used for reads while the register is asked.
         self.tracker.state().hold_back(candidate);
-        // Using a copy removes the signs that it is one, so it couldn't be adopted later.
+        // A copy needs the register's answer. Using it overwrites the records that identify it as a copy, so it
+        // couldn't be adopted later.
         let may_skip = match claim.origin() {
             Origin::Same | Origin::New => true,
             Origin::Unrecorded => claim.adopts == Adopts::Nothing,
@@ -256,7 +262,8 @@ impl Chooser<'_> {
         self.raise(0, timeline, may_skip).await
     }
 
-    /// Raises the register to `value` for a server on `timeline`, and learns the highest timeline from it.
+    /// Raises the shared timeline register to at least `value` (0 only reads it), and passes its value to the tracker.
+    /// With `may_skip`, the failure of an optional register is ignored. `timeline` is only for messages.
     async fn raise(&self, value: u32, timeline: u32, may_skip: bool) -> Result<(), Refusal> {
         let Some(register) = &self.deployment.register else { return Ok(()) };
         let reason = match timeout(REGISTER_DEADLINE, register.raise(value)).await {
@@ -264,7 +271,7 @@ impl Chooser<'_> {
                 self.tracker.learn(newest);
                 return Ok(());
             }
-            // The error itself is worded for the allocators.
+            // For Redis, only the cause is shown, because the outer error's message is about the allocators.
             Ok(Err(error)) if register.is_optional() => Chain(error.source().unwrap_or(&error)).to_string(),
             Ok(Err(error)) => Chain(&error).to_string(),
             Err(_) => format!("no answer within {REGISTER_DEADLINE:?}"),
@@ -287,7 +294,8 @@ impl Chooser<'_> {
     ) -> Result<Used, Refusal> {
         let mut transaction = connection.begin().await?;
         record::lock(&mut transaction).await?;
-        // Read before the record, because other nodes announce a timeline only after they have recorded it.
+        // `newest` is read before the database's record, because other nodes announce a timeline only after they have
+        // recorded it.
         let newest = self.tracker.state().newest;
         let found = self.look(&mut transaction, lineage).await?;
         let succession = Claim { newest, ..self.claim(&found) }.judge()?;
@@ -315,12 +323,12 @@ impl Chooser<'_> {
         state.held_back = None;
         state.is_denied = matches!(refusal, Refusal::Recording(error) if is_permanent(error));
         match refusal {
-            // Reads would get no connection either.
+            // A server without free connections isn't used for reads either.
             Refusal::Recording(error) if lacks_connections(error) => {}
             Refusal::Stuck(_) | Refusal::Recording(_) | Refusal::RecordingTooSlow | Refusal::NoRegister { .. } => {
                 state.hold_back(candidate);
             }
-            // The checks at the start read from the server, and end the node with a better message.
+            // Allows reads, so that the startup checks find the same problem and stop the node with a better message.
             Refusal::NoSchema | Refusal::OtherCodeKey if self.used.is_none() => state.hold_back(candidate),
             Refusal::NoSchema
             | Refusal::OtherCodeKey

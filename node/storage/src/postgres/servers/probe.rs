@@ -15,7 +15,7 @@ use super::{pooler, standbys};
 
 /// How long a check may take.
 const CHECK_DEADLINE: Duration = Duration::from_secs(2);
-/// How often a check includes the [`Allowance`] and the [`OldestSnapshot`].
+/// How often a health check also reads the role's limits ([`Allowance`]) and the [`OldestSnapshot`].
 const ALLOWANCE_EVERY: Duration = Duration::from_secs(10);
 
 /// Checks one server repeatedly.
@@ -25,7 +25,7 @@ pub(super) struct Probe<'a> {
     connection: Option<PgConnection>,
     /// When the last connection was opened, or when that was tried.
     opened: Option<Instant>,
-    /// The system identifier of the server, if it doesn't show its log.
+    /// The system identifier of the server, if it is known to lack the WAL functions, like Amazon Aurora.
     without_log: Option<i64>,
     allowance: Option<Allowance>,
     allowance_read: Option<Instant>,
@@ -65,7 +65,7 @@ impl<'a> Probe<'a> {
             if let Ok(new) = new
                 && let Some(old) = self.connection.replace(new)
             {
-                // Otherwise the server logs an error about the connection.
+                // Closes the old connection cleanly, because the server logs an error if it is only dropped.
                 let _ = timeout(CHECK_DEADLINE, old.close()).await;
             }
         }
@@ -80,7 +80,6 @@ impl<'a> Probe<'a> {
         check
     }
 
-    /// Checks the server.
     pub(super) async fn check(&mut self) -> Result<Check, ProbeError> {
         let name = &self.server.name;
         // Taken out, so that the connection is closed if the check times out. Its answer may still arrive.
@@ -129,7 +128,7 @@ impl<'a> Probe<'a> {
         })
     }
 
-    /// Reads as much as the server shows.
+    /// Runs the health-check query. Falls back to the query without WAL functions if the server lacks them.
     async fn read(&mut self, connection: &mut PgConnection) -> sqlx::Result<Check> {
         if let Some(system) = self.without_log {
             let found = check(connection, false).await?;
@@ -138,7 +137,7 @@ impl<'a> Probe<'a> {
             }
             self.without_log = None;
         }
-        // Any server refuses once if it is promoted in the middle of the check.
+        // Two attempts, because the WAL functions also fail once if the server is promoted in the middle of the check.
         for _ in 0..2 {
             match check(connection, true).await {
                 Err(error) if hides_log(&error) => {}

@@ -67,7 +67,7 @@ impl ProbeError {
         Self::Unreachable { server: server.to_owned(), reason: what.to_owned(), slow: true }
     }
 
-    /// Adds why the certificate is checked, if that is why the connection failed.
+    /// If this is a TLS error, appends `cause`, which says which URL parameter made the TLS mode stricter.
     pub(super) fn with_tls_cause(mut self, cause: Option<&str>) -> Self {
         if let (Self::Refused { remedy, .. }, Some(cause)) = (&mut self, cause)
             && [TLS_REMEDY, AUTHORITY_REMEDY].contains(&remedy.as_str())
@@ -93,7 +93,8 @@ impl ProbeError {
                 text if text.contains("CaUsedAsEndEntity") => AUTHORITY_REMEDY,
                 _ => TLS_REMEDY,
             }),
-            // An unknown "method", such as GSSAPI, or "mechanism", such as OAuth.
+            // Matches sqlx's errors for an unknown authentication "method", such as GSSAPI, or "mechanism", such as
+            // OAuth.
             sqlx::Error::Protocol(text) if text.contains("authentication me") => {
                 refused("let the server's pg_hba.conf admit this user with scram-sha-256 or a client certificate")
             }
@@ -120,7 +121,7 @@ fn remedy(code: &str, message: &str) -> Option<String> {
              the functions that report WAL positions"
         }
         _ if message.contains("statement pooling mode") => "set pool_mode = session for this database in pgbouncer.ini",
-        // PgBouncer uses this code for all its errors. If it can't reach its server, it doesn't reject the node.
+        // PgBouncer uses 08P01 for all its errors, so the message decides. Failing to reach Postgres is no rejection.
         "08P01" if message.contains("unsupported startup parameter") => {
             "PgBouncer can't pass on options, search_path or schema: remove them from the URL and PGOPTIONS, and use \
              ALTER ROLE … SET instead"

@@ -5,18 +5,19 @@ use sqlx::PgConnection;
 use super::restores;
 use super::succession::Recorded;
 
-/// How far the marks of the lanes jump for each promotion: more than any replica may have missed.
+/// How many link keys a lane's mark skips after each promotion: more than a lagging replica may have missed.
 pub(in crate::postgres) const JUMP: i64 = 1 << 28;
 
 /// What stands in place of the code key's fingerprint while `stint move` fills the database. Older releases may print
 /// it as the fingerprint.
 pub(in crate::postgres) const MOVING: &str = "none yet (`stint move` has not finished)";
 
-/// Makes nodes record timelines one after the other. The number is arbitrary. Without the time limit, a transaction
-/// would stay on the server after its node has given up.
+/// Takes the advisory lock under which nodes record timelines. Its number is arbitrary. Without the time limit, a
+/// transaction would stay on the server after its node has given up.
 const LOCK: &str = "SET LOCAL lock_timeout = '4s'; SELECT pg_advisory_xact_lock(495875550836)";
 
-/// Older versions record a timeline only in the lanes. `$1` is [`restores::SETTING`].
+/// Selects a [`Record`]. It includes the timeline in `lanes`, because older releases record it only there. `$1` is
+/// [`restores::SETTING`].
 const READ: &str = concat!(
     "SELECT (SELECT value FROM settings WHERE name = 'code_key') AS code_key,
             (SELECT value FROM settings WHERE name = 'system_identifier') AS required_system,
@@ -28,7 +29,8 @@ const READ: &str = concat!(
     " AS was_moved"
 );
 
-/// The value is the timeline (`$1`), its offset (`$2`), and when it began (`$3`, or now).
+/// Stores the setting `timeline`. Its value is the timeline (`$1`), its offset (`$2`), and when it began (`$3`, or
+/// now).
 const WRITE: &str = "
 INSERT INTO settings (name, value)
 VALUES ('timeline', concat_ws(' ', $1, $2, coalesce($3, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)))
@@ -40,7 +42,7 @@ ON CONFLICT (name) DO UPDATE SET value = excluded.value RETURNING split_part(val
 const JUMP_MARKS: &str = "
 UPDATE lanes SET mark = mark + $2, timeline = $1 WHERE lane IN (1, 2) AND timeline <> $1";
 
-/// The result of [`READ`].
+/// What nodes have recorded in the tables `settings` and `lanes` about their use of this database.
 #[derive(Debug, sqlx_macros::FromRow)]
 pub(super) struct Record {
     /// The fingerprint of the code key with which the database was first used.
@@ -65,7 +67,7 @@ impl Record {
         sqlx::query_as(READ).persistent(false).bind(restores::SETTING).fetch_optional(transaction).await
     }
 
-    /// What the record says about earlier uses.
+    /// Parses the record: on which timeline nodes last used the database, and whether it was moved since.
     pub(super) fn recorded(&self) -> Recorded {
         let word = |at: usize| self.timeline.as_deref()?.split(' ').nth(at)?.parse::<i64>().ok();
         let number = |found: Option<i64>| found.and_then(|found| u32::try_from(found).ok()).unwrap_or(0);

@@ -11,8 +11,8 @@ use super::tracker::Tracker;
 use super::{Deployment, ProbeError, ServerOptions, Servers, primary};
 
 impl Servers {
-    /// The servers as they are now, and the warnings of a start. `newest` is the highest timeline that the nodes have
-    /// used, or 0. The primary's timeline isn't recorded, so callers must only read.
+    /// Checks the servers as a starting node would, and returns them with the warnings. `newest` is the highest
+    /// timeline that the nodes have used, or 0. The primary's timeline isn't recorded, so callers must only read.
     ///
     /// # Errors
     /// If a server rejects this node, or a URL can't be used.
@@ -38,7 +38,7 @@ async fn check_all(tracker: &Tracker) {
     let servers = tracker.servers.iter().enumerate().filter(|(index, _)| !has_failed(*index));
     let checks = servers.map(async |(index, server)| (index, Probe::new(server).check_once().await));
     for (index, mut check) in join_all(checks).await {
-        // This process stands for one of the running nodes.
+        // `stint doctor` isn't a node, so it must not count as an additional one in the connection budget.
         if let Some(allowance) = check.as_mut().ok().and_then(|check| check.allowance.as_mut()) {
             allowance.other_nodes = allowance.other_nodes.saturating_sub(1);
         }

@@ -11,17 +11,17 @@ use tokio::time::Instant;
 
 use super::check::{Progress, Role};
 
-/// How many positions of the primary are remembered. With two checks a second, they cover more than eight minutes of
-/// steady writing.
+/// How many WAL positions of the primary are remembered. With two checks a second, they cover more than eight minutes
+/// of steady writing.
 const REMEMBERED: usize = 1_024;
 
-/// Which positions the primary's log had reached, and when. The positions rise.
+/// The primary's recent WAL positions, in rising order, each with the time when this node first saw it.
 #[derive(Debug, Default)]
 pub(super) struct History {
     passed: VecDeque<(Instant, u64)>,
     /// When the primary was last seen, even if its position hadn't changed.
     seen: Option<Instant>,
-    /// Whether nothing is known about the time before the first position.
+    /// Whether the history begins at this node's start, so that a replica may have been lagging before the first entry.
     cold: bool,
 }
 
@@ -29,23 +29,22 @@ pub(super) struct History {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Behind {
     since: Instant,
-    /// How far it was already behind at that time.
+    /// The lag that the replica already had at the time `since`.
     before: Duration,
 }
 
 /// The result of measuring a replica.
 #[derive(Debug)]
 pub(super) struct MeasuredLag {
-    /// Since when it has been behind, if it is.
+    /// Since when the replica has been behind. `None` if it has caught up.
     pub(super) behind: Option<Behind>,
-    /// The resulting lag.
     pub(super) lag: Duration,
 }
 
-/// What a replica's lag is measured with.
+/// The inputs for computing a replica's lag.
 #[derive(Debug)]
 pub(super) struct Measure<'a> {
-    /// The positions of the primary.
+    /// The primary's recent WAL positions.
     pub(super) history: &'a History,
     /// The end of the measured time: now, or when the primary was last seen if it is down.
     pub(super) until: Instant,
@@ -56,13 +55,13 @@ pub(super) struct Measure<'a> {
 }
 
 impl History {
-    /// Forgets all positions, because the primary is the first one or is on a new timeline.
+    /// Clears the WAL positions, when the node gets its first primary or the timeline changes.
     pub(super) fn restart(&mut self) {
         let cold = self.seen.is_none();
         *self = Self { cold, ..Self::default() };
     }
 
-    /// Records the position of the primary.
+    /// Records the WAL position of the primary.
     pub(super) fn note(&mut self, at: Instant, position: u64) {
         self.seen = Some(at);
         if self.passed.back().is_none_or(|(_, last)| *last < position) {
@@ -74,7 +73,7 @@ impl History {
         }
     }
 
-    /// The last position of the primary.
+    /// The last WAL position of the primary.
     pub(super) fn position(&self) -> Option<u64> {
         self.passed.back().map(|(_, position)| *position)
     }
@@ -91,7 +90,7 @@ impl History {
         if at > 0 {
             return Some(Behind { since, before: Duration::ZERO });
         }
-        // The replica is behind all remembered positions. A node that has just started asks the replica how old its
+        // The replica is behind all remembered WAL positions. A node that has just started asks the replica how old its
         // data is.
         let before = if self.cold { progress.replay_age.unwrap_or(unknown) } else { Duration::ZERO };
         Some(was.unwrap_or(Behind { since, before }))

@@ -9,10 +9,11 @@ use sqlx::PgConnection;
 use stint_idgen::allocator::forgotten_links;
 use stint_model::ports::block_store::{POSTGRES_SOURCE, REDIS_SOURCE};
 
-/// The row of `settings` that records where the marks were kept last.
+/// The name of the row in `settings` with the last [`MarksLocation`], by which nodes detect a restore or restart.
 pub(super) const SETTING: &str = "marks_kept_in";
 
-/// An expression that identifies the table of the marks and its database cluster. In a restored dump, it differs.
+/// An SQL expression that identifies the table `lanes`: the cluster's system identifier and the table's OID. In a
+/// restored dump, it differs.
 macro_rules! marks_table {
     () => {
         "(SELECT system_identifier FROM pg_control_system()) || '/' || 'lanes'::regclass::oid"
@@ -20,15 +21,15 @@ macro_rules! marks_table {
 }
 pub(super) use marks_table;
 
-/// The values of a [`MarksLocation`].
+/// Selects the current [`MarksLocation`]: the identity of the table `lanes`, the server's start time, and the time now.
 pub(super) const LOCATION: &str = concat!(
     "SELECT ",
     marks_table!(),
     ", extract(epoch FROM pg_postmaster_start_time())::text, (extract(epoch FROM clock_timestamp()) * 1000)::bigint"
 );
 
-/// `$1` how far the marks jump, `$2` the first mark of a lane that has none, `$3` the timeline. Marks that are 0 or
-/// missing jump as well, because the first blocks may have been lost.
+/// Raises the marks of the Redis and Postgres lanes by `$1`. A missing lane is created with the mark `$2` on the
+/// timeline `$3`. Marks that are 0 or missing jump as well, because the first blocks may have been lost.
 const JUMP_AHEAD: &str = "
 INSERT INTO lanes (lane, source, mark, timeline) VALUES (1, $4, $2, $3), (2, $5, $2, $3)
 ON CONFLICT (lane) DO UPDATE SET mark = lanes.mark + $1";
@@ -52,7 +53,7 @@ impl MarksLocation {
         Some(Self { table, started, recorded_ms: words.next()?.parse().ok()? })
     }
 
-    /// How far marks that were kept by `last` must jump.
+    /// How many link keys to skip. This is 0 unless the database was restored or restarted since `last` was recorded.
     fn jump_from(&self, last: &Self) -> u64 {
         let since_ms = u64::try_from(self.recorded_ms - last.recorded_ms).unwrap_or(0);
         let restored = self.table != last.table;
@@ -74,13 +75,13 @@ pub(super) async fn jump_if_restored(
     let current = MarksLocation { table: current.0, started: current.1, recorded_ms: current.2 };
     let jump = match known.as_deref().and_then(MarksLocation::parse) {
         Some(known) => current.jump_from(&known),
-        // New, or restored from a dump of an older version of Stint.
+        // No location is recorded: the database is new, or was restored from a dump of an older version of Stint.
         None if is_new(transaction).await? => 0,
         None => forgotten_links(0, true),
     };
     if jump > 0 {
         let jump = i64::try_from(jump).unwrap_or(i64::MAX);
-        // A promotion may have lost the mark of a lane.
+        // A promotion may have lost a lane's row, so a new row also includes the jump for promotions.
         let first = jump.saturating_add(after_promotions);
         let jumping = sqlx::query(JUMP_AHEAD).persistent(false).bind(jump).bind(first).bind(timeline);
         jumping.bind(REDIS_SOURCE).bind(POSTGRES_SOURCE).execute(&mut *transaction).await?;

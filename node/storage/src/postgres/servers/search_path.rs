@@ -24,8 +24,8 @@ impl SearchPath {
         Self { text: text.to_owned(), first }
     }
 
-    /// What to send to the server. `public` is the default, and many URLs with it lead through PgBouncer, which refuses
-    /// any search path.
+    /// The search path to send when connecting. `None` if it begins with `public`: that is the default, and many such
+    /// URLs lead through PgBouncer, which refuses any search path.
     pub(super) fn to_send(&self) -> Option<&str> {
         (self.first != "public").then_some(&self.text)
     }

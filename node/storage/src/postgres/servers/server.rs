@@ -20,22 +20,21 @@ use super::probe_error::ProbeError;
 /// How long connecting may take.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
-/// One configured server.
 pub(super) struct Server {
     /// `host:port`, as messages name it.
     pub(super) name: String,
-    /// Its number among the replicas, for metrics.
+    /// The server's number among the replicas, for metrics.
     pub(super) number: String,
-    /// Whether it may be the primary.
+    /// Whether the server is in `primary_urls`, and so may be chosen as the primary.
     pub(super) may_be_primary: bool,
     /// Wakes the task that watches this server, for an immediate check over a new connection.
     pub(super) wake: Notify,
-    /// What its URL says besides how to connect.
+    /// The database name, search path and warnings from the server's URL.
     pub(super) notes: Notes,
-    /// Whether it is known to be a pooler in transaction mode, whose clients share sessions.
+    /// Whether the server is known to be a pooler in transaction mode, whose clients share sessions.
     pub(super) is_pooled: AtomicBool,
     options: PgConnectOptions,
-    /// The address to use while looking up the name is slow.
+    /// The cached IP address, which connections use while DNS lookups of the host are slow.
     pinned: Mutex<Option<IpAddr>>,
 }
 
@@ -50,7 +49,6 @@ impl std::fmt::Debug for Server {
 }
 
 impl Server {
-    /// Parses a URL.
     pub(super) fn parse(url: &str, may_be_primary: bool, number: usize) -> Result<Self, ProbeError> {
         let Address { name, options, notes } = Address::parse(url, number)?;
         Ok(Self {
@@ -70,8 +68,8 @@ impl Server {
         self.name == other.name && self.options.get_database() == other.options.get_database()
     }
 
-    /// Finds out whether looking up the name is slow. If so, new connections get the address, because the driver's own
-    /// lookup would use up their time.
+    /// Resolves the host name. If DNS is slow, caches the IP address for new connections, because the driver's own
+    /// lookup would use up their timeout.
     pub(super) async fn look_up(&self) {
         let host = self.options.get_host();
         if self.options.get_socket().is_some() || host.starts_with('/') {
@@ -81,7 +79,7 @@ impl Server {
         let address = match addresses[..] {
             _ if names::slowness(host).is_none() => None,
             [only] => Some(only),
-            // As the driver does, this takes the first that accepts a connection.
+            // As the driver does, this takes the first address that accepts a connection.
             _ => timeout(CONNECT_DEADLINE, TcpStream::connect(&*addresses))
                 .await
                 .ok()
@@ -100,12 +98,14 @@ impl Server {
         }
     }
 
-    /// A separate connection. Its statements aren't logged, because they run twice a second.
+    /// Opens a connection outside the pool, as health checks need. Its statements aren't logged, because they run twice
+    /// a second.
     pub(super) async fn connect(&self) -> sqlx::Result<PgConnection> {
         self.options().disable_statement_logging().connect().await
     }
 
-    /// A pool of connections. With a lineage, it is for writing, and only connects to the primary of this lineage.
+    /// Creates a connection pool. With `primary`, the pool is for writing, and only accepts connections to the primary
+    /// of that cluster and timeline.
     pub(super) fn pool(&self, size: u32, primary: Option<Lineage>) -> Pool {
         Pool::new(self.options(), size, primary)
     }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use sqlx::{Executor as _, FromRow as _, PgConnection};
 use tokio::time::Instant;
 
-/// Sessions, replicas with `hot_standby_feedback`, slots and prepared transactions can hold one. A vacuum's snapshot
-/// holds nothing back. An ordinary role doesn't see when the transactions of other roles began.
+/// Selects the oldest snapshot and its holder. Sessions, replicas with `hot_standby_feedback`, slots and prepared
+/// transactions can hold a snapshot. A vacuum's snapshot holds nothing back. An ordinary role doesn't see when the
+/// transactions of other roles began.
 const OLDEST: &str = "/* stint check */
     SELECT holder, held::text, age(held), coalesce(extract(epoch FROM now() - began), 0)::bigint FROM (
         SELECT format('%s (pid %s, role %s)', coalesce(nullif(application_name, ''), 'a session'), pid, usename),
@@ -31,7 +32,7 @@ pub(super) struct OldestSnapshot {
 }
 
 impl OldestSnapshot {
-    /// `None` if there is none, or if the server refuses to tell.
+    /// Reads the oldest snapshot. `None` if no snapshot is held, or if the server rejects the query.
     pub(super) async fn read(connection: &mut PgConnection, last: Option<&Self>) -> sqlx::Result<Option<Self>> {
         let rows = match connection.fetch_all(sqlx::raw_sql(OLDEST)).await {
             Err(sqlx::Error::Database(_)) => return Ok(None),

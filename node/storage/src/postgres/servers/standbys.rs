@@ -14,8 +14,8 @@ SELECT EXISTS (SELECT FROM pg_stat_activity
        CASE WHEN current_setting('synchronous_commit') <> 'local' THEN current_setting('synchronous_standby_names') END,
        (SELECT string_agg(application_name, chr(10)) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup')";
 
-/// Whether commits have been waiting for seconds, and the replicas for which they wait. If the role may not see this,
-/// there are none of either.
+/// Returns whether commits have been waiting for a standby for seconds, and how many standbys are needed and connected.
+/// Returns `(false, None)` if the role may not see this.
 pub(super) async fn read(connection: &mut PgConnection) -> sqlx::Result<(bool, Option<Standbys>)> {
     let row = match connection.fetch_one(sqlx::raw_sql(STANDBYS)).await {
         Err(error) if code(&error) == Some("42501") => return Ok((false, None)),
@@ -26,8 +26,8 @@ pub(super) async fn read(connection: &mut PgConnection) -> sqlx::Result<(bool, O
     Ok((is_stuck, setting.filter(|setting| !setting.is_empty()).map(|setting| count(setting, replicas))))
 }
 
-/// `setting` has one of the forms `a, b`, `2 (a, b)`, `FIRST 2 (a, b)` and `ANY 2 (a, b)`. Postgres compares names in
-/// any letter case, even quoted ones.
+/// Counts the needed and the connected standbys. `setting` is `synchronous_standby_names`, in one of the forms `a, b`,
+/// `2 (a, b)`, `FIRST 2 (a, b)` and `ANY 2 (a, b)`. Postgres compares names in any letter case, even quoted ones.
 fn count<'a>(setting: &str, replicas: impl Iterator<Item = &'a str>) -> Standbys {
     let numbered = setting.trim().strip_suffix(')').and_then(|setting| setting.split_once('('));
     let (number, list) = numbered.unwrap_or(("1", setting));

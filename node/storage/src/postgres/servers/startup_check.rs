@@ -18,7 +18,7 @@ use crate::postgres::schema::{exposure, lacking, narrow_encoding};
 const POOLER_REMEDY: &str = "set pool_mode = session for this database in pgbouncer.ini, or use PgBouncer 1.21 or later \
                              with max_prepared_statements above 0, or the server's own port";
 
-/// What is wrong with servers that don't reject the node.
+/// The problems that the startup check found, but that don't stop the node.
 pub(super) struct Remarks {
     pub(super) unreachable: Vec<ProbeError>,
     pub(super) warnings: BTreeSet<Warning>,
@@ -101,7 +101,7 @@ async fn keeps_statements(mut one: PgConnection, mut two: PgConnection) -> sqlx:
 
 async fn runs_prepared(connection: &mut PgConnection) -> sqlx::Result<bool> {
     match sqlx::query_scalar::<_, i32>("SELECT 7").fetch_one(connection).await {
-        // The name may belong to another client's statement.
+        // Checks the result, because behind a pooler the statement's name may refer to another client's statement.
         Ok(answer) => Ok(answer == 7),
         // 25P02: the missing statement has aborted the transaction.
         Err(error) if is_pooler_error(&error) || code(&error) == Some("25P02") => Ok(false),

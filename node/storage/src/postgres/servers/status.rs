@@ -14,9 +14,9 @@ use super::{ProbeError, Servers};
 pub struct ServersStatus {
     /// The primary in use, `host:port`.
     pub primary: Option<String>,
-    /// Its timeline.
+    /// The primary's timeline.
     pub timeline: Option<u32>,
-    /// All other servers.
+    /// All servers except the primary in use.
     pub replicas: Vec<Replica>,
     /// What is wrong, on one line: why there is no primary.
     pub problem: Option<String>,
@@ -55,7 +55,7 @@ impl Servers {
         }
     }
 
-    /// What this node can do with the database, and what is in the way.
+    /// The database's state for the diagnosis: whether this node can read and write, and what blocks writes.
     pub fn database(&self, clock: &dyn Clock) -> Database {
         let state = self.tracker.state();
         let ServersStatus { primary, replicas, problem, .. } = self.status_in(&state);

@@ -8,41 +8,42 @@
 //! The numbers are divided into eras. Adopting a new server begins the next era, so the server that it replaces never
 //! catches up, however often it is promoted.
 
-/// How many timelines an era has.
+/// The size of an era: a range of timeline numbers. Adopting a new server jumps to the next multiple of this.
 const ERA: u32 = 100_000;
 
 /// What nodes have recorded in a database.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recorded {
-    /// Whether it was moved to another cluster or restored from a dump since a node last used it, if that is known.
+    /// Whether the database was moved to another cluster or restored from a dump since a node last used it, if that is
+    /// known.
     pub(super) was_moved: Option<bool>,
-    /// Whether any source of link keys has used it.
+    /// Whether any source of link keys has used the database.
     pub(super) has_lanes: bool,
-    /// What is added to the timeline of Postgres.
+    /// What nodes add to the timeline that Postgres reports, so that timelines keep rising after a restore or upgrade.
     pub(super) offset: u32,
-    /// The timeline on which a node last used it, with the offset.
+    /// The timeline on which a node last used the database, including the offset.
     pub(super) timeline: u32,
-    /// When a node first used it on this timeline, in Unix microseconds. Older versions don't record this.
+    /// When a node first used the database on `timeline`, in Unix microseconds. Older versions don't record this.
     pub(super) began: Option<i64>,
 }
 
 /// The primary that a node has used last.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Used {
-    /// Its timeline, with the offset.
+    /// The primary's timeline, including the offset that nodes add.
     pub(super) timeline: u32,
-    /// As in [`Recorded::began`].
+    /// When a node first used the database on `timeline`, in Unix microseconds.
     pub(super) began: Option<i64>,
-    /// How far its log has reached.
+    /// The primary's last known WAL position.
     pub(super) position: u64,
 }
 
-/// A server that says it is a primary, and what else a node knows.
+/// A server that says it is a primary, with everything needed to decide whether nodes may use it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Claim<'a> {
-    /// Its timeline, as Postgres counts it.
+    /// The timeline that the server reports, without the offset that nodes add.
     pub(super) own_timeline: u32,
-    /// How far its log has reached.
+    /// The server's flushed WAL position.
     pub(super) position: u64,
     pub(super) recorded: &'a Recorded,
     /// The highest timeline that any node is known to have used, or 0.
@@ -51,39 +52,40 @@ pub(super) struct Claim<'a> {
     pub(super) adopts: Adopts,
 }
 
-/// What an operator lets replace the original database.
+/// Which kind of database the operator allows to replace the deployment's original database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Adopts {
-    /// Nothing.
+    /// No other database is adopted.
     #[default]
     Nothing,
-    /// A copy of it.
+    /// A copy of the original database (`--adopt-database`).
     Copy,
-    /// A copy, or an empty database.
+    /// A copy of the original, or an empty database (`--repair-ids`).
     Anything,
 }
 
 /// How a server is related to the one on which its data was used last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// It is that server, or was its replica.
+    /// The server on which the data was last used, or a promoted replica of that server.
     Same,
-    /// The data was moved to it.
+    /// The data was copied to this server, for example from a dump.
     Copy,
-    /// The data has no record of a server.
+    /// Nodes have used the data, but didn't record on which server.
     Unrecorded,
     /// No node has used the data.
     New,
 }
 
-/// How a server can be used.
+/// Which timeline offset a server gets when it is accepted as the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Succession {
-    /// With the offset that it has.
+    /// The server continues the known history, and keeps its recorded offset.
     Continues,
-    /// Only with the next number, because another history has the same one.
+    /// The server needs the next timeline number, because another primary wrote different data under its current
+    /// number.
     Diverged,
-    /// In a new era, with this offset.
+    /// The server replaces the original database. It gets this offset, which is above all earlier timelines.
     Adopted(u32),
 }
 
@@ -109,7 +111,7 @@ pub(super) enum Outdated {
     NotAdopted { timeline: u32, newest: u32 },
 }
 
-/// The era of a timeline.
+/// The era of a timeline: a number that rises each time another database server is adopted.
 pub(super) const fn era(timeline: u32) -> u32 {
     timeline / ERA
 }
@@ -131,7 +133,8 @@ impl Claim<'_> {
 
     pub(super) fn origin(&self) -> Origin {
         match self.recorded.was_moved {
-            // A timeline also falls if the files were moved, for example from Amazon RDS to Aurora.
+            // A timeline below the recorded one also reveals a copy: the files were moved, for example from Amazon RDS
+            // to Aurora.
             Some(false) if self.recorded.timeline <= self.timeline() => Origin::Same,
             Some(_) => Origin::Copy,
             None if self.recorded.has_lanes => Origin::Unrecorded,
@@ -139,7 +142,7 @@ impl Claim<'_> {
         }
     }
 
-    /// Decides how the server can be used.
+    /// Decides whether the server may be the primary, and with which timeline offset.
     pub(super) fn judge(&self) -> Result<Succession, Outdated> {
         let (timeline, newest, origin) = (self.timeline(), self.newest, self.origin());
         let is_adopted = match origin {
@@ -156,19 +159,21 @@ impl Claim<'_> {
             Origin::Same if era(timeline) < era(newest) => return Err(Outdated::Replaced),
             Origin::Same if timeline < newest => return Err(Outdated::Old { timeline, newest }),
             Origin::Same if timeline == newest && self.has_diverged() => return Ok(Succession::Diverged),
-            // A later era would stop all other nodes. So a node with a wrong URL must not announce one.
+            // A timeline of a later era would make all other nodes drop their primary. So it needs an explicit
+            // adoption, in case this node has a wrong URL.
             Origin::Same | Origin::Unrecorded => {
                 timeline >= newest && (era(timeline) == era(newest) || self.adopts != Adopts::Nothing)
             }
             Origin::New if self.adopts == Adopts::Copy => return Err(Outdated::Empty),
-            // Scripts that restore a backup rely on this, because older versions have no adoption.
+            // Until the first adoption, a copy on the current timeline is accepted. Restore scripts rely on this,
+            // because older versions have no `--adopt-database`.
             Origin::Copy | Origin::New => timeline == newest && era(newest) == 0,
         };
         if is_usable { Ok(Succession::Continues) } else { Err(Outdated::NotAdopted { timeline, newest }) }
     }
 
-    /// Whether the server lacks data that was written under its number. Nodes record a timeline in the database before
-    /// they announce it, so a server that doesn't have the record has another history.
+    /// Whether the server lacks data that was written under its timeline number. Nodes record a timeline in the
+    /// database before they announce it, so a server that doesn't have the record has another history.
     fn has_diverged(&self) -> bool {
         let (recorded, timeline) = (self.recorded, self.timeline());
         let differs = |used: Used| used.began != recorded.began || used.position > self.position;

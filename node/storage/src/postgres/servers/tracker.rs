@@ -22,10 +22,10 @@ use super::replicas::{Behind, History, Measure};
 use super::server::Server;
 use super::succession::era;
 
-/// A primary that is only too slow is given up after this many slow checks in a row.
+/// After this many consecutive health checks have timed out, the node stops using the primary.
 const MAX_SLOW_CHECKS: u32 = 2;
 
-/// A server that says it is a primary: its index and its lineage.
+/// A server that says it is a primary: its index in `Tracker::servers`, and its cluster and timeline.
 pub(super) type Candidate = (usize, Lineage);
 
 /// What the watchers, the task that chooses the primary, and callers share.
@@ -44,30 +44,32 @@ pub(super) struct Tracker {
     timelines: watch::Sender<Option<u32>>,
 }
 
-/// The state that changes.
+/// The tracker's mutable state, behind its mutex.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) seen: Vec<Seen>,
-    /// The server that is used as the primary.
+    /// The index of the server that is used as the primary.
     pub(super) current: Option<usize>,
-    /// The last server that was the primary, with its lineage.
+    /// The last server that was the primary, with its cluster and timeline.
     pub(super) last: Option<Candidate>,
-    /// Its timeline with the offset, as all nodes count it.
+    /// The timeline of the current or last primary, including the offset that nodes add.
     pub(super) timeline: u32,
-    /// The highest such timeline that any node is known to have used.
+    /// The highest timeline, including the offset, that any node is known to have used.
     pub(super) newest: u32,
-    /// The highest timeline, as Postgres counts it, on which this node has seen a primary of the cluster in use.
+    /// The highest timeline, without the offset, on which this node has seen a primary of the cluster in use.
     pub(super) highest: u32,
     /// The system identifiers of clusters that were replaced, or are only copies.
     pub(super) foreign: Vec<i64>,
     /// The server that should be the primary, but can't be written to yet. Until then it is used for reads.
     pub(super) held_back: Option<Candidate>,
-    /// Whether that server will always refuse to record its timeline, for example because a privilege is missing.
+    /// Whether the `held_back` server will always refuse to record its timeline, for example because a privilege is
+    /// missing.
     pub(super) is_denied: bool,
-    /// What the primary allowed at its last answer. It may explain why there is none now.
+    /// The role's limits at the primary's last successful check. The connection limit may explain why there is no
+    /// primary now.
     pub(super) allowance: Option<Allowance>,
     history: History,
-    /// When the primary last told its time, and that time.
+    /// When the primary's clock was last read, and its reading in Unix milliseconds.
     clock: Option<(Instant, u64)>,
 }
 
@@ -75,15 +77,15 @@ pub(super) struct State {
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     pub(super) check: Option<Result<Check, ProbeError>>,
-    /// Why it isn't used as the primary, although it says that it is one.
+    /// Why the server isn't used as the primary, although it says that it is one.
     pub(super) refused: Option<WriteBlocker>,
     slow_checks: u32,
-    /// Whether it was the primary in use, and hasn't been a replica since.
+    /// Whether the server was the primary in use, and hasn't been a replica since.
     pub(super) was_primary: bool,
     behind: Option<Behind>,
-    /// Its lag, if it is a replica and the lag is known.
+    /// The server's lag, if it is a replica and the lag is known.
     pub(super) lag: Option<Duration>,
-    /// Why it isn't read, or `None` if it is.
+    /// Why the server is excluded from reads. `None` if it is used for reads.
     pub(super) exclusion: Option<String>,
     pool: Option<Pool>,
 }
@@ -119,7 +121,7 @@ impl Tracker {
         self.primary.read().clone()
     }
 
-    /// What the commits of the primary wait for.
+    /// Whether the primary's commits are local, replicated synchronously, or stuck waiting for a standby.
     pub(super) fn commits(&self) -> Commits {
         *self.commits.read()
     }
@@ -153,7 +155,7 @@ impl Tracker {
         self.checked.notify_one();
     }
 
-    /// Follows the commits of the primary, and replaces its connections if they have gone silent.
+    /// After a check of the primary: records whether its commits are stuck, and replaces its pool if connections hang.
     fn keep_primary(&self, state: &State, index: usize) {
         let (server, seen) = (&self.servers[index], &state.seen[index]);
         if let Some(Ok(check)) = &seen.check {
@@ -164,7 +166,7 @@ impl Tracker {
                 _ => {}
             }
         }
-        // If the connection for checks has gone silent, the others probably have too.
+        // If the health check's connection has timed out, the pool's connections probably hang too.
         if seen.slow_checks > 0 || self.primary().is_some_and(|primary| primary.watched.is_silent()) {
             tracing::warn!(server = %server.name, "connections to the primary don't answer: opening new ones");
             let pool = server.pool(self.pool_size, state.last.map(|(_, lineage)| lineage));
@@ -189,7 +191,7 @@ impl Tracker {
             (state.last, state.highest) = (None, 0);
             self.update_rotation(&mut state);
         }
-        // The server's name may lead to the new primary by now.
+        // Checks the server again at once, because its host name may resolve to the new primary by now.
         self.servers[index].wake.notify_one();
     }
 
@@ -211,7 +213,7 @@ impl Tracker {
         }
     }
 
-    /// From now on this server is the primary, on this timeline with the offset.
+    /// Starts using this server as the primary. `timeline` includes the offset that nodes add.
     pub(super) fn use_as_primary(&self, state: &mut State, (index, lineage): Candidate, timeline: u32) {
         let is_new = timeline != state.timeline;
         if let Some(metrics) = &self.metrics
@@ -230,7 +232,7 @@ impl Tracker {
         state.foreign.retain(|system| *system != lineage.system);
         (state.seen[index].refused, state.is_denied) = (None, false);
         *self.commits.write() = state.seen[index].commits();
-        // Adds the position of the new primary to the history, before replicas are compared with it.
+        // Adds the WAL position of the new primary to the history, before replicas are compared with it.
         let _ = state.still_primary(index);
         self.update_rotation(state);
         self.install(Some(Primary::new(self.servers[index].pool(self.pool_size, Some(lineage)), timeline)));
@@ -331,7 +333,7 @@ impl Tracker {
 }
 
 impl State {
-    /// The time by the clock of the last primary.
+    /// The current time in Unix milliseconds by the primary's clock, extrapolated from its last reading.
     pub(super) fn database_ms(&self) -> Option<u64> {
         let (told_at, unix_ms) = self.clock?;
         Some(unix_ms + u64::try_from(told_at.elapsed().as_millis()).ok()?)
@@ -347,14 +349,15 @@ impl State {
         self.is_denied && self.held_back.is_some_and(|(index, lineage)| self.seen[index].lineage() == Some(lineage))
     }
 
-    /// Records that the servers of a cluster must not be read while no other is in use.
+    /// Marks a database cluster as replaced or a copy, so that its servers aren't read while the node has no cluster in
+    /// use.
     pub(super) fn note_foreign(&mut self, system: i64) {
         if !self.foreign.contains(&system) {
             self.foreign.push(system);
         }
     }
 
-    /// How far the log of the last primary has reached.
+    /// The last known WAL position of the current or last primary.
     pub(super) fn last_position(&self) -> u64 {
         self.history.position().unwrap_or(0)
     }
@@ -366,7 +369,7 @@ impl State {
         (Some(lineage.system) == system).then_some(lineage.timeline)
     }
 
-    /// Whether the server in use is still the same primary. If so, records the position of its log.
+    /// Whether the server in use is still the same primary. If so, records its WAL position.
     fn still_primary(&mut self, index: usize) -> Result<(), String> {
         let Some((_, lineage)) = self.last else { return Ok(()) };
         match &self.seen[index].check {
@@ -389,12 +392,12 @@ impl State {
 }
 
 impl Seen {
-    /// The server's lineage, if it was a primary at the last check.
+    /// The server's cluster and timeline, if it was a primary at the last check.
     fn lineage(&self) -> Option<Lineage> {
         self.check.as_ref()?.as_ref().ok()?.lineage()
     }
 
-    /// What its commits waited for at the last check.
+    /// Whether the server's commits were local, replicated or stuck at the last check.
     pub(super) fn commits(&self) -> Commits {
         self.check.as_ref().and_then(|check| check.as_ref().ok()).map_or(Commits::Local, |check| check.commits)
     }

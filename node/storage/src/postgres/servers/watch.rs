@@ -12,11 +12,11 @@ use super::tracker::Tracker;
 
 /// The pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// How long the checks use one connection. A new one shows whether the server's name has moved.
+/// How long health checks reuse a connection. Reconnecting shows whether the host name now resolves to another server.
 const CONNECTION_AGE: Duration = Duration::from_secs(15);
-/// The same while there is no primary.
+/// How long health checks reuse a connection while there is no primary.
 const CONNECTION_AGE_IN_SEARCH: Duration = Duration::from_millis(900);
-/// How often to find out whether looking up the server's name has become slow.
+/// How often to check whether DNS lookups of the server's host have become slow.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Checks one server until `stop` is cancelled.

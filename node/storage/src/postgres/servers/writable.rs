@@ -1,6 +1,6 @@
 //! Connects to the server that accepts writes, for a command that runs once.
 //!
-//! All servers are asked at the same time, so one that hangs doesn't hold up the others. The question needs no function
+//! All servers are asked at the same time, so one that hangs doesn't hold up the others. The query needs no function
 //! that a managed service may lack.
 
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::server::Server;
 
 /// How long to wait for a primary. A serverless database may have to start first.
 const FOUND_WITHIN: Duration = Duration::from_secs(15);
-/// How much longer to wait for the other servers. One of them may accept writes too.
+/// How long to wait for the other servers once a primary has answered. One of them may accept writes too.
 const OTHERS_WITHIN: Duration = Duration::from_secs(2);
 
 const ROLE: &str = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
@@ -23,7 +23,7 @@ const ROLE: &str = "SELECT pg_is_in_recovery(), current_setting('transaction_rea
 /// A connection to the primary.
 pub(in crate::postgres) struct Writable {
     pub(in crate::postgres) connection: PgConnection,
-    /// `host:port/name`.
+    /// The database's name in messages: `host:port/name`.
     pub(in crate::postgres) database: String,
     /// What the operator should know, one line each.
     pub(in crate::postgres) warnings: Vec<String>,

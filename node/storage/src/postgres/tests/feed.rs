@@ -42,7 +42,7 @@ async fn change_link(store: &PgStore, count: usize) {
     }
 }
 
-/// Where the record begins, and the numbers in it.
+/// The starting position of the change record, and the sequence numbers of its entries.
 async fn record(store: &PgStore) -> (i64, Vec<i64>) {
     let beginning = store.beginning().await.unwrap();
     assert_eq!(beginning.timeline, 1);

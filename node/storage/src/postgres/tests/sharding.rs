@@ -8,7 +8,7 @@ use super::database;
 
 /// The large tables and their shard keys.
 const SHARD_KEYS: [(&str, &str); 17] = [
-    // A redirect computes the key from the code. What belongs to a link stays with it.
+    // A redirect computes the key from the code. All rows of a link stay on the same shard.
     ("links", "key"),
     ("click_totals", "key"),
     ("click_days", "key"),
@@ -21,7 +21,7 @@ const SHARD_KEYS: [(&str, &str); 17] = [
     ("link_history", "key"),
     ("link_bin", "key"),
     ("former_owners", "key"),
-    // Reuse looks up one hash, and a redirect one alias.
+    // Reusing a link looks up one target hash, and a redirect looks up one alias.
     ("targets", "hash"),
     ("aliases", "alias"),
     // Tags and idempotency keys belong to one owner, and chunks to one process.

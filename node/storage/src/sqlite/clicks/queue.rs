@@ -14,7 +14,8 @@ use crate::clicks::chunks::{Spans, fresh_chunks, spans, was_added_whole};
 use crate::clicks::queue;
 use crate::sqlite::{SqliteStore, begin, failed};
 
-/// After a move to Postgres, the numbers of batches continue after the highest one in the queue. No reset may cover them.
+/// Caps each reset's `last_batch` at the highest ID in the queue. After a move to Postgres, new batch IDs continue from
+/// there, and an old reset must not discard their clicks.
 const LOWER_RESETS: &str = "UPDATE click_resets SET last_batch = min(last_batch, (SELECT max(id) FROM click_queue))";
 
 #[async_trait]
@@ -47,7 +48,7 @@ impl ClickQueue for SqliteStore {
         Ok(found.map_err(failed("look for queued clicks"))?.map(queue::backlog))
     }
 
-    /// Only one process can open the file.
+    /// Always grants the lease, because only one process can open the SQLite file.
     async fn acquire_lease(&self, _: u128, _: Duration) -> Result<bool, StoreError> {
         Ok(true)
     }
@@ -67,7 +68,7 @@ impl ClickQueue for SqliteStore {
         Ok(additions.clicks)
     }
 
-    /// All other writes wait for the transaction.
+    /// Counting transactions must be short, because they block all other writes in SQLite.
     fn transaction_time(&self) -> TransactionTime {
         TransactionTime { usual: Duration::from_millis(200), longest: Duration::from_millis(300) }
     }
@@ -81,7 +82,7 @@ impl ClickQueue for SqliteStore {
     }
 }
 
-/// Returns the numbers of the batches.
+/// Inserts batches into `click_queue`, and returns their IDs.
 pub(super) async fn append(
     transaction: &mut Transaction<'_, Sqlite>,
     batches: Vec<queue::NewBatch>,
@@ -112,7 +113,7 @@ async fn take_batches(transaction: &mut Transaction<'_, Sqlite>, ids: &[i64]) ->
     Ok(additions)
 }
 
-/// Records the numbers of chunks. Returns which of them are new.
+/// Records chunk IDs in `click_chunks`, for deduplication. Returns the IDs that weren't recorded before.
 async fn record_chunks(
     transaction: &mut Transaction<'_, Sqlite>,
     mut spans: Spans,

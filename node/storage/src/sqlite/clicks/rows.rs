@@ -12,13 +12,13 @@ use crate::clicks::reset::{FORMER_OWNERS, Owners};
 use crate::clicks::rows::{ROWS_AT_ONCE, Tallies, TallyRow, additions, merged_rows, numbers, remainder, stored};
 use crate::sqlite::failed;
 
-/// The statements for a table of tallies.
+/// The SQL statements for `click_days` or `click_quarters`.
 struct TallyTable {
     /// Returns the rows with the keys and periods in a JSON array.
     read: &'static str,
     /// Inserts or replaces the rows from [`parameters`].
     write: &'static str,
-    /// Deletes the rows that `read` returns, and returns them.
+    /// Deletes and returns the rows with the given keys and periods.
     take: &'static str,
     /// Deletes all rows of some subjects, and returns them without their visitors.
     take_all: &'static str,
@@ -61,7 +61,7 @@ macro_rules! tally_table {
 const DAYS: TallyTable = tally_table!("click_days", "day");
 const QUARTERS: TallyTable = tally_table!("click_quarters", "quarter");
 
-/// Adds clicks.
+/// Applies `added` to the totals, days, quarter hours and lists of most-clicked links.
 pub(super) async fn add(transaction: &mut Transaction<'_, Sqlite>, added: &Additions) -> Result<(), StoreError> {
     let mut contenders = None;
     for added in [&added.links, &added.groups] {
@@ -129,13 +129,13 @@ async fn note_leaders(transaction: &mut Transaction<'_, Sqlite>, links: &Contend
     Ok(())
 }
 
-/// Returns the owner of each subject that is a live link.
+/// Adds clicks to `click_totals`. Returns each subject's key, with the owner if it is a link that isn't deleted.
 async fn add_totals(
     transaction: &mut Transaction<'_, Sqlite>,
     added: &ByTable,
 ) -> Result<Vec<(i64, Option<i32>)>, StoreError> {
     let totals: Vec<_> = added.totals.iter().map(|(subject, clicks)| (subject.number(), stored(*clicks))).collect();
-    // "WHERE true" has the same purpose as above.
+    // "WHERE true" keeps the parser from taking ON CONFLICT for a join's ON.
     sqlx::query_as(
         "INSERT INTO click_totals (key, clicks, owner_id, domain_id)
          SELECT value ->> 0, value ->> 1, links.owner_id, links.domain_id
@@ -150,7 +150,7 @@ async fn add_totals(
     .map_err(failed("add clicks"))
 }
 
-/// Returns the rows with their new numbers of clicks.
+/// Merges `tallies` into the rows of `table`, and returns the updated rows.
 async fn add_tallies(
     transaction: &mut Transaction<'_, Sqlite>,
     table: &TallyTable,
@@ -170,12 +170,13 @@ async fn add_tallies(
     Ok(written)
 }
 
-/// The rows as JSON, and all their blobs one after the other. A row names the position and length of each of its blobs.
+/// Encodes rows as two SQL parameters: a JSON array, and all their blobs concatenated. Each JSON row has the offset and
+/// length of its blobs.
 fn parameters(rows: &[TallyRow]) -> (String, Vec<u8>) {
     let mut blobs = Vec::new();
     let mut add = |blob: &[u8]| {
         blobs.extend_from_slice(blob);
-        // Positions begin with 1.
+        // SQLite's `substr` counts from 1.
         (blobs.len() - blob.len() + 1, blob.len())
     };
     let rows: Vec<_> = rows

@@ -12,7 +12,7 @@ fn at(replayed: u64) -> Progress {
     Progress { replayed, ..Progress::default() }
 }
 
-/// A primary with these positions, each at a number of seconds after `start`.
+/// A primary's history, from pairs of (seconds after `start`, WAL position).
 fn history(start: Instant, positions: &[(u64, u64)]) -> History {
     let mut history = History::default();
     history.restart();

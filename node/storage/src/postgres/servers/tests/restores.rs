@@ -36,7 +36,7 @@ async fn marks_jump_far_ahead_each_time_a_dump_is_restored() {
     server.execute("CREATE TABLE kept_settings AS SELECT value FROM settings WHERE name = 'marks_kept_in'");
     let mut issued_to = 100;
     for _ in 0..2 {
-        // As many as a node can issue until the next restore.
+        // Simulates the link keys that a node issues before the next restore.
         server.execute("UPDATE lanes SET mark = mark + 1000 WHERE lane = 1");
         issued_to = issued_to.max(mark(&server, 1));
         server.execute(RESTORE);

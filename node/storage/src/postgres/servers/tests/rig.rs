@@ -18,7 +18,7 @@ use super::super::*;
 /// How long a test waits before it fails. It never waits that long if everything works.
 const DEADLINE: Duration = Duration::from_mins(1);
 
-/// Small, so that tests exceed it quickly.
+/// The maximum lag of replicas. It is small, so that tests exceed it quickly.
 pub(super) const MAX_LAG: Duration = Duration::from_secs(2);
 
 /// A role that has only the permissions in the documentation.
@@ -28,7 +28,7 @@ CREATE TABLE settings (name text PRIMARY KEY, value text NOT NULL);
 CREATE TABLE lanes (lane smallint PRIMARY KEY, source text, mark bigint NOT NULL, timeline integer NOT NULL DEFAULT 0);
 GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO app;";
 
-/// A register that all nodes of a test share.
+/// An in-memory register of the highest timeline that all nodes of a test share.
 #[derive(Debug, Default)]
 pub(super) struct Register {
     pub(super) highest: AtomicU32,
@@ -120,13 +120,13 @@ impl Node {
         assert!(source.contains(why) && !source.contains('\n'), "{source}");
     }
 
-    /// Waits until this server is read.
+    /// Waits until this server is used for reads.
     pub(super) async fn reads(&self, server: &Postgres) {
         let what = format!("{} is read", name(server));
         self.comes_to(&what, |status| of(status, server).is_some_and(|replica| replica.exclusion.is_none())).await;
     }
 
-    /// Waits until this server isn't read, and the reason contains `why`.
+    /// Waits until this server is excluded from reads, and the reason contains `why`.
     pub(super) async fn leaves_out(&self, server: &Postgres, why: &str) {
         let what = format!("{} is not read: {why}", name(server));
         let holds = |exclusion: &String| exclusion.contains(why);
