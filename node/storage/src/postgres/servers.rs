@@ -243,7 +243,7 @@ impl Servers {
         }
         let rotation = self.tracker.rotation();
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
-        rotation.get(turn.checked_rem(rotation.len())?).cloned()
+        rotation.get(counter.checked_rem(rotation.len())?).cloned()
     }
 
     /// Records the outcome of a replica read in the metrics. A timeout isn't counted as a failure, because long reports

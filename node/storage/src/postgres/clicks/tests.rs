@@ -165,12 +165,12 @@ async fn reading_many_rows_lets_other_work_use_the_thread() {
         rows.fetch_add(1, Ordering::Relaxed);
         Ok(())
     };
-    let (mut reading, mut turns) = (connection.rows(&query, &mut take), Vec::new());
+    let (mut reading, mut per_poll) = (connection.rows(&query, &mut take), Vec::new());
     let watched = std::future::poll_fn(|context| {
         let outcome = reading.as_mut().poll(context);
-        turns.push(rows.swap(0, Ordering::Relaxed));
+        per_poll.push(rows.swap(0, Ordering::Relaxed));
         outcome
     });
     watched.await.unwrap();
-    assert!(turns.iter().sum::<u32>() == 5000 && turns.iter().all(|rows| *rows < 200), "{turns:?}");
+    assert!(per_poll.iter().sum::<u32>() == 5000 && per_poll.iter().all(|rows| *rows < 200), "{per_poll:?}");
 }
