@@ -242,7 +242,7 @@ impl Servers {
             return None;
         }
         let rotation = self.tracker.rotation();
-        let turn = self.next.fetch_add(1, Ordering::Relaxed);
+        let counter = self.next.fetch_add(1, Ordering::Relaxed);
         rotation.get(counter.checked_rem(rotation.len())?).cloned()
     }
 
