@@ -57,7 +57,7 @@ fn arguments(run: &Run, report_dir: Option<&Path>) -> anyhow::Result<Vec<String>
     arguments.extend(["--host".to_owned(), run.targets[0].clone()]);
     arguments.extend(["--users".to_owned(), options.users.to_string()]);
     arguments.extend(["--increase-rate".to_owned(), users_per_second.to_string()]);
-    // `urls` ends by itself.
+    // The scenario `urls` needs no time limit: it ends after the last line of its file.
     if run.scenario != ScenarioName::Urls {
         arguments.extend(["--run-time".to_owned(), options.duration.as_secs().to_string()]);
     }

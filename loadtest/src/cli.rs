@@ -149,7 +149,7 @@ impl ScenarioName {
         Self::Visitors,
     ];
 
-    /// Its name on the command line and in reports.
+    /// The scenario's name on the command line and in reports.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Create => "create",
@@ -164,7 +164,7 @@ impl ScenarioName {
         }
     }
 
-    /// Whether links must exist before it begins.
+    /// Whether links must be created before the scenario begins.
     pub const fn follows_old_links(self) -> bool {
         matches!(self, Self::Follow | Self::Mixed | Self::Soak | Self::Visitors)
     }
@@ -216,7 +216,7 @@ fn mistake(options: &Options) -> Option<String> {
     None
 }
 
-/// `500ms`, `20s`, `5m`, `1h30m`.
+/// Parses a duration such as `500ms`, `20s`, `5m` or `1h30m`.
 fn parse_time(text: &str) -> Result<Duration, String> {
     let invalid = || format!("`{text}` is not a time: write for example 500ms, 20s, 5m or 1h30m");
     let mut total = Duration::ZERO;

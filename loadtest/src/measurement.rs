@@ -11,14 +11,14 @@ const MEMORY: &str = "process_resident_memory_bytes";
 /// One measurement of the servers.
 #[derive(Debug, Default)]
 pub(crate) struct Measurement {
-    /// The servers' metrics; `None` if one didn't answer.
+    /// The servers' metrics. `None` if any server didn't answer.
     servers: Option<Snapshot>,
-    /// The memory of processes on this machine.
+    /// The total resident memory of the processes in `--server-pid`, in bytes.
     processes: Option<f64>,
 }
 
 impl Measurement {
-    /// Measures now.
+    /// Scrapes the metrics `pages`, and reads the memory of the processes `pids`.
     pub(crate) async fn now(client: &Client, pages: &[Url], pids: &[u32]) -> Self {
         let memories: Option<Vec<f64>> = pids.iter().map(|&pid| memory_of(pid)).collect();
         let processes = memories.filter(|memories| !memories.is_empty()).map(|memories| memories.iter().sum());
@@ -31,7 +31,7 @@ impl Measurement {
         self.processes.or_else(|| self.servers.as_ref().and_then(counted))
     }
 
-    /// How long the reserved IDs for links last, on the server with the fewest.
+    /// How long the reserved link keys will last at the current rate: the minimum over all servers.
     pub(crate) fn headroom_seconds(&self) -> Option<f64> {
         self.servers.as_ref()?.lowest("stint_id_headroom_seconds", &[("namespace", "links")])
     }

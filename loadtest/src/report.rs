@@ -31,9 +31,9 @@ pub struct Summary {
     pub created: u64,
     /// Redirects.
     pub followed: u64,
-    /// Codes and IDs that were issued twice, and aliases with two winners.
+    /// How many codes, IDs and aliases were given out twice.
     pub duplicates: u64,
-    /// The median of response times, up to the head of the answer.
+    /// The median response time, measured until the response headers arrive.
     pub p50_ms: f64,
     /// The 95th percentile.
     pub p95_ms: f64,
@@ -78,12 +78,12 @@ pub struct Drift {
     pub p99_ms: [f64; 2],
     /// The memory of all servers, in total: of the processes in `--server-pid`, otherwise according to their metrics.
     pub resident_bytes: [Option<f64>; 2],
-    /// How long the reserved IDs for links last, on the server with the fewest.
+    /// How long the reserved link keys will last at the current rate: the minimum over all servers.
     pub headroom_seconds: [Option<f64>; 2],
 }
 
 impl Drift {
-    /// From two measurements of the servers.
+    /// Combines the measurements from the first and the last tenth of a run.
     pub(crate) fn new(p99: [Duration; 2], measurements: &[Measurement; 2]) -> Self {
         Self {
             p99_ms: p99.map(milliseconds),
@@ -135,7 +135,7 @@ impl Summary {
         }
     }
 
-    /// The verdict on several runs: the sum of counts, and the worst of each time.
+    /// Combines several runs: adds up their counts, and takes the worst value of each latency percentile.
     pub(crate) fn of_all(scenario: &'static str, runs: Vec<Self>) -> Self {
         let sum = |field: fn(&Self) -> u64| runs.iter().map(field).sum();
         let worst = |field: fn(&Self) -> f64| runs.iter().map(field).fold(0.0, f64::max);

@@ -31,15 +31,13 @@ use crate::zipf::Zipf;
 /// `overloaded`.
 const BULK_AT_A_TIME: usize = 4;
 
-/// The most requests for the same alias.
+/// How many requests compete for one alias, at most.
 const MAX_REQUESTS_PER_ALIAS: u32 = 8;
 
 /// What all users of a run share.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// The scenario.
     pub(crate) scenario: ScenarioName,
-    /// The options of the run.
     pub(crate) options: Options,
     /// Creates the requests.
     pub(crate) api: Api,
@@ -119,7 +117,7 @@ impl Run {
         self.links = links;
     }
 
-    /// Returns one of the links. The first ones are returned most often.
+    /// Picks a random link by Zipf's law: links early in the list are picked most often.
     pub(crate) fn popular_link(&self, rng: &mut impl Rng) -> Option<&Link> {
         self.links.get(self.zipf.as_ref()?.sample(rng))
     }
@@ -129,7 +127,7 @@ impl Run {
         self.next_user.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The next target after this one; the same one if there is only one.
+    /// The base URL of the server after index `target`, in round-robin order.
     pub(crate) fn next_target(&self, target: usize) -> &str {
         &self.targets[(target + 1) % self.targets.len()]
     }
@@ -157,7 +155,7 @@ impl Run {
         format!("https://bücher.example/straße/{}/{number}", self.token)
     }
 
-    /// The alias with this number. Every other one has the form of a generated code.
+    /// This run's alias for `number`. Aliases with odd numbers look like generated codes.
     pub(crate) fn alias(&self, number: u64) -> String {
         if number.is_multiple_of(2) {
             format!("load-{}-{number}", self.token)
@@ -184,7 +182,7 @@ impl Run {
         Ok((link, outcome))
     }
 
-    /// Checks and records the answer to a bulk request for links without options to `urls`.
+    /// Checks and records the answer to a bulk request that shortened `urls` without options.
     pub(crate) fn note_bulk(&self, urls: &[String], form: BulkForm, reply: &Reply) -> Result<Vec<Row>, Fault> {
         let rows = answer::bulk(urls.len(), form, reply)?;
         let mut ledger = self.ledger.lock();
@@ -219,14 +217,14 @@ impl Run {
         Ok(())
     }
 
-    /// Records a request, and the time to the head of its answer if there was one.
+    /// Records a request. `took` is the time until the response headers arrived, or `None` without a response.
     pub(crate) fn note_request(&self, took: Option<Duration>) {
         self.requests.fetch_add(1, Ordering::Relaxed);
         self.times.lock().record(took);
     }
 
-    /// Records a failed request, and prints the first of each cause on stderr. `possible_counts` is what the servers may
-    /// have counted nevertheless.
+    /// Records a failed request, and prints the first few failures of each cause on stderr. `possible_counts` is what
+    /// the request may still have added to the servers' metrics.
     pub(crate) fn note_failure(&self, what: &str, fault: &Fault, possible_counts: &[(Count, u64)]) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         if fault.kind == Kind::Duplicate {
@@ -280,7 +278,7 @@ fn token(length: usize) -> String {
 
 /// Ten Base62 characters, so that the alias has the form of a code: five from the token and five from the number.
 fn short_alias(token: &str, number: u64) -> String {
-    // In Base62, aliases such as `…1` and `…l` would look alike, which the server refuses.
+    // The number is hexadecimal: in Base62, aliases such as `…1` and `…l` would look alike, which the server refuses.
     format!("{}{number:05x}", &token[..5])
 }
 

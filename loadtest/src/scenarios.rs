@@ -57,7 +57,7 @@ pub(crate) fn scenario(run: &Arc<Run>) -> Result<Scenario, GooseError> {
     })
 }
 
-/// Converts a step of a user for goose.
+/// Wraps a scenario's step in a goose `Transaction`.
 fn transaction<F>(run: &Arc<Run>, name: &str, step: F) -> Transaction
 where
     F: for<'u> Fn(Arc<Run>, &'u mut GooseUser) -> BoxFuture<'u, TransactionResult> + Send + Sync + 'static,

@@ -181,7 +181,7 @@ fn lines(options: &Options) -> anyhow::Result<Vec<String>> {
     Ok(lines)
 }
 
-/// Creates the links to follow, through all targets in turn. Reports failures.
+/// Creates the links to follow, round-robin over all servers. Reports failures.
 async fn warm_up(run: &Run) -> Vec<Link> {
     let create = async |number: usize| {
         let url = run.new_url();

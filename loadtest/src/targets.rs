@@ -74,8 +74,8 @@ pub(crate) async fn metrics_pages(options: &Options) -> anyhow::Result<Vec<Url>>
     Ok(pages)
 }
 
-/// If a name has the addresses of several nodes, like that of a scaled service, returns a page for each. Uses only
-/// IPv4, because a node that also has an IPv6 address would count twice.
+/// Returns one URL for each IP address of the host, such as the replicas of a scaled service. Uses only IPv4, because a
+/// node that also has an IPv6 address would count twice.
 async fn at_all_addresses(url: Url) -> Vec<Url> {
     let (Some(name), Some(port), "http") = (url.domain(), url.port_or_known_default(), url.scheme()) else {
         return vec![url];
@@ -88,7 +88,7 @@ async fn at_all_addresses(url: Url) -> Vec<Url> {
     }
     let at = |address| {
         let mut page = url.clone();
-        // An http URL accepts any address.
+        // `set_ip_host` can't fail for an `http` URL.
         page.set_ip_host(address).is_ok().then_some(page)
     };
     addresses.into_iter().filter_map(at).collect()
@@ -133,7 +133,7 @@ pub(crate) async fn check(
     Ok(())
 }
 
-/// Sends a create request with an invalid body. The server must refuse the body, and not the client.
+/// Checks that this client may create links, without creating any: an invalid body must get 400 or 422, not 401 or 403.
 async fn check_create(api: &Api, base: &str) -> anyhow::Result<()> {
     let reply =
         Reply::to(api.create_with_empty_body(base)).await.map_err(|fault| anyhow::anyhow!("{base}: {fault}"))?;

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 const ERASE_LINE: &str = "\r\x1b[K";
 const SHOWN_EVERY: Duration = Duration::from_millis(500);
 
-/// Prints a line that stays.
+/// Prints a permanent line on stderr, in place of the progress line.
 pub(crate) fn warn(line: &str) {
     let erase = if stderr().is_terminal() { ERASE_LINE } else { "" };
     let _ = writeln!(stderr().lock(), "{erase}{line}");

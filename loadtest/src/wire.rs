@@ -12,7 +12,7 @@ use crate::verify::fault::{Fault, Kind};
 /// A request to create one link.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct CreateRequest<'a> {
-    /// The target.
+    /// The URL to shorten.
     pub(crate) url: &'a str,
     /// The alias, if one is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,14 +40,12 @@ pub(crate) enum IdForm {
     Number,
     /// Decimal digits in strings.
     Text,
-    /// Base62.
     Base62,
     /// Ranges with a start and an end.
     Ranges,
 }
 
 impl IdForm {
-    /// All formats.
     pub(crate) const ALL: [Self; 4] = [Self::Number, Self::Text, Self::Base62, Self::Ranges];
 
     const fn as_str(self) -> &'static str {
@@ -63,13 +61,13 @@ impl IdForm {
 /// Creates requests with a client and an API key.
 #[derive(Clone, Debug)]
 pub(crate) struct Api {
-    /// It follows no redirects.
+    /// The HTTP client, which doesn't follow redirects.
     pub(crate) client: Client,
     key: Option<String>,
 }
 
 impl Api {
-    /// Requests have this key, or are anonymous without one.
+    /// With `key` as `None`, requests are anonymous.
     pub(crate) const fn new(client: Client, key: Option<String>) -> Self {
         Self { client, key }
     }
@@ -145,11 +143,9 @@ pub(crate) fn client_builder() -> reqwest::ClientBuilder {
 /// An answer, read completely.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reply {
-    /// The status code.
     pub(crate) status: u16,
     /// The value of `Location`, unchanged.
     pub(crate) location: Option<Bytes>,
-    /// The body.
     pub(crate) body: Bytes,
 }
 
@@ -159,7 +155,8 @@ impl Reply {
         Self::read(request.send().await).await
     }
 
-    /// The same for a request before or after the load. It is repeated for two seconds while a rate limit refuses it.
+    /// Sends a request, and retries for two seconds while it is rate-limited (429). For requests before or after the
+    /// load.
     pub(crate) async fn within_limits(request: impl Fn() -> RequestBuilder) -> Result<Self, Fault> {
         for _ in 0..10 {
             match Self::to(request()).await? {
@@ -197,7 +194,7 @@ impl Reply {
     }
 }
 
-/// The caller adds the URL to the message.
+/// Converts a transport error. The URL is left out, because the caller adds it to the message.
 fn no_answer(error: reqwest::Error) -> Fault {
     Fault::new(Kind::NoAnswer, chain(&error.without_url()))
 }

@@ -6,7 +6,7 @@ use super::{Summary, number};
 use crate::run::Run;
 use crate::terminal::warn;
 
-/// How far the load is.
+/// The progress line: elapsed time, requests, current rate and failures.
 pub(crate) fn progress(run: &Run) -> String {
     let ((requests, failed, _), times) = (run.totals(), run.times());
     let [requests, failed] = [requests, failed].map(number);

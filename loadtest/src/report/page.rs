@@ -15,13 +15,13 @@ const COLORS: [&str; 2] = ["#2457c5", "#c2410c"];
 const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 200.0;
 
-/// The name of a line, and its value in a second. NaN leaves a gap.
+/// A line in a graph: its name, and a function that returns its value for each second. NaN leaves a gap.
 type Line = (&'static str, fn(&Second) -> f64);
 
 pub(super) fn page(summary: &Summary) -> String {
     let (headline, class) = (summary.headline(), if summary.passed { "passed" } else { "failed" });
     let facts = joined(summary.facts(), |(name, value)| format!("<tr><th>{name}</th><td>{value}</td></tr>"));
-    // Problems quote the servers' answers.
+    // Escape the problems for HTML, because they quote the servers' responses.
     let problems =
         joined(summary.problems(), |it| format!("<li>{}</li>", it.replace('&', "&amp;").replace('<', "&lt;")));
     let details = if summary.runs.is_empty() {
@@ -69,7 +69,7 @@ fn graph(title: &str, seconds: &[Second], lines: [Line; 2]) -> String {
     )
 }
 
-/// A second without any answer has no response time.
+/// Converts a response time for the graph. Zero means that no response arrived, and becomes NaN to leave a gap.
 fn milliseconds(time: Duration) -> f64 {
     if time.is_zero() { f64::NAN } else { time.as_secs_f64() * 1e3 }
 }

@@ -30,7 +30,7 @@ impl Summary {
     }
 }
 
-/// Such as `17,949`.
+/// Formats a number with thousands separators, such as `17,949`.
 pub(crate) fn number(number: u64) -> String {
     with_commas(&number.to_string())
 }

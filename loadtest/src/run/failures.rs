@@ -14,9 +14,9 @@ const PRINTED: u64 = 3;
 pub struct Failure {
     /// The method and the kind of fault, such as `GET: status 429`.
     pub cause: String,
-    /// Their number.
+    /// How many requests failed with this cause.
     pub count: u64,
-    /// What was wrong with the first.
+    /// The error message of the first request that failed with this cause.
     pub example: String,
 }
 
@@ -36,7 +36,7 @@ impl Failures {
         known.count <= PRINTED
     }
 
-    /// The most frequent cause first.
+    /// The failures, grouped by cause, with the most frequent cause first.
     pub(super) fn by_cause(&self) -> Vec<Failure> {
         let mut all = self.0.clone();
         all.sort_by_key(|failure| Reverse(failure.count));

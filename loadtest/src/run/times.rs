@@ -5,7 +5,7 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use tokio::time::Instant;
 
-/// The longest time that the histograms distinguish. Longer times count as this one.
+/// The histograms' upper bound, in microseconds. Longer response times are clamped to it.
 const LONGEST_US: u64 = 600_000_000;
 
 /// Response times of a run.
@@ -17,7 +17,7 @@ pub(crate) struct Times {
     pub(crate) first_tenth: Histogram<u64>,
     /// Requests in the last tenth.
     pub(crate) last_tenth: Histogram<u64>,
-    /// The seconds that are over.
+    /// The statistics of each completed second of the run.
     pub(crate) seconds: Vec<Second>,
     /// The current second, and its response times.
     second: Second,
@@ -37,7 +37,7 @@ pub(crate) struct Second {
 }
 
 impl Times {
-    /// For a run of this length.
+    /// Empty histograms for a run of the `planned` duration.
     pub(crate) fn new(planned: Duration) -> Self {
         Self {
             all: histogram(),

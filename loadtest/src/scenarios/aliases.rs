@@ -16,8 +16,8 @@ use crate::verify::fault::Fault;
 use crate::verify::ledger::LinkKind;
 use crate::wire::{CreateRequest, Reply};
 
-/// Requests an alias that other users request too. The last one to get an answer follows the alias through another
-/// target.
+/// Requests an alias for which other users compete. The user who gets the last answer then follows the alias through
+/// another server.
 pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let target = session(user).target;
     let (number, _) = run.aliases.lock().next_request();
@@ -37,8 +37,8 @@ pub(super) async fn request_alias(run: Arc<Run>, user: &mut GooseUser) -> Transa
         Ok(decided) => decided,
         Err(error) => {
             if !recorded {
-                // If this was the last request for the alias, nothing follows it now, except perhaps
-                // `check_unfinished_aliases`. The run has failed in any case.
+                // The result is ignored, so the alias's redirect may go unchecked. This request already counts as
+                // failed.
                 let _ = run.aliases.lock().note(&alias, AliasResult::Unknown);
             }
             return Err(error);

@@ -34,7 +34,7 @@ pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
         let call = Call::post("/api/v1/links/bulk", request, &possible_counts);
         exchange(&run, user, call, |reply| one_of_two_is_new(run.note_bulk(&urls, form, reply)?)).await?
     };
-    // The last row and the one before.
+    // Follow the links of the last two rows, through another server.
     for (row, url) in created.iter().zip(&urls).rev().take(2) {
         let link = Link { code: row.code.clone(), url: url.clone() };
         follow::send(&run, user, run.next_target(target), &link).await?;
@@ -42,8 +42,8 @@ pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
     Ok(())
 }
 
-/// Of the two rows with the same URL, exactly one must be new, and so must all others. The ledger checks that both rows
-/// have the same code.
+/// Checks that exactly one row reused a link: the first or the last, which have the same URL. The ledger checks that
+/// both got the same code.
 fn one_of_two_is_new(rows: Vec<Row>) -> Result<Vec<Row>, Fault> {
     let reused = rows.iter().filter(|row| row.outcome == Outcome::Reused).count();
     let at_ends = [rows.first(), rows.last()].into_iter().flatten();

@@ -1,4 +1,4 @@
-//! Creates one link per request: most URLs are new, some are repeated, and some requests ask for a link of their own.
+//! Creates one link per request. Most URLs are new, some are repeated, and some are repeated with `"reuse": false`.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use crate::wire::CreateRequest;
 /// What the servers may have counted if the answer to a create is lost.
 const POSSIBLE_COUNTS: &[(Count, u64)] = &[(Count::Created, 1), (Count::Reused, 1)];
 
-/// Of ten requests, the fifth asks for a separate link to the previous URL, and the tenth repeats the ninth.
+/// Creates a link, usually for a new URL. Two requests in ten repeat the previous URL: the fifth with `"reuse": false`,
+/// and the tenth to get the same link back.
 pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
     session.turn += 1;
@@ -38,7 +39,7 @@ pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionRe
     Ok(())
 }
 
-/// Creates a link through the user's target. If an outcome is expected, the answer must have it.
+/// Creates a link through this user's server, and checks that it is new or reused, as `expected`.
 pub(super) async fn send(
     run: &Run,
     user: &mut GooseUser,

@@ -16,13 +16,13 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// A request, and how to report it.
 pub(super) struct Call<'a> {
-    /// Its name in reports.
+    /// The request's name in reports.
     pub(super) name: &'static str,
     pub(super) method: GooseMethod,
     pub(super) request: RequestBuilder,
     /// The status that counts as success for goose, if it isn't 2xx.
     pub(super) status: Option<u16>,
-    /// What the servers may have counted if there is no answer.
+    /// What the request may have added to the servers' metrics if its response is lost.
     pub(super) possible_counts: &'a [(Count, u64)],
 }
 

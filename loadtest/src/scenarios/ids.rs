@@ -14,7 +14,7 @@ use crate::wire::IdForm;
 /// The most IDs in one draw.
 const MOST: u64 = 500;
 
-/// Every other draw has one ID, and the others have up to [`MOST`].
+/// Requests IDs, alternating between a single ID and a random number of up to [`MOST`].
 pub(super) async fn draw(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
     session.turn += 1;

@@ -20,8 +20,8 @@ pub(super) async fn all(run: Arc<Run>, user: &mut GooseUser) -> TransactionResul
     let target = session(user).target;
     while !is_killswitch_triggered() {
         let Some(url) = run.lines.get(run.next_line.fetch_add(1, Ordering::Relaxed)) else { break };
-        // A failure was already reported, and the other lines must still be handled. A server that has the URL returns
-        // its link.
+        // Errors are ignored, because `send` has reported them. No outcome is expected, because the server may already
+        // have a link for the URL.
         if let Ok((link, _)) = create::send(&run, user, url, None, LinkKind::Plain).await {
             let _ = follow::send(&run, user, run.next_target(target), &link).await;
         }
@@ -30,8 +30,7 @@ pub(super) async fn all(run: Arc<Run>, user: &mut GooseUser) -> TransactionResul
     if is_first_time && run.finish_user() {
         trigger_killswitch("every line is done");
     }
-    // goose starts the next round immediately, until it has noticed the end. Without a pause, this would keep the
-    // thread busy.
+    // Sleep until the run ends. Otherwise, goose would call this function again in a busy loop.
     loop {
         tokio::time::sleep(PAUSE).await;
         if is_killswitch_triggered() {

@@ -10,7 +10,8 @@ use rand::rngs::SmallRng;
 use crate::run::Run;
 use crate::verify::answer::Link;
 
-/// How long goose may take to discard its measurements from before the last user started. Its report begins after that.
+/// How long users wait before their first request. goose resets its metrics after the last user has started, and would
+/// omit earlier requests from its report.
 const SETTLE: Duration = Duration::from_millis(300);
 
 /// If some users never start, for example because the run was interrupted, the others don't wait any longer than this.
@@ -19,17 +20,16 @@ const LATEST_START: Duration = Duration::from_secs(30);
 /// What a user remembers between its requests.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
-    /// The index of its target.
+    /// The index of this user's server in `Run::targets`.
     pub(super) target: usize,
-    /// The number of its current round.
+    /// Counts this user's iterations. Scenarios use it to vary their requests.
     pub(super) turn: u64,
-    /// Its random numbers.
     pub(super) rng: SmallRng,
-    /// The last link that it created, and the URL that it sent.
+    /// The last URL that this user shortened, and the resulting link.
     pub(super) last: Option<(String, Link)>,
     /// A new link, to be followed next.
     pub(super) fresh: Option<Link>,
-    /// Whether it has finished.
+    /// Whether this user has run out of lines in the scenario `urls`.
     pub(super) finished: bool,
 }
 
@@ -41,7 +41,7 @@ pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionRes
     let (target, turn) = (number % run.targets.len(), u64::try_from(number).unwrap_or_default());
     let rng = SmallRng::from_os_rng();
     user.set_session_data(Session { target, turn, rng, last: None, fresh: None, finished: false });
-    // After this time, the user begins without the others. The run ends by itself.
+    // After the timeout, this user begins without waiting for the other users.
     let _ = tokio::time::timeout(LATEST_START, run.start.wait()).await;
     tokio::time::sleep(SETTLE).await;
     run.begin();

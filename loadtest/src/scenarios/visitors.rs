@@ -1,5 +1,5 @@
-//! Follows links as a real site's visitors do, whose clicks cost the servers more than a program's. Afterwards, the
-//! statistics of each link must have exactly its clicks.
+//! Follows links with realistic browsers, referrers and addresses, which cost the servers more to count than bare
+//! requests. Afterwards, each link's statistics must match its redirects exactly.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -35,7 +35,6 @@ struct OpenAlias {
 /// An alias whose requests have all ended. It must lead to `url`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FinishedAlias {
-    /// The alias.
     pub(crate) alias: String,
     /// The winner's URL; `None` if the winner isn't known.
     pub(crate) url: Option<String>,
@@ -47,7 +46,7 @@ impl AliasRequests {
         Self { requests_per_alias: requests_per_alias.max(1), next: 0, open: HashMap::new() }
     }
 
-    /// Returns the number of the alias to request next, and the number of the request for it.
+    /// Returns the number of the alias to request next, and this request's index among the competing requests.
     pub(crate) fn next_request(&mut self) -> (u64, u64) {
         let ticket = self.next;
         self.next += 1;
@@ -74,7 +73,8 @@ impl AliasRequests {
         decide(alias, open).map(Some)
     }
 
-    /// The aliases for which some requests were missing when the run ended. There must be no further requests.
+    /// Removes and checks the aliases that didn't get all their planned requests. Call this only after the load has
+    /// ended.
     pub(crate) fn take_unfinished(&mut self) -> Vec<Result<FinishedAlias, Fault>> {
         self.open.drain().map(|(alias, open)| decide(&alias, open)).collect()
     }

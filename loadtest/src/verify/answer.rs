@@ -12,7 +12,7 @@ use crate::wire::{BulkForm, IdForm, Reply};
 /// A link, as the server stores it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Link {
-    /// Its code or alias.
+    /// The link's code or alias.
     pub(crate) code: String,
     /// The target. A redirect must contain exactly these bytes.
     pub(crate) url: String,
@@ -21,9 +21,8 @@ pub(crate) struct Link {
 /// One row of the answer to a bulk request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
-    /// Its code.
     pub(crate) code: String,
-    /// Whether it is new or existed before.
+    /// Whether the row's link is new or reused.
     pub(crate) outcome: Outcome,
 }
 

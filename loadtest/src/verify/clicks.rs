@@ -26,9 +26,9 @@ impl LinkClicks {
 pub(crate) struct ClickCheck {
     /// The clicks in the statistics.
     pub(crate) counted: u64,
-    /// A line for each link with a wrong number.
+    /// A message for each link whose click count is wrong.
     pub(crate) wrong: Vec<String>,
-    /// Why the check was given up, if it was.
+    /// The error, if the statistics couldn't be read.
     pub(crate) unreadable: Option<Fault>,
 }
 

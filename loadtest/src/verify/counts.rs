@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::metrics::Snapshot;
 
-/// What both sides count.
+/// The events that both the load test and the servers' metrics count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Count {
     /// New links (201).
@@ -20,7 +20,7 @@ pub(crate) enum Count {
 impl Count {
     const ALL: [Self; 4] = [Self::Created, Self::Reused, Self::Followed, Self::Ids];
 
-    /// The servers' count.
+    /// Reads this count from the servers' metrics.
     fn on_servers(self, snapshot: &Snapshot, namespace: &str) -> f64 {
         match self {
             Self::Created => snapshot.sum("stint_links_created_total", &[("outcome", "created")]),
@@ -40,7 +40,7 @@ impl Count {
     }
 }
 
-/// The counts of this program.
+/// The links, redirects and IDs that the load test has counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     known: BTreeMap<Count, u64>,
@@ -49,17 +49,17 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// Adds `n`.
+    /// Adds `n` events that a response has confirmed.
     pub(crate) fn add(&mut self, count: Count, n: u64) {
         *self.known.entry(count).or_default() += n;
     }
 
-    /// Adds `n` that may have been counted by the servers.
+    /// Adds `n` events with an unknown outcome, which the servers may or may not have counted.
     pub(crate) fn add_unknown(&mut self, count: Count, n: u64) {
         *self.unknown.entry(count).or_default() += n;
     }
 
-    /// The number of certain ones.
+    /// How many events of this kind were confirmed by responses.
     pub(crate) fn get(&self, count: Count) -> u64 {
         self.known.get(&count).copied().unwrap_or_default()
     }

@@ -11,7 +11,6 @@ pub(crate) struct Fault {
     pub(crate) detail: String,
 }
 
-/// The kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// There was no answer, so the result is unknown.
@@ -31,7 +30,6 @@ pub(crate) enum Kind {
 }
 
 impl Fault {
-    /// A fault of this kind.
     pub(crate) fn new(kind: Kind, detail: impl Into<String>) -> Self {
         Self { kind, detail: detail.into() }
     }

@@ -37,7 +37,7 @@ pub(crate) struct Ledger {
 struct Issued {
     url: u128,
     kind: LinkKind,
-    /// Whether an answer has already reported it as new. This may happen only once.
+    /// Whether a response has already reported this code as new (201). That may happen only once.
     seen_new: bool,
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// One line of the text.
+/// One sample of a Prometheus metrics page.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Sample {
     name: String,
@@ -48,7 +48,7 @@ impl Snapshot {
     }
 }
 
-/// `name{label="value",…} 1.5 [timestamp]`
+/// Parses a line of the form `name{label="value",…} 1.5 [timestamp]`.
 fn sample(line: &str) -> Option<Sample> {
     let name_end = line.find(|c: char| c == '{' || c.is_whitespace())?;
     let name = &line[..name_end];

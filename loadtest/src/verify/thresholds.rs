@@ -5,7 +5,7 @@ use std::time::Duration;
 /// Limits that fail a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Thresholds {
-    /// The most failed requests.
+    /// How many requests may fail.
     pub(crate) max_failed: u64,
     /// The highest 95th percentile of response times.
     pub(crate) p95: Option<Duration>,

@@ -3,7 +3,8 @@
 use crate::fake_server::{Defect, FakeServer};
 use crate::program::{ProgramOutput, loadtest};
 
-/// Runs a scenario against a server with this defect, which must be detected. On a busy machine, this can take longer.
+/// Runs a scenario against a server with `defect`, which the load test must detect. Retries with longer runs, for busy
+/// machines.
 async fn detect(defect: Defect, scenario: &str, more: &[&str]) -> ProgramOutput {
     let mut output = None;
     for duration in ["1s", "5s", "25s"] {
@@ -20,7 +21,7 @@ async fn detect(defect: Defect, scenario: &str, more: &[&str]) -> ProgramOutput 
     output
 }
 
-/// The same for a defect that makes single requests fail. The first prints a line, which contains `expected`.
+/// Checks that the load test detects a defect that makes single requests fail, and prints `expected` on stderr.
 async fn detect_in_requests(defect: Defect, scenario: &str, expected: &str) -> ProgramOutput {
     let output = detect(defect, scenario, &[]).await;
     assert!(output.stderr.contains(expected), "`{expected}` is not in {output:?}");

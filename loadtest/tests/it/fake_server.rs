@@ -24,15 +24,15 @@ pub(crate) enum Defect {
     Location,
     /// The stored URL differs from the one that was sent.
     StoredUrl,
-    /// Every tenth new link has the code of the one before.
+    /// Every tenth new link gets the previous link's code.
     CodeTwice,
     /// A plain URL gets a new code each time.
     NoReuse,
     /// Every tenth request for IDs gets an ID that was issued before.
     IdTwice,
-    /// Every request for an alias gets it.
+    /// All competing requests for an alias succeed.
     AliasForAll,
-    /// No request for an alias gets it.
+    /// All requests for an alias are refused.
     AliasForNone,
     /// An alias leads to the URL of the last request for it, instead of the first.
     AliasLeadsElsewhere,
@@ -91,7 +91,6 @@ impl HandlerState {
 /// A running server. It is stopped when this is dropped.
 #[derive(Debug)]
 pub(crate) struct FakeServer {
-    /// Its base URL.
     pub(crate) url: String,
     state: HandlerState,
     _tasks: JoinSet<()>,
@@ -126,7 +125,6 @@ impl FakeServer {
         Self { url: format!("https://{address}"), state, _tasks: tasks }
     }
 
-    /// The server's data.
     pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
         self.state.memory()
     }

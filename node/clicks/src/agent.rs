@@ -1,4 +1,4 @@
-//! Recognizes browsers, systems and devices by `User-Agent`. Rare ones have no name.
+//! Parses `User-Agent` into browser, operating system and device. Rare browsers and systems aren't recognized.
 
 mod kind;
 
@@ -10,11 +10,11 @@ pub use self::kind::AgentKind;
 
 /// Only this many bytes of a `User-Agent` are read. Real ones are shorter.
 const MAX_LENGTH: usize = 512;
-/// How many different texts are remembered. Parsing one takes much longer than finding it.
+/// How many parsed `User-Agent` headers are cached. Parsing takes much longer than a cache lookup.
 const MAX_KNOWN: usize = 4096;
 
-/// Browsers, with a part of the text that they send. The first match counts, because most browsers also send the names
-/// of others. Apps come first, because they contain a browser.
+/// Pairs of a `User-Agent` substring and a browser's name. The first match wins, because most browsers also send the
+/// names of other browsers. Apps come first, because they embed a browser.
 const BROWSERS: [(&str, &str); 30] = [
     ("FBAN/", "Facebook"),
     ("FBAV/", "Facebook"),
@@ -52,7 +52,7 @@ const SYSTEMS: [(&str, &str); 14] = [
     ("iPhone", "iOS"),
     ("iPad", "iOS"),
     ("iPod", "iOS"),
-    // On an iPad, these browsers otherwise look like those of a Mac.
+    // On an iPad, these browsers send `Macintosh`, and would be taken for macOS.
     ("CriOS/", "iOS"),
     ("FxiOS/", "iOS"),
     ("EdgiOS/", "iOS"),
@@ -67,7 +67,7 @@ const SYSTEMS: [(&str, &str); 14] = [
 const TELEVISIONS: [&str; 4] = ["TV", "Tizen", "Web0S", "CrKey"];
 const TABLETS: [&str; 4] = ["iPad", "Tablet", "Kindle", "Silk/"];
 
-/// What a client says about itself.
+/// A parsed `User-Agent` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Agent {
     pub(super) browser: Option<&'static str>,
@@ -76,7 +76,7 @@ pub struct Agent {
     pub kind: AgentKind,
 }
 
-/// The clients that were recognized before. Each click looks here, so it has the fast, seeded hash of the caches.
+/// A cache of parsed `User-Agent` headers. Every click looks it up, so it uses a fast, seeded hasher.
 #[derive(Debug, Default)]
 pub(super) struct Agents(HashMap<Box<[u8]>, Agent, DefaultHashBuilder>);
 

@@ -1,5 +1,5 @@
-//! Deletes from the database what is no longer needed: old counts, and the numbers of counted chunks, once no chunk with
-//! that number can arrive again.
+//! Deletes expired statistics from the database. Also deletes the IDs by which chunks of clicks are deduplicated, once
+//! those chunks can't arrive again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +14,12 @@ use tokio::time::Instant;
 
 use super::ClickOptions;
 
-/// A day longer than entries of the stream are counted. See `consumer::STALE_AFTER`.
+/// How long chunk IDs are kept for deduplication: a day longer than stream entries are accepted
+/// (`consumer::STALE_AFTER`).
 const CHUNKS_KEPT: Duration = Duration::from_hours(7 * 24);
 /// How many rows of each table are deleted at a time. A row has between 30 bytes and 5 kB.
 const ROWS: BatchSize = BatchSize::new(250, 1000, Duration::from_millis(200)).at_least(250);
-/// If every commit is slow, fewer rows than this would hardly be faster.
+/// The smallest batch of rows to delete. If every commit is slow, a smaller batch would hardly be faster.
 const MIN_ROWS: usize = 10;
 
 pub(super) struct OldClicks {

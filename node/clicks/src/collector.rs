@@ -17,22 +17,22 @@ use stint_model::domain::timestamp::UnixMs;
 use thread_local::ThreadLocal;
 use tokio::sync::Notify;
 
-/// How many visits a thread may collect until they are taken. Further ones are dropped. No thread answers as many
-/// requests in that time.
+/// How many visits a thread may buffer between two flushes. Further visits are dropped, but no thread answers that many
+/// requests so quickly.
 const MAX_VISITS: usize = 65_536;
-/// The same limit for their texts and tags, in bytes.
+/// How many bytes of headers, queries and tags a thread may buffer between two flushes.
 const MAX_BYTES: usize = 32 << 20;
-/// The longest text of each kind, in bytes. Longer ones are cut.
+/// Each header, query and UTM parameter is truncated to this many bytes.
 const MAX_TEXT: usize = 512;
-/// How many UTM parameters of a target are looked at. Five of them count.
+/// How many `utm_*` parameters of a target URL are copied. Only the five standard parameters appear in statistics.
 const MAX_UTM: usize = 10;
 
-/// Takes the visits of this process.
+/// Buffers the visits of this process, per thread, until the sender task takes them.
 #[derive(Debug)]
 pub struct Collector {
     /// The visits of each thread. A lock is only held to add a visit, or to replace a full list by an empty one.
     threads: ThreadLocal<Mutex<Visits>>,
-    /// Notified when a list is half full, so that the visits are taken early.
+    /// Notified when a thread's buffer is half full, so that it is flushed early.
     half_full: Notify,
     shed: Counter,
 }
@@ -40,30 +40,31 @@ pub struct Collector {
 /// A request for a short URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visit<'a> {
-    /// When it was answered.
+    /// When the request was answered.
     pub at: UnixMs,
     /// What the visitor asked for.
     pub target: Target,
-    /// The query of the URL to which they were sent. Its UTM parameters count, unless the short URL has its own.
+    /// The query of the redirect's target URL. Its UTM parameters are counted, unless the short URL has the same
+    /// parameters.
     pub target_query: &'a str,
-    /// False if it can't have come from a person, such as a HEAD request. Otherwise the profile's `User-Agent` decides.
+    /// False if the request can't be a person's, such as a HEAD request. Otherwise, the `User-Agent` decides.
     pub is_person: bool,
     /// Whether the short URL came from a QR code.
     pub is_scan: bool,
-    /// What the client said. `None` for people who don't want to be tracked.
+    /// The visitor's address and headers. `None` for people who don't want to be tracked.
     pub profile: Option<Profile<'a>>,
 }
 
 /// What a visitor asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// This link, which redirected them.
+    /// The link that redirected the visitor.
     Link(Arc<Link>),
     /// A code that doesn't exist.
     Missing(Box<str>),
 }
 
-/// What a browser says about itself and its user.
+/// The address, headers and query of a request, from which the statistics about visitors are derived.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Profile<'a> {
     /// The address that sent the request.
@@ -80,7 +81,7 @@ pub struct Profile<'a> {
     pub query: &'a [u8],
 }
 
-/// A visit that was collected. It doesn't keep its link in memory, whose targets can have 100 kB.
+/// A visit, read back from the buffer. It holds no reference to the link, because a link's targets can take 100 kB.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Collected<'a> {
     pub(super) at: UnixMs,
@@ -101,7 +102,7 @@ pub(super) enum Clicked {
     Missing(Box<str>),
 }
 
-/// A list of visits. All texts are in one subchunk of memory, so that adding a visit needs no allocation in most cases.
+/// A buffer of visits. Their strings share one byte vector, so that adding a visit rarely allocates.
 #[derive(Debug, Default)]
 pub(super) struct Visits {
     list: Vec<StoredVisit>,
@@ -132,7 +133,7 @@ impl Collector {
         Self { threads: ThreadLocal::new(), half_full: Notify::new(), shed }
     }
 
-    /// Resolves when a list is half full.
+    /// Resolves when a thread's buffer is half full.
     pub(super) async fn half_full(&self) {
         self.half_full.notified().await;
     }
@@ -171,7 +172,6 @@ fn take_thread(thread: &Mutex<Visits>) -> Visits {
 }
 
 impl<'a> Collected<'a> {
-    /// The tags of the link.
     pub(super) fn tags(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         std::str::from_utf8(self.tags).unwrap_or_default().split_terminator(',')
     }
@@ -218,7 +218,7 @@ impl Visits {
         });
     }
 
-    /// Passes each visit to `read`, in the order in which they were added. Other tasks get their turn in between.
+    /// Passes each visit to `read`, oldest first. Yields to other tasks regularly.
     pub(super) async fn read(self, mut read: impl FnMut(Collected<'_>)) {
         const AT_ONCE: usize = 256;
         let mut texts = &self.texts[..];
@@ -363,7 +363,8 @@ mod tests {
             locked.wait();
             let held: Vec<_> = collector.threads.iter().map(Mutex::lock).collect();
             locked.wait();
-            // The visitor waits for the lock. If it dropped the visit instead, it would do so in this time.
+            // The recording thread must block on the lock. If it dropped the visit instead, it would finish within this
+            // timeout.
             let _ = visitor.recv_timeout(Duration::from_millis(20));
             drop(held);
         });

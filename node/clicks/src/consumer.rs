@@ -27,21 +27,19 @@ use super::redis_stream::{ClickStream, Entry};
 use super::subchunks::{MAX_COST, cost_of_chunk, mark, subchunks};
 use super::writer::{WriteError, Writer};
 
-/// While another node has the turn to count, that node reads the stream too, so that more nodes cause no more
-/// transactions. This node still reads it this often, in case the other one can't reach Redis.
+/// How often a node without the counting lease reads the stream, in case the lease holder can't reach Redis. Normally
+/// the lease holder does the reading, so that more nodes don't cause more transactions.
 const STANDBY_PAUSE: Duration = Duration::from_secs(5);
-/// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How many entries are read at a time. Their sizes aren't known before, and Redis must answer within 250 ms.
 const ENTRIES: BatchSize = BatchSize::new(8, 64, Duration::from_millis(80)).at_least(8);
-/// The stream is behind if there was always more to count for this long.
+/// The consumer counts as lagging once it has had a backlog for this long.
 const BEHIND_AFTER: Duration = Duration::from_millis(300);
 /// How long entries in an unknown format are left to newer nodes. Upgrading all nodes takes less time.
 const LEFT_TO_NEWER_NODES: Duration = Duration::from_hours(1);
-/// Entries that are older than this are not counted: the number of their chunk may soon be deleted from the database,
-/// and then a repeated chunk can't be recognized.
+/// Older stream entries aren't counted: the database may soon forget their chunk IDs, and then can't detect duplicates.
 const STALE_AFTER: Duration = Duration::from_hours(6 * 24);
-/// When consumers of processes that have ended are removed from the group.
+/// How long a consumer must be idle before it is removed from the Redis consumer group.
 const CONSUMER_FORGOTTEN_AFTER: Duration = Duration::from_hours(24);
 const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
 
@@ -49,10 +47,10 @@ const CONSUMERS_CHECKED_EVERY: Duration = Duration::from_hours(1);
 #[derive(Debug)]
 pub(super) struct Consumer {
     stream: ClickStream,
-    /// Each chunk has the ID of its entry as its label.
+    /// Writes chunks to the database. Each chunk is labelled with the ID of its stream entry.
     writer: Writer<String>,
     clock: RetentionClock,
-    /// Tells the sender that the database works, but that new entries would wait.
+    /// Set while the database works but this consumer lags. The sender then bypasses the stream.
     is_behind: Arc<AtomicBool>,
     metrics: ClickMetrics,
     options: ClickOptions,
@@ -61,11 +59,12 @@ pub(super) struct Consumer {
     packed: VecDeque<Entry>,
     /// Whether the last read got as many entries as it asked for.
     was_read_full: bool,
-    /// The entries whose chunks the writer has, by their ID.
+    /// The stream entries that are being written to the database, by entry ID.
     open: HashMap<String, OpenEntry>,
     group_created: bool,
     claim_cursor: String,
-    /// Set after a failed read, which may have given entries to this node although its answer was lost.
+    /// The cursor for rereading this consumer's pending entries. Set after a failed read, because Redis may have
+    /// assigned entries to this node in a reply that was lost.
     held_cursor: Option<String>,
     next_claim: Instant,
     next_check: Instant,
@@ -100,9 +99,10 @@ enum BatchError {
 /// What to do with an entry.
 enum Verdict {
     Count(ClickChunk),
-    /// Another node has settled it.
+    /// Another node has already processed and deleted the entry.
     Settled,
-    /// It is left to a newer node, or to one that knows the database's time.
+    /// Leave the entry in the stream: its format is too new for this node, or this node doesn't know the database's
+    /// time yet.
     Leave,
     Damaged,
     Stale,
@@ -138,7 +138,7 @@ impl Consumer {
         }
     }
 
-    /// Reads until `stop` is cancelled. Another node then takes over the entries that are not settled.
+    /// Consumes the stream until `stop` is cancelled. Another node then claims the unacknowledged entries.
     pub(super) async fn run(mut self, mut is_standing_by: watch::Receiver<bool>, stop: CancellationToken) {
         let mut caught_up_at = Instant::now();
         while !stop.is_cancelled() {
@@ -164,10 +164,11 @@ impl Consumer {
         }
     }
 
-    /// Reads, counts and settles one batch. Returns whether more is waiting.
+    /// Reads one batch of entries, writes it to the database, and acknowledges it. Returns whether more work is
+    /// waiting.
     async fn process_batch(&mut self) -> Result<bool, BatchError> {
         self.release_failed();
-        // What was read before is counted even if Redis fails now.
+        // Entries that were read earlier are still written to the database if this read fails.
         let read = self.read().await;
         let mut finished = Finished::default();
         let counted = self.count(&mut finished).await;
@@ -179,7 +180,8 @@ impl Consumer {
         Ok(has_work || (has_counted && self.writer.failed().len() > 0))
     }
 
-    /// Forgets the entries that still fail when other nodes may take them over. They stay in the stream.
+    /// Stops retrying entries that still fail after `claim_after`. They stay in the stream, where any node can claim
+    /// them.
     fn release_failed(&mut self) {
         let before = self.open.len();
         for id in self.writer.failed() {
@@ -222,7 +224,8 @@ impl Consumer {
         Ok(entries)
     }
 
-    /// Entries that were read before: by this node, if the answer was lost, or by one that hasn't settled them in time.
+    /// Fetches pending entries: this node's own after a lost reply, or entries that any node has left unacknowledged
+    /// for too long.
     async fn old_entries(&mut self, count: usize) -> Result<Vec<Entry>, RedisError> {
         let now = Instant::now();
         if now >= self.next_check {
@@ -247,12 +250,12 @@ impl Consumer {
         Ok(Vec::new())
     }
 
-    /// Adds a batch to the database. Returns whether there was one.
+    /// Writes one batch of chunks to the database's queue. Returns whether anything was written.
     async fn count(&mut self, finished: &mut Finished) -> Result<bool, WriteError> {
         while self.writer.room() > 0
             && let Some(entry) = self.packed.pop_front()
         {
-            // A node also takes over its own entries.
+            // `XAUTOCLAIM` can return entries that this node is already writing.
             if !self.open.contains_key(&entry.id) {
                 self.unpack(entry, finished).await?;
             }

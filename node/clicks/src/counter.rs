@@ -1,7 +1,8 @@
-//! Moves clicks from the database's queue into the statistics, in *rounds*. One node at a time has the turn to do so.
+//! Moves clicks from the database's queue into the statistics, in *rounds*. Only the node that holds a lease does so.
 //!
-//! A round writes each row about once, however many clicks it got. So the more there was to count, the longer the next
-//! round waits. It begins at once when no more clicks arrive, or so many that counting them later would end too late.
+//! A round writes each row of statistics about once, however many clicks the row got. So the more there was to count,
+//! the longer the pause before the next round. The pause ends early if clicks stop arriving, or if so many arrive that
+//! the statistics would get too late.
 
 mod plan;
 #[cfg(test)]
@@ -24,26 +25,29 @@ use self::plan::{Plan, Speed, pause_after};
 use super::subchunks::MAX_COST;
 use super::writer::{WriteError, in_time};
 
-/// How long a turn lasts unless it is renewed. If the counting node is killed, another one takes over after this time.
+/// How long the counting lease lasts unless it is renewed. If its holder is killed, another node takes over after this
+/// time.
 const LEASE: Duration = Duration::from_secs(5);
-/// How often a turn is renewed, and how often the other nodes ask for it while clicks are waiting.
+/// How often the lease is renewed, and how often the other nodes try to acquire it while clicks are waiting.
 const ASK_EVERY: Duration = Duration::from_secs(2);
-/// How often the node that has the turn looks at the queue.
+/// How often the lease holder polls the queue.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How often an idle node looks for clicks that a node has left behind.
+/// How often an idle node polls the queue, for clicks that another node has queued but not counted.
 const IDLE_LOOK_EVERY: Duration = Duration::from_secs(15);
-/// After this time without a new batch, waiting saves no work.
+/// If no batch has arrived for this long, counting starts at once, because waiting would merge no more clicks.
 const QUIET_AFTER: Duration = Duration::from_secs(1);
-/// After this time, a round gives way to the next one, in which all owners get their turn again.
+/// The time limit of a counting round. The next round starts at once, and includes all owners with waiting clicks
+/// again.
 const LONGEST_ROUND: Duration = Duration::from_secs(10);
 /// How often a round lists the queue again, so that each partition is counted up to its newest clicks.
 const LIST_EVERY: Duration = Duration::from_secs(1);
-/// How often the work that has piled up is estimated during a pause.
+/// How often the time to count the backlog is estimated between rounds, to start the next round early if necessary.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(3);
 /// How long a node that stops goes on counting. The rest stays in the queue.
 const LAST_ROUND: Duration = Duration::from_secs(2);
 const BATCHES_PER_OWNER: u32 = 100_000;
-/// The most that one owner's batches may cost once the statistics are [`OVERDUE`]. That is several million counts.
+/// The limit on one owner's queued clicks, in bytes of `Count::cost`: several million counts. The excess is dropped
+/// once the statistics are [`OVERDUE`].
 const MAX_QUEUED: u32 = 2 << 30;
 const OVERDUE: Duration = Duration::from_mins(1);
 
@@ -56,11 +60,11 @@ pub(super) struct Counter {
     metrics: ClickMetrics,
     /// Notified when this node has appended to the queue.
     pub(super) appended: Arc<Notify>,
-    /// Whether another node has the turn.
+    /// Whether another node holds the counting lease.
     pub(super) is_standing_by: watch::Sender<bool>,
-    /// When this node took or renewed the turn, if it has it.
+    /// When this node last acquired or renewed the counting lease. `None` if it doesn't hold the lease.
     turn: Option<Instant>,
-    /// The queue as it was last seen, and when it last got a new batch or was emptied.
+    /// The queue's state at the last poll. `changed_at` is when that state last changed, or a round ended.
     backlog: Option<Backlog>,
     changed_at: Instant,
     next_round: Instant,
@@ -68,7 +72,8 @@ pub(super) struct Counter {
     last_round: (Instant, Speed),
     estimated_at: Instant,
     batch_size: BatchSize,
-    /// The batches of failed transactions. They come last, in halves, so that one that always fails stops no other.
+    /// The batch IDs of failed transactions, retried at the end of a round. Each failure splits the list in half, so
+    /// that a batch that always fails doesn't block the other batches.
     retries: VecDeque<Vec<i64>>,
     is_failing: bool,
 }
@@ -135,7 +140,8 @@ impl Counter {
         self.look().await?;
         if self.backlog.is_none() {
             self.is_standing_by.send_replace(false);
-            // Nodes that stand by rely on this one until they ask again.
+            // Keep the lease a little longer: standby nodes rely on this node to count until their next attempt to
+            // acquire it.
             if self.changed_at.elapsed() > ASK_EVERY {
                 self.release_lease().await?;
             }
@@ -169,7 +175,7 @@ impl Counter {
         self.backlog.map_or(Duration::ZERO, |backlog| self.clock.stamp().since(backlog.since))
     }
 
-    /// Takes or renews the turn, if that is due.
+    /// Whether this node holds the counting lease. First tries to acquire or renew it, if that is due.
     async fn has_lease(&mut self) -> Result<bool, WriteError> {
         if self.turn.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
             let asked = Instant::now();
@@ -182,7 +188,7 @@ impl Counter {
     async fn release_lease(&mut self) -> Result<(), WriteError> {
         if self.turn.take().is_some() {
             in_time(self.queue.acquire_lease(self.process, Duration::ZERO)).await?;
-            // Another node may have appended a batch, and have been refused, since the last look.
+            // Poll once more: since the last poll, another node may have queued a batch and failed to get the lease.
             self.appended.notify_one();
         }
         Ok(())
@@ -201,7 +207,7 @@ impl Counter {
             if self.count(&ids).await {
                 self.batch_size.succeeded(cost, started.elapsed());
                 speed.add(cost, started.elapsed());
-                // The metric includes the time of the round.
+                // Update the metric for the queue's delay during the round too.
                 self.look().await?;
             } else {
                 self.batch_size.failed();
@@ -219,7 +225,8 @@ impl Counter {
         Ok(())
     }
 
-    /// Returns the batches that haven't failed, and when to list them again. That takes a tenth of the time at most.
+    /// Lists the queued batches, except failed batches. Also returns when to list again, so that listing takes at most
+    /// a tenth of the time.
     async fn list(&self) -> Result<(Vec<Batch>, Instant), WriteError> {
         let began = Instant::now();
         let mut batches = in_time(self.queue.batches(BATCHES_PER_OWNER)).await?;
@@ -228,7 +235,7 @@ impl Counter {
         Ok((batches, began + LIST_EVERY.max(10 * began.elapsed())))
     }
 
-    /// The cost that fits into the longest transaction that the database allows.
+    /// The batch size, scaled up from the usual duration of a transaction to the longest that the database allows.
     fn largest_transaction(&self) -> usize {
         let TransactionTime { usual, longest } = self.queue.transaction_time();
         let cost = self.batch_size.size() as u128 * longest.as_micros() / usual.as_micros().max(1);
@@ -274,7 +281,7 @@ impl Counter {
         Ok(())
     }
 
-    /// Logs the first failure that holds up clicks.
+    /// Records a failure. Logs only the first failure in a row, and only if clicks are waiting.
     fn report(&mut self, error: &WriteError) {
         self.metrics.counting.failed(error);
         if self.backlog.is_some() && !std::mem::replace(&mut self.is_failing, true) {

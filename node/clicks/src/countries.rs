@@ -16,10 +16,10 @@ use stint_model::ports::error_chain::Chain;
 
 /// How often the file is checked for changes.
 const CHECKED_EVERY: Duration = Duration::from_mins(1);
-/// If none of a file's first networks has a country, it counts as having none.
+/// How many networks are sampled from the start of the file, to check that it contains countries.
 const SAMPLED_NETWORKS: usize = 10_000;
 
-/// The countries of all networks.
+/// Maps IP addresses to countries, with a MaxMind database file.
 #[derive(Debug)]
 pub struct Countries {
     path: PathBuf,
@@ -37,28 +37,21 @@ struct Networks {
 /// Why the file can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CountriesError {
-    /// It can't be read.
     #[error("the file {} can't be read", .path.display())]
     Unreadable {
-        /// Which file.
         path: PathBuf,
-        /// What the system said.
         #[source]
         source: std::io::Error,
     },
-    /// It has another format.
     #[error("the file {} is not in the format of MaxMind (.mmdb)", .path.display())]
     Malformed {
-        /// Which file.
         path: PathBuf,
-        /// What the reader said.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 }
 
 impl Countries {
-    /// Reads the file.
     pub fn open(path: &Path) -> Result<Self, CountriesError> {
         Ok(Self { path: path.to_owned(), networks: RwLock::new(Networks::read(path)?) })
     }

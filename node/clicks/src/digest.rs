@@ -1,8 +1,8 @@
-//! Turns visits into counts, and keeps these until they are sent. After this, nothing is left by which a visitor could
-//! be recognized on another day.
+//! Aggregates visits into counts per link, and buffers the counts until they are sent. The counts contain nothing by
+//! which a visitor could be recognized on another day.
 //!
-//! The number of links with waiting clicks is limited, and so is the memory for what is known about the clicks. An owner
-//! who fills them loses clicks or details, but the others don't. Owners also take turns when counts are sent.
+//! The number of buffered links is limited, and so is the memory for details such as referrers. An owner who exhausts a
+//! limit loses clicks or details, but other owners don't. Counts are sent round-robin by owner.
 
 #[cfg(test)]
 mod tests;
@@ -31,15 +31,16 @@ use super::salts::Salts;
 
 /// The memory for visitors, referrers and other details, in bytes. Above this, clicks count without them.
 const MAX_DETAILS: usize = 32 << 20;
-/// An owner who uses less than this part of a limit can go on when it is reached, until twice the limit is in use.
+/// When a shared limit is reached, owners who use less than 1/64 of it may continue, until the total is twice the
+/// limit.
 const SMALL_SHARE: usize = 64;
 
 /// Counts that wait to be sent.
 #[derive(Debug)]
 pub(super) struct Digest {
-    /// Only owners with waiting clicks.
+    /// The buffered clicks of each owner. Owners without clicks have no entry.
     owners: BTreeMap<OwnerId, OwnerClicks>,
-    /// The owner whose turn it was last.
+    /// The round-robin cursor: the owner whose clicks were taken last.
     last_turn: OwnerId,
     /// Requests for codes that don't exist.
     missing: BTreeMap<Quarter, Tally>,
@@ -48,7 +49,8 @@ pub(super) struct Digest {
     agents: Agents,
     describer: Describer,
     shed: Counter,
-    /// Without further domains, the sums of the first one would only repeat those of the owners.
+    /// Tells whether there are several short domains. With only one, totals per domain are skipped, because they would
+    /// equal the totals per owner.
     pub(super) domains: Option<Arc<dyn KnowsDomains>>,
 }
 
@@ -58,7 +60,7 @@ struct OwnerClicks {
     links: BTreeMap<(Key, Quarter), LinkClicks>,
     /// The keys of `links`, the oldest first.
     order: VecDeque<(Key, Quarter)>,
-    /// The memory that their details take.
+    /// The bytes that this owner's details, such as visitors and referrers, take in memory.
     details: usize,
 }
 
@@ -76,7 +78,7 @@ struct Budget {
     limit: usize,
 }
 
-/// Finds out what is counted about a person.
+/// Derives the details of a click: visitor hash, country, browser, referrer, language and UTM parameters.
 #[derive(Debug)]
 struct Describer {
     salts: Arc<Salts>,
@@ -105,7 +107,7 @@ impl Digest {
         }
     }
 
-    /// Resolves when visitors can be recognized on all nodes, or when this takes too long.
+    /// Waits, with a timeout, for the shared salts with which all nodes hash visitors.
     pub(super) async fn prepare(&self) {
         self.describer.salts.known().await;
     }
@@ -172,7 +174,7 @@ impl Digest {
         }
     }
 
-    /// Takes counts that cost about `room`.
+    /// Removes and returns buffered counts, until the sum of their `Count::cost` reaches `room`.
     pub(super) fn take(&mut self, room: usize) -> Vec<Count> {
         let (mut counts, mut used) = (Vec::new(), 0);
         let has_further_domains = self.domains.as_ref().is_some_and(|domains| domains.has_further());
@@ -197,7 +199,7 @@ impl Digest {
         counts
     }
 
-    /// Takes the link that has waited longest, of the owner whose turn it is.
+    /// Removes the oldest buffered link of the next owner, in round-robin order.
     fn take_link(&mut self) -> Option<(OwnerId, (Key, Quarter), LinkClicks)> {
         let later = self.owners.range((Bound::Excluded(self.last_turn), Bound::Unbounded));
         self.last_turn = *later.chain(&self.owners).next()?.0;
@@ -215,7 +217,8 @@ impl Digest {
 }
 
 impl Describer {
-    /// The campaign of a target says nothing about the visitor, so it also counts for those who aren't tracked.
+    /// Adds the details of a click to `tally`. The target URL's UTM parameters (`utm`) reveal nothing about the
+    /// visitor, so they are counted even for visitors who aren't tracked.
     fn describe(&self, tally: &mut Tally, quarter: Quarter, person: Option<(Profile<'_>, Agent)>, utm: &[u8]) {
         let own = person.map_or(&b""[..], |(profile, _)| profile.query);
         if !(own.is_empty() && utm.is_empty()) {

@@ -11,28 +11,30 @@ use stint_model::domain::statistics::values::Values;
 use stint_model::domain::statistics::visitors::Visitors;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 
-/// The version of the format that is written. Each count names the groups of its link.
+/// The format version that this node writes. Each count lists the groups that its link belongs to, such as tags and
+/// owner.
 const VERSION: u8 = 3;
-/// Older nodes send the next two while a fleet is being upgraded. This one has a separate count for each group.
+/// The format with a separate count for each group of links, such as a tag. Older nodes send it during a rolling
+/// upgrade.
 const WITHOUT_GROUPS: u8 = 2;
-/// This one only has the clicks on each link and day.
+/// The format with only the clicks per link and day. Older nodes send it during a rolling upgrade.
 const DAYS_ONLY: u8 = 1;
 
-/// Subject, quarter hour, clicks by people, requests by programs, visitors, values.
+/// A count in format 2: subject, quarter hour, clicks by people, requests by bots, visitors, and details such as
+/// referrers.
 type WireCount = (i64, i32, u64, u64, Vec<u8>, Vec<u8>);
-/// Link, day, clicks.
+/// A count in format 1: link key, day, clicks.
 type WireDay = (i64, i32, u64);
 
 /// Why bytes can't be read as a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unreadable {
-    /// They are damaged.
     Damaged,
-    /// A newer version of Stint wrote them.
+    /// A newer version of Stint wrote the entry.
     NewerVersion,
 }
 
-/// The version, then the chunk's number and its counts in the format Postcard.
+/// Encodes a stream entry with Postcard: the format version, the chunk's ID, and its counts.
 pub(super) fn encode(chunk: &ClickChunk) -> Vec<u8> {
     let head = postcard::to_allocvec(&(VERSION, chunk.id.process, chunk.id.seq));
     Count::write_all(&chunk.counts, head.expect("numbers always fit into a growing vector"))
@@ -101,7 +103,7 @@ mod tests {
         }
     }
 
-    /// The counts in the database's queue have this form too.
+    /// The encoding must stay stable, also because the database's queue stores counts in it.
     #[test]
     fn the_format_stays_as_it_is() {
         let chunk = ClickChunk { id: ChunkId { process: 7, seq: 9 }, ..chunk(&[(link(5), 1, 2, 3)]) };

@@ -1,8 +1,12 @@
-//! Counts clicks. Each node collects the visits of its redirects in memory, counts them, and sends the counts to a
-//! Redis stream ten times a second. From there, each chunk of counts moves exactly once to a queue in the database.
-//! Without Redis, or while the stream is behind, nodes append to that queue directly. One node at a time adds the
-//! queue to the statistics.
+//! Turns redirects into click statistics, in the background. Begin with [`start`], which connects these stages:
 //!
+//! 1. `collector` buffers each visit in memory, and `digest` aggregates the visits into counts per link.
+//! 2. `sender` sends the counts to a Redis stream in *chunks*, ten times a second.
+//! 3. `consumer` moves each chunk exactly once to a queue in the database. Without Redis, or while the consumer lags,
+//!    the sender appends to that queue directly.
+//! 4. `counter` adds the queue to the statistics, on the one node that holds a lease.
+//!
+//! Chunks and transactions are sized by *cost*: an estimate of the database's work, in bytes (`Count::cost`).
 //! `docs/running/failures.md` says which clicks can be lost, and `docs/reference/limits.md` has the sizes.
 
 mod agent;
@@ -60,16 +64,16 @@ pub struct ClickOptions {
     pub keep_days: u16,
     /// How many days the counts of a quarter hour are kept.
     pub keep_quarter_hour_days: u16,
-    /// Where the countries of visitors are found, if they are known.
+    /// The database that maps IP addresses to countries, if one is configured.
     pub countries: Option<Arc<Countries>>,
-    /// The short domains, for which there are sums too.
+    /// The short domains. If there are several, the statistics also have totals per domain.
     pub domains: Option<Arc<dyn KnowsDomains>>,
     /// How often collected clicks are sent. A crash loses the clicks of up to this time.
     pub send_every: Duration,
     /// The pause after reading all new entries of the stream.
     pub poll_every: Duration,
-    /// How long a node may hold a chunk without settling it, before another node takes it over. Older releases wait
-    /// longer, so during an upgrade, the entries that they can't read go to a new node.
+    /// How long a stream entry may stay unacknowledged before another node claims it. Older releases wait longer, so
+    /// during an upgrade, new nodes get the entries that old nodes can't read.
     pub claim_after: Duration,
     /// How long a stopping node tries to deliver the last chunks to Redis or the database.
     pub stop_patience: Duration,
@@ -92,7 +96,7 @@ impl ClickOptions {
     }
 }
 
-/// What the rest of a node needs of the counting.
+/// The handles through which the rest of a node records clicks, waits for them, and reads their metrics.
 #[derive(Debug)]
 pub struct Clicks {
     pub collector: Arc<Collector>,

@@ -35,8 +35,8 @@ pub(super) fn language(header: &[u8]) -> Option<String> {
     is_language.then(|| String::from_utf8_lossy(first).to_ascii_lowercase())
 }
 
-/// The UTM parameters of a click. Each counts once: with its first value in the query of the short URL, or else in that
-/// of the target.
+/// The UTM parameters of a click, from the queries of the short URL (`own`) and the target URL. The first value of each
+/// parameter wins, and the short URL comes first.
 pub(super) fn campaign(own: &[u8], of_target: &[u8]) -> Vec<(Kind, String)> {
     let mut found: Vec<(Kind, String)> = Vec::new();
     for query in [own, of_target].into_iter().filter(|query| query.windows(4).any(|part| part == b"utm_")) {

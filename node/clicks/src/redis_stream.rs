@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use stint_redis::server::{Connection, RedisServer, Refusal};
 
-/// The name of the first deployment's stream.
+/// The stream's Redis key. If deployments share a Redis, all but the first insert their ID into this key.
 const STREAM: &str = "stint:clicks";
 /// The stream for the last entries that could not be counted, so that people can inspect them.
 const ASIDE: &str = "stint:clicks:aside";
@@ -45,7 +45,7 @@ end
 return forgotten
 ";
 
-/// The stream, as one process uses it.
+/// This process's client for the Redis stream of clicks.
 #[derive(Clone, Debug)]
 pub(super) struct ClickStream {
     server: RedisServer,
@@ -57,18 +57,17 @@ pub(super) struct ClickStream {
 /// One entry of the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
-    /// Its ID in Redis: when it was added, in milliseconds, and a counter.
+    /// The entry's ID in Redis: a Unix time in milliseconds, and a sequence number.
     pub(super) id: String,
-    /// Its content. `None` if it isn't a chunk, or was deleted.
+    /// The encoded chunk. `None` if the entry has no field `chunk`, or was deleted.
     pub(super) bytes: Option<Vec<u8>>,
-    /// Whether it was deleted, because another node has settled it.
+    /// Whether another node has already processed and deleted the entry.
     pub(super) deleted: bool,
 }
 
 /// Why chunks were not added.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum AddError {
-    /// The stream is full.
     #[error("the stream is full: {0} entries are not counted yet")]
     Full(usize),
     /// Redis failed. The chunks may have been added.
@@ -86,12 +85,11 @@ impl ClickStream {
         self.wake.notify_one();
     }
 
-    /// Returns when [`ClickStream::wake_consumer`] was called since this returned the last time.
+    /// Waits for a call of [`ClickStream::wake_consumer`]. Returns at once if there was a call since the last wait.
     pub(super) async fn woken(&self) {
         self.wake.notified().await;
     }
 
-    /// The server that has the stream.
     pub(super) const fn server(&self) -> &RedisServer {
         &self.server
     }
@@ -126,7 +124,7 @@ impl ClickStream {
         Ok(reply.is_some_and(|reply| reply.keys.iter().any(|key| !key.ids.is_empty())))
     }
 
-    /// How many entries are not settled, whether a process holds them or not.
+    /// How many entries the stream has, both unread and unacknowledged.
     pub(super) async fn length(&self) -> Result<usize, RedisError> {
         let mut connection = self.server.connection().await?;
         self.report_error(redis::cmd("XLEN").arg(self.key(STREAM).await?).query_async(&mut connection).await)
@@ -159,9 +157,10 @@ impl ClickStream {
         }
     }
 
-    /// Reads at most `count` new entries. This process holds them until it settles them or another one claims them.
+    /// Reads at most `count` new entries. They stay pending for this process until it acknowledges them or another
+    /// process claims them.
     ///
-    /// With `held_after`, it reads the entries after this ID that this process already holds.
+    /// With `held_after`, rereads this process's pending entries after that entry ID instead.
     pub(super) async fn read(&self, count: usize, held_after: Option<&str>) -> Result<Vec<Entry>, RedisError> {
         let mut connection = self.server.connection().await?;
         let stream = self.server.claim_key_space().await?.key(STREAM);
@@ -188,18 +187,18 @@ impl ClickStream {
         Ok((reply.next_stream_id, reply.claimed.into_iter().map(Entry::from).collect()))
     }
 
-    /// Removes entries from the stream that were counted or can't be, and keeps those in `aside` for inspection.
+    /// Acknowledges and deletes the entries `settled`. First copies the entries in `aside` to a dead-letter stream.
     pub(super) async fn settle(&self, settled: &[String], aside: &[Entry]) -> Result<(), RedisError> {
         if settled.is_empty() {
             return Ok(());
         }
         let mut connection = self.server.connection().await?;
         let space = self.server.key_space().await?;
-        // Not in the pipeline below, because a cluster has this stream in another slot.
+        // Not part of the pipeline below, because in Redis Cluster the dead-letter stream is in another hash slot.
         for bytes in aside.iter().filter_map(|entry| entry.bytes.as_deref()) {
             let mut add = redis::cmd("XADD");
             add.arg(space.key(ASIDE)).arg("MAXLEN").arg(MAX_ASIDE).arg("*").arg(FIELD).arg(bytes);
-            // A full Redis must still get rid of the entries.
+            // Ignore errors: if Redis is out of memory, the entries must still be deleted below.
             drop(self.report_error(add.exec_async(&mut connection).await));
         }
         let mut settling = redis::pipe();
@@ -225,7 +224,7 @@ impl ClickStream {
         self.report_error(pipeline.query_async(connection).await)
     }
 
-    /// Reports an error to the server's connection.
+    /// Returns `answer` unchanged, but reports an error to `RedisServer`, which replaces a broken connection.
     fn report_error<T>(&self, answer: RedisResult<T>) -> RedisResult<T> {
         if let Err(error) = &answer {
             self.server.report_failure(error);
@@ -239,7 +238,7 @@ fn millis(time: Duration) -> u64 {
 }
 
 impl Entry {
-    /// When it was added, by Redis's clock, in Unix milliseconds.
+    /// When the entry was added, by Redis's clock, in Unix milliseconds.
     pub(super) fn added_at(&self) -> Option<u64> {
         self.id.split('-').next()?.parse().ok()
     }

@@ -18,9 +18,8 @@ use stint_telemetry::failing::TaskMonitor;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// How often the salts are read. That of the next day is known long before the day begins.
+/// How often the salts are read from the database. Each read includes tomorrow's salt, so it is known in time.
 const READ_EVERY: Duration = Duration::from_hours(1);
-/// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// How long a node that starts waits for the first salts before it counts visits without them.
 const FIRST_WITHIN: Duration = Duration::from_secs(1);
@@ -28,14 +27,14 @@ const FIRST_WITHIN: Duration = Duration::from_secs(1);
 /// The salts of today and tomorrow.
 #[derive(Debug)]
 pub(super) struct Salts {
-    /// The first day, with its salt and that of the next day. `None` until they were read.
+    /// A day, and the salts for that day and the next. `None` until the first read from the database.
     known: watch::Sender<Option<(Day, [Salt; 2])>>,
-    /// For days whose salt can't be read. Only this process has it, so a visitor of several nodes counts several times.
+    /// The fallback for days whose shared salt can't be read. It differs between nodes, so a visitor then counts once
+    /// per node.
     own: Salt,
 }
 
 impl Salts {
-    /// Knows no salts yet.
     pub(super) fn new(entropy: &dyn Entropy) -> Self {
         Self { known: watch::Sender::new(None), own: random_128(entropy) }
     }
@@ -52,7 +51,8 @@ impl Salts {
         let _ = timeout(FIRST_WITHIN, known.wait_for(Option::is_some)).await;
     }
 
-    /// The hash of a visitor on this day. The address of an IPv6 network is enough, because phones change the rest.
+    /// The hash that identifies a visitor on `day`. Only the prefix of an IPv6 address is hashed, because phones rotate
+    /// the rest.
     pub(super) fn hash(&self, day: Day, sender: IpAddr, agent: &[u8]) -> u32 {
         let mut hasher = SipHasher24::new_with_key(&self.of(day));
         let network = match Client::at(sender) {

@@ -1,8 +1,8 @@
 //! Sends the collected clicks to the Redis stream. If that fails, it writes them to the database, and if that fails
-//! too, it keeps them in memory and tries again.
+//! too, it keeps them in memory and retries.
 //!
-//! A chunk keeps its number, however often and wherever it is sent, so it can be sent again if the result is unknown.
-//! Chunks are made only when they can be sent. Until then, clicks wait in the digest, where owners take turns.
+//! A chunk keeps its ID, however often and wherever it is sent, so retries are idempotent. Chunks are built only when
+//! they can be sent. Until then, clicks wait in the `Digest`, which serves owners round-robin.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,7 +22,7 @@ use super::redis_stream::ClickStream;
 use super::subchunks::{MAX_COST, divide};
 use super::writer::Writer;
 
-/// How long Redis isn't tried again after it failed.
+/// The backoff after Redis has failed. Meanwhile, clicks go straight to the database.
 const STREAM_PAUSE: Duration = Duration::from_secs(1);
 /// How often a node that is stopping says how many clicks are left.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
@@ -76,7 +76,7 @@ impl Sender {
         !self.digest.is_empty() || self.delivery.writer.chunks().next().is_some()
     }
 
-    /// Sends some clicks, and returns whether it could. If this takes long, visits are still counted.
+    /// Sends one batch of chunks, and returns whether any were accepted. Keeps draining the collector while it waits.
     async fn send_and_collect(&mut self) -> bool {
         let to_stream = self.delivery.can_stream() && !self.delivery.should_bypass_stream();
         self.delivery.take_chunks(&mut self.digest, to_stream);
@@ -139,7 +139,8 @@ impl Delivery {
         self.stream.is_some() && self.stream_paused_until.is_none_or(|until| until <= Instant::now())
     }
 
-    /// The stream is counted in order, so in a long one, every owner's clicks would wait for those of the busiest.
+    /// Whether to write straight to the database because the stream has a backlog. The stream is FIFO, so all owners'
+    /// clicks would wait behind the busiest owner's.
     fn should_bypass_stream(&self) -> bool {
         self.is_stream_behind.load(Ordering::Relaxed) && self.writer.failed().len() == 0
     }
@@ -165,7 +166,7 @@ impl Delivery {
         has_delivered
     }
 
-    /// Returns whether the stream accepted some chunks. Even if this is false, it may have them.
+    /// Sends chunks to the Redis stream. Returns whether that succeeded. After a failure, they may still have arrived.
     async fn send_to_stream(&mut self) -> bool {
         let (ids, entries): (Vec<ChunkId>, Vec<Vec<u8>>) =
             self.writer.chunks().take(CHUNKS_AT_ONCE).map(|chunk| (chunk.id, encode(chunk))).unzip();
@@ -191,7 +192,7 @@ impl Delivery {
         }
     }
 
-    /// Returns whether the database accepted some chunks. Even if this is false, it may have them.
+    /// Writes chunks to the database. Returns whether any were written. After a failure, they may still be committed.
     async fn write_to_store(&mut self) -> bool {
         match self.writer.write().await {
             Ok(written) => {

@@ -1,16 +1,17 @@
-//! Divides counts so that no chunk costs much.
+//! Splits a large chunk of click counts into subchunks that each fit into a short transaction.
 //!
-//! **These rules are part of the stream's format.** One node may count some subchunks of an entry, and a node of another
-//! version the rest. If they divided it differently, clicks would count twice.
+//! **These rules are part of the stream's format.** One node may count some subchunks of an entry, and a node of
+//! another version the rest. If they split the chunk differently, clicks would count twice.
 
 use sha2::{Digest as _, Sha256};
 use stint_model::domain::statistics::count::Count;
 use stint_model::ports::click_queue::{ChunkId, ClickChunk};
 
-/// The most that a chunk may cost, unless it is one count with many campaigns. That is at most 227 counts.
+/// The size limit of a chunk, in bytes of `Count::cost`: at most 227 counts. Only a single count with many UTM
+/// campaigns can exceed it.
 pub(super) const MAX_COST: usize = 32 << 10;
 
-/// The cost of all counts of a chunk.
+/// Estimates the database's work for a chunk, in bytes.
 pub(super) fn cost_of_chunk(chunk: &ClickChunk) -> usize {
     chunk.counts.iter().map(Count::cost).sum()
 }
@@ -31,13 +32,13 @@ pub(super) fn divide(counts: Vec<Count>) -> Vec<Vec<Count>> {
     subchunks
 }
 
-/// The number that records that this chunk is counted in subchunks.
+/// Derives the marker ID under which the database records that the chunk `id` was split into subchunks.
 pub(super) fn mark(id: ChunkId) -> ChunkId {
     let hash = Sha256::new().chain_update(id.process.to_be_bytes()).chain_update(id.seq.to_be_bytes()).finalize();
     ChunkId { process: u128::from_be_bytes(std::array::from_fn(|at| hash[at])), seq: 0 }
 }
 
-/// The subchunks of a chunk. Their numbers follow its [`mark`].
+/// Splits a chunk. The subchunks' IDs have the `process` of the chunk's [`mark`], and sequence numbers from 1.
 pub(super) fn subchunks(chunk: ClickChunk) -> Vec<ClickChunk> {
     let process = mark(chunk.id).process;
     (1..).zip(divide(chunk.counts)).map(|(seq, counts)| ClickChunk { id: ChunkId { process, seq }, counts }).collect()

@@ -1,4 +1,4 @@
-//! Waits for the clicks that are on their way to the database, so that a reset covers them too.
+//! Waits for the clicks that are on their way to the database, so that resetting statistics removes them too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use tokio::time::{sleep, timeout};
 
 use super::redis_stream::ClickStream;
 
-/// Longer than it takes another node to take over an entry, and shorter than a request may take.
+/// How long to wait for the stream to drain: longer than another node needs to claim an abandoned entry, and shorter
+/// than the request timeout.
 const PATIENCE: Duration = Duration::from_secs(8);
 
 /// The clicks in the nodes' memory and in the stream.
@@ -23,9 +24,9 @@ pub(super) struct Transit {
 #[async_trait]
 impl ClicksInTransit for Transit {
     async fn arrived(&self) -> Result<(), StoreError> {
-        // Nobody can ask the other nodes what they have in memory. Unless they are in trouble, they send it meanwhile.
+        // Other nodes' buffers can't be inspected. Wait long enough for every healthy node to flush its clicks.
         sleep(3 * self.send_every).await;
-        // A Redis that is down must not prevent a reset.
+        // Statistics can be reset even while Redis is down.
         let Some(stream) = &self.stream else { return Ok(()) };
         let Ok(Some(earlier)) = stream.times().await else { return Ok(()) };
         let emptied = async {

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::redis_stream::ClickStream;
 use stint_redis::server::{Connection, PAUSE_AFTER_REFUSAL, Refusal};
 
-/// How often the age of the oldest entry is read. The answer contains two whole entries.
+/// How often the age of the oldest entry is read. That is expensive, because `XINFO STREAM` returns two whole entries.
 const AGE_READ_EVERY: Duration = Duration::from_secs(5);
 /// How often a stream that has entries is checked. A node also wakes its consumer when it adds entries.
 const CHECKED_EVERY: Duration = Duration::from_millis(500);
@@ -27,8 +27,8 @@ const BETWEEN_READS: Duration = Duration::from_millis(100);
 pub(super) struct Watcher {
     stream: ClickStream,
     metrics: ClickMetrics,
-    /// The connection for blocking reads, which would hold up all other commands on the shared one. It has the
-    /// generation of the shared one at the time, because a later one may lead to another server.
+    /// A dedicated connection for blocking reads, which would stall the shared connection. The number is the shared
+    /// connection's generation at the time of opening: after a reconnect, the server may be a different one.
     blocking: Option<(Connection, u64)>,
     /// When a blocking read may be tried again after one has failed.
     next_wait: Instant,
@@ -49,7 +49,7 @@ impl Watcher {
         }
     }
 
-    /// Never returns.
+    /// Watches the stream, updates its metrics, and wakes the consumer. Never returns.
     pub(super) async fn run(mut self) {
         loop {
             let length = self.stream.length().await;
@@ -81,7 +81,7 @@ impl Watcher {
         }
     }
 
-    /// The age of the oldest entry, without comparing Redis' clock with another one.
+    /// The age of the oldest entry. It never compares Redis's clock with the node's, so clock skew doesn't matter.
     fn age(&mut self, oldest_ms: u64, newest_ms: u64) -> Duration {
         if self.newest.0 != newest_ms {
             self.newest = (newest_ms, Instant::now());
@@ -89,7 +89,7 @@ impl Watcher {
         Duration::from_millis(newest_ms.saturating_sub(oldest_ms)) + self.newest.1.elapsed()
     }
 
-    /// Returns when the stream has an entry, or when this can't be known any more.
+    /// Waits until the stream has an entry, the blocking read fails, or the connection to Redis changes.
     async fn wait(&mut self) {
         let mut state = self.stream.server().watch();
         tokio::select! {
@@ -105,7 +105,8 @@ impl Watcher {
         }
     }
 
-    /// Keeps the connection only if it succeeds. Otherwise, a read may still be blocking it.
+    /// Blocks until the stream has an entry. The connection is reused only after success, because otherwise a read may
+    /// still be blocking it.
     async fn wait_for_entry(&mut self) -> Result<(), RedisError> {
         let generation = self.stream.server().generation();
         let mut connection = match self.blocking.take() {
@@ -113,7 +114,7 @@ impl Watcher {
             _ => self.stream.server().open_blocking(BLOCKED_FOR).await?,
         };
         while !self.stream.has_entry_within(&mut connection, BLOCKED_FOR).await? {
-            // In case a proxy answers without waiting.
+            // Avoids a busy loop if a proxy ignores `BLOCK` and answers at once.
             sleep(BETWEEN_READS).await;
         }
         self.blocking = Some((connection, generation));

@@ -16,16 +16,17 @@ use tokio::time::{Instant, timeout};
 
 use super::subchunks::{MAX_COST, cost_of_chunk};
 
-/// The cost of a transaction. Other clicks wait for it, and in SQLite all other writes do.
+/// The size of a transaction, in bytes of `Count::cost`. Transactions must be short, because they block other clicks,
+/// and in SQLite all other writes.
 const BATCH_SIZE: BatchSize = BatchSize::new(4 * MAX_COST, 32 * MAX_COST, Duration::from_millis(200));
 /// How long a transaction may take before it is given up. Its result is then unknown.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// If this many chunks have failed, the database is probably down. Further clicks wait where they are.
+/// If this many chunks have failed, the database is probably down. Further clicks then stay in Redis or in memory.
 const MAX_FAILED: usize = 128;
-/// How long other chunks have the database to themselves after a chunk has failed again.
+/// The backoff after a failed retry. Meanwhile, only new chunks are written.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The chunks that wait for the database. Each has a label `T`, by which the caller learns that it has arrived.
+/// Queues chunks and writes them to the database. Each chunk has a label `T`, which `write` returns after the commit.
 #[derive(Debug)]
 pub(super) struct Writer<T> {
     queue: Arc<dyn ClickQueue>,
@@ -53,13 +54,14 @@ impl<T: Send + Sync> Writer<T> {
         Self { queue, clock, appended, batch_size: BATCH_SIZE, waiting, failed, retry_at: Instant::now() }
     }
 
-    /// The cost of the chunks that the caller should add before the next transaction.
+    /// The free space in the next transaction, in bytes of `Count::cost`. It is 0 while too many chunks have failed.
     pub(super) fn room(&self) -> usize {
         let used = self.waiting.iter().map(|(_, chunk)| cost_of_chunk(chunk)).sum();
         if self.failed.len() < MAX_FAILED { self.batch_size().saturating_sub(used) } else { 0 }
     }
 
-    /// Never less than a full chunk: if every commit is slow, smaller transactions would only count fewer clicks.
+    /// The size of the next transaction, at least one full chunk: if every commit is slow, less would only lower the
+    /// throughput.
     fn batch_size(&self) -> usize {
         self.batch_size.size().max(MAX_COST)
     }
@@ -73,12 +75,12 @@ impl<T: Send + Sync> Writer<T> {
         !self.waiting.is_empty()
     }
 
-    /// The labels of the chunks that were set aside.
+    /// The labels of the chunks that have failed and wait for a retry.
     pub(super) fn failed(&self) -> impl ExactSizeIterator<Item = &T> {
         self.failed.iter().map(|(label, _)| label)
     }
 
-    /// All chunks that haven't arrived yet.
+    /// All chunks that aren't committed yet.
     pub(super) fn chunks(&self) -> impl Iterator<Item = &ClickChunk> {
         self.failed.iter().chain(&self.waiting).map(|(_, chunk)| chunk)
     }
@@ -106,7 +108,8 @@ impl<T: Send + Sync> Writer<T> {
             }
             Err(error) => {
                 if is_retry {
-                    // With this, chunks that fail slowly get less than half of the time.
+                    // The backoff includes the attempt's duration, so that slow retries take less than half of the
+                    // writer's time.
                     self.retry_at = Instant::now() + started.elapsed() + RETRY_AFTER;
                 } else {
                     self.batch_size.failed();

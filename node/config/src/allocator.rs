@@ -4,12 +4,12 @@ use super::cluster::ClusterConfig;
 use super::error::ConfigError;
 use super::load::Loaded;
 
-/// The message if no secret is configured and none is needed.
+/// The warning for a missing `cluster.secret`, if the allocators are only reachable from this machine.
 pub(super) const NO_SECRET: &str =
     "is not set: any program on this machine can use the allocators; set STINT_CLUSTER_SECRET";
 
 impl Loaded {
-    /// Adds what follows from `cluster.serve_ids`: the process is an ID-only node of its own group.
+    /// Applies `cluster.serve_ids`: sets `ids.only`, and defaults `cluster.allocators` to this allocator's own group.
     pub(super) fn serving_ids(mut self) -> Self {
         let cluster = &mut self.config.cluster;
         if cluster.allocators.is_empty() {
@@ -78,7 +78,7 @@ impl Loaded {
             ));
         }
         if cluster.serve_ids {
-            // These include the missing secret.
+            // `serve_warnings` already warns of a missing `cluster.secret`.
             warnings.extend(self.serve_warnings());
         } else if cluster.secret.is_none() {
             warnings.push(self.problem("cluster.secret", NO_SECRET));

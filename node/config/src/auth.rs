@@ -26,9 +26,9 @@ pub struct AuthConfig {
 pub enum AnonymousCreate {
     /// Only with `stint dev`, and only if it listens on a loopback address.
     Auto,
-    /// Yes, by everybody.
+    /// Anybody can create links without an API key.
     Always,
-    /// No.
+    /// Creating a link always needs an API key.
     Never,
 }
 

@@ -20,7 +20,7 @@ pub struct ClusterConfig {
     /// The address on which this allocator listens.
     #[serde(with = "text::one")]
     pub listen: ListenAddress,
-    /// The members that found the group.
+    /// The initial members of the Raft group, for `--bootstrap`.
     #[serde(with = "text::list")]
     pub peers: Vec<Peer>,
     /// Whether this allocator also answers requests for IDs, as a node with `ids.only` does.
@@ -33,13 +33,13 @@ pub struct ClusterConfig {
     /// The secret that all allocators and shorteners share.
     #[serde(with = "text::optional")]
     pub secret: Option<Secret>,
-    /// The secret before it, during a change.
+    /// The old cluster secret, while the secret is being rotated.
     #[serde(with = "text::optional")]
     pub previous_secret: Option<Secret>,
     /// The expected identity of the group, 32 hexadecimal digits.
     #[serde(with = "text::optional")]
     pub id: Option<String>,
-    /// The round trip for which the timeouts are scaled.
+    /// The expected network round-trip time, by which the cluster's timeouts are scaled.
     #[serde(with = "text::one")]
     pub round_trip: Span,
     /// Mutual TLS.
@@ -53,7 +53,7 @@ pub struct TlsConfig {
     /// This node's certificate chain.
     #[serde(with = "text::optional")]
     pub cert: Option<String>,
-    /// Its private key.
+    /// The file with the private key of this node's certificate.
     #[serde(with = "text::optional")]
     pub key: Option<String>,
     /// The certificates of the authorities that signed the other nodes' certificates.
@@ -68,19 +68,18 @@ pub struct HostPort(String);
 /// A member of the group, as `NUMBER=HOST:PORT`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// Its number.
     pub node_id: u64,
-    /// Its address.
     pub address: HostPort,
 }
 
 impl ClusterConfig {
-    /// This node's entry in the list of first members.
+    /// This node's entry in `cluster.peers`.
     pub(crate) fn own_peer(&self) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.node_id == self.node_id)
     }
 
-    /// Where a member finds its group as a client: at its peers. One that was added later has none, and asks itself.
+    /// The addresses at which an allocator reaches its own group as a client: `cluster.peers`. An allocator that joined
+    /// later has no peers configured, and uses its own address.
     pub(super) fn own_group(&self) -> Vec<HostPort> {
         if !self.peers.is_empty() {
             return self.peers.iter().map(|peer| peer.address.clone()).collect();

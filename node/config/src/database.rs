@@ -10,8 +10,8 @@ use super::secret::MASK;
 use super::text;
 use super::value::BadValue;
 
-/// The environment variables of libpq that protect a connection, and the parameters for which they are the default. The
-/// driver would ignore most of them, and a misspelt `PGSSLMODE`. It reads those for the address and the user by itself.
+/// libpq's security-related environment variables, each with the URL parameter for which it is the default. The driver
+/// would ignore most of them, and a misspelt `PGSSLMODE`. It reads the variables for address and user by itself.
 const VARIABLES: [(&str, &str); 15] = [
     ("PGCHANNELBINDING", "channel_binding"),
     ("PGGSSENCMODE", "gssencmode"),
@@ -48,18 +48,19 @@ pub struct DatabaseConfig {
 #[derive(Clone, PartialEq, Eq)]
 pub struct DatabaseUrl {
     given: Url,
-    /// With the defaults from libpq's environment variables.
+    /// The configured URL plus the defaults from libpq's environment variables.
     complete: Url,
 }
 
 impl DatabaseConfig {
-    /// Puts the parameters that libpq's environment variables set before those of each URL. The last value applies.
+    /// Adds defaults from libpq's environment variables to each URL. They are prepended, so that the URL's own
+    /// parameters win.
     pub(super) fn add_defaults(&mut self, environment: &[(String, String)]) {
         let value = |variable: &str| environment.iter().find(|(name, value)| name == variable && !value.is_empty());
         let defaults: Vec<_> =
             VARIABLES.iter().filter_map(|(variable, parameter)| Some((*parameter, &value(variable)?.1))).collect();
         for DatabaseUrl { given, complete } in self.primary_urls.iter_mut().chain(&mut self.replica_urls) {
-            // Without a host, the driver would prefer a local socket to this address.
+            // If the URL has no host, the driver would prefer a Unix socket to `PGHOSTADDR`.
             let host = value("PGHOSTADDR").filter(|_| !given.has_host()).map(|(_, address)| ("host", address));
             if host.is_some() || !defaults.is_empty() {
                 let mut query = complete.query_pairs_mut();
@@ -84,7 +85,8 @@ impl DatabaseUrl {
         let (authority, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
         let (user, hosts) = authority.rsplit_once('@').map_or(("", authority), |(user, hosts)| (user, hosts));
         let at = if user.is_empty() { "" } else { "@" };
-        // With a socket in `?host=`, libpq needs no host after the user. The parser does, and the driver ignores it.
+        // libpq allows `user@` without a host if `?host=` names a socket. The URL parser doesn't, so insert a dummy
+        // host, which the driver ignores.
         let lacks_host = !user.is_empty() && (hosts.is_empty() || hosts.starts_with(':'));
         let filler = if lacks_host && (path.contains("?host=") || path.contains("&host=")) { "localhost" } else { "" };
         let parse = |host| {
@@ -137,7 +139,7 @@ pub(super) fn masked(url: &Url) -> Url {
     url
 }
 
-/// Whether a parameter is a password, a token, or a key that isn't in a file.
+/// Whether a URL parameter holds a password, a token, or an inline PEM key.
 fn is_secret(name: &str, value: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["pass", "secret", "token", "scram_"].iter().any(|part| name.contains(part)) || value.contains("-----BEGIN")

@@ -35,11 +35,12 @@ pub struct ClientEnvironment {
     pub server: Option<WebUrl>,
     /// `STINT_KEY`, otherwise `STINT_ADMIN_KEY`.
     pub key: Option<Secret>,
-    /// `STINT_FROM_KEY`, the key of another shortener.
+    /// `STINT_FROM_KEY`: the API key of another shortener, to import links from.
     pub from_key: Option<Secret>,
 }
 
-/// A value, and the name of the variable that contains it or its file. There is no `Debug`, because it may be a secret.
+/// An environment variable's name and value. For a `_FILE` variable, the value is the file's content. There is no
+/// `Debug`, because the value may be a secret.
 pub(super) struct Variable {
     pub(super) name: String,
     pub(super) text: String,
@@ -142,7 +143,8 @@ impl Environment {
     }
 }
 
-/// All known names, with their settings. Variables for client commands have their own names as settings.
+/// Maps each known environment variable to its setting. Variables for client commands, such as `STINT_KEY`, map to
+/// themselves.
 fn known_names(schema: &Schema) -> BTreeMap<String, String> {
     let systematic = schema.keys().map(|key| (variable_of(key), key.to_owned()));
     let aliases = ALIASES.iter().map(|(name, key)| ((*name).to_owned(), (*key).to_owned()));

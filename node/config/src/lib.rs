@@ -1,7 +1,10 @@
-//! The configuration: defaults < file < environment < flags, merged setting by setting.
+//! Loads and validates Stint's configuration: defaults < file < environment < flags, merged setting by setting.
 //!
 //! Every value records its source, so each problem is reported in one line that names the setting and its source. All
-//! problems are reported together. The environment and the files are parameters.
+//! problems are reported together. Callers pass in the environment and the file access, so that tests can fake both.
+//!
+//! Begin with `config.default.toml`, which describes every setting. [`Config`] has a field for each section, `load.rs`
+//! merges the sources, and `rules.rs` validates the values.
 
 mod allocator;
 mod auth;
@@ -70,7 +73,7 @@ impl Role {
     /// The settings whose defaults for this role differ from `config.default.toml`.
     fn defaults(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            // There is usually no proxy in front of these roles that would need time to react.
+            // No drain delay: these roles usually have no proxy in front that must notice a shutdown.
             Self::Dev | Self::Allocator => &[("http.drain_delay", "0s")],
             Self::Serve => &[("http.listen", "0.0.0.0:8080")],
         }
@@ -116,9 +119,7 @@ pub struct Config {
     pub cache: CacheConfig,
     /// Click counting.
     pub clicks: ClicksConfig,
-    /// The log.
     pub log: LogConfig,
-    /// Traces.
     pub trace: TraceConfig,
 }
 
@@ -135,13 +136,13 @@ pub struct AdminConfig {
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct RespConfig {
-    /// The address. Without it, there is no such port.
+    /// The address on which to serve the Redis protocol. `None` disables it.
     #[serde(with = "text::optional")]
     pub listen: Option<ListenAddress>,
     /// The file with the certificate chain for TLS.
     #[serde(with = "text::optional")]
     pub cert: Option<String>,
-    /// The file with its private key.
+    /// The file with the TLS certificate's private key.
     #[serde(with = "text::optional")]
     pub key: Option<String>,
 }
@@ -165,7 +166,7 @@ pub struct ClicksConfig {
     pub keep_days: u16,
     /// How many days the statistics of quarter hours are kept.
     pub keep_quarter_hour_days: u16,
-    /// The file with the countries of networks.
+    /// The MaxMind file that maps IP addresses to countries.
     #[serde(with = "text::optional")]
     pub country_database: Option<String>,
     /// The header in which a trusted proxy names the visitor's country.
@@ -180,8 +181,7 @@ impl Config {
             AnonymousCreate::Always => true,
             AnonymousCreate::Never => false,
             AnonymousCreate::Auto => {
-                // With another public URL, there is probably a proxy on this machine that forwards requests from
-                // everybody.
+                // If the public URL isn't a loopback address, a local proxy probably forwards requests from everybody.
                 let is_private = self.http.public_url.as_ref().is_none_or(WebUrl::is_loopback);
                 role == Role::Dev && self.http.listen.is_loopback() && is_private
             }

@@ -13,7 +13,7 @@ use super::value::BadValue;
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinksConfig {
-    /// Whether aliases also work in another case.
+    /// Whether aliases are case-insensitive.
     pub ignore_case: bool,
     /// The schemes that new targets can have.
     #[serde(with = "text::list")]

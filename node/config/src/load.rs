@@ -16,20 +16,17 @@ use super::{Config, Role, rules};
 /// The sources of the configuration, except for the environment.
 #[derive(Clone, Copy)]
 pub struct Inputs<'a> {
-    /// The role of the process.
     pub role: Role,
     /// The file given with `--config`.
     pub file: Option<&'a Path>,
     /// The values of command-line flags.
     pub flags: &'a [Flag],
-    /// Reads files.
     pub files: &'a dyn ReadFile,
 }
 
 /// A valid configuration, with the source of each value.
 #[derive(Debug)]
 pub struct Loaded {
-    /// The configuration.
     pub config: Config,
     pub(super) sources: BTreeMap<String, Source>,
 }
@@ -70,7 +67,7 @@ pub fn load(
     }
     let mut config = loader.finish();
     if inputs.role == Role::Allocator && config.cluster.serve_ids {
-        // Only now is it known that the defaults of a node apply.
+        // An allocator that serves IDs needs the defaults of `stint serve`, so load again with that role.
         return load(Inputs { role: Role::Serve, ..inputs }, variables).map(Loaded::serving_ids);
     }
     config.database.add_defaults(&variables);

@@ -33,10 +33,10 @@ pub struct TraceConfig {
     pub endpoint: Option<WebUrl>,
     /// One in this many traces is recorded. This applies only to traces that start here.
     pub one_in: u32,
-    /// The URL for traces that OpenTelemetry's variables name.
+    /// The collector's URL from the `OTEL_*` environment variables.
     #[serde(skip)]
     standard_url: Option<String>,
-    /// Why the collector that these variables name can't be used.
+    /// Why the collector in the `OTEL_*` environment variables can't be used.
     #[serde(skip)]
     why_disabled: Option<&'static str>,
     /// `OTEL_SERVICE_NAME`, or `service.name` in `OTEL_RESOURCE_ATTRIBUTES`.
@@ -53,7 +53,7 @@ impl TraceConfig {
         self.endpoint.as_ref().map(|endpoint| with_path(endpoint.as_str())).or_else(|| self.standard_url.clone())
     }
 
-    /// Says so if OpenTelemetry's variables ask for traces that aren't sent.
+    /// A warning if the `OTEL_*` environment variables name a collector that Stint can't use.
     pub(super) fn warning(&self) -> Option<String> {
         let why_disabled = self.why_disabled.filter(|_| self.endpoint.is_none())?;
         Some(format!("no traces are sent, because {why_disabled}; set trace.endpoint to an OTLP/HTTP collector"))
@@ -113,16 +113,17 @@ pub struct LogFilter {
 }
 
 impl LogFilter {
-    /// The level of each module, also under its current name if the filter uses an older one.
+    /// The log level of each module. A directive with a module's former path also applies to its current path.
     pub fn targets(&self) -> Targets {
         let by_length: Vec<_> = self.targets.iter().collect();
         let moved =
             by_length.into_iter().rev().flat_map(|(name, level)| current_names(name).map(move |it| (it, level)));
-        // Of equal names the last wins: that from the longer module, or that which the filter has itself.
+        // For duplicate paths, the last directive wins. So a longer former path overrides a shorter one, and a path
+        // written in the filter overrides both.
         self.targets.clone().with_targets(moved).with_targets(&self.targets)
     }
 
-    /// The parts in the order in which they are applied.
+    /// The filter's directives, in the order in which they are applied.
     pub fn in_order(&self) -> String {
         self.targets.to_string()
     }

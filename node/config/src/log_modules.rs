@@ -1,6 +1,7 @@
 //! Keeps operators' log filters working when a module moves to another crate.
 
-/// A released path of a module, and its current path. `stint::` can replace the crate in each released path.
+/// Pairs of a module's path in an earlier release and its current path. Filters may also write `stint::` for the
+/// earlier crate.
 const MOVED: [(&str, &str); 26] = [
     ("stint::import", "stint_import"),
     ("stint::service", "stint_service"),

@@ -1,4 +1,4 @@
-//! The rules for values that have the right format.
+//! Validates parsed settings: their ranges, and the rules that involve several settings.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -17,7 +17,8 @@ const MAX_L1_TTL: Duration = Duration::from_mins(1);
 /// The minimum length of a secret. Shorter ones are too easy to guess.
 const MIN_SECRET: usize = 16;
 
-/// The broken rules: the setting, and a message that continues a sentence that starts with the setting.
+/// Validates the configuration. Returns each violation as a setting and a message, such as
+/// `("ids.min_block", "must be at least 1")`.
 pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     let Config { http, resp, ids, cluster, database, cache, clicks, .. } = config;
     let mut broken = [secrets(config), config.sso.broken()].concat();
@@ -80,7 +81,7 @@ pub(super) fn broken(config: &Config) -> Vec<(&'static str, String)> {
     broken
 }
 
-/// The broken rules for secrets. The messages contain their lengths, but never the secrets.
+/// Validates the secrets. The messages may contain a secret's length, but never the secret.
 fn secrets(config: &Config) -> Vec<(&'static str, String)> {
     let mut broken = Vec::new();
     if config.cluster.previous_secret.is_some() && config.cluster.secret.is_none() {

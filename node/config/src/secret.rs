@@ -11,7 +11,6 @@ pub(super) const MASK: &str = "***";
 pub struct Secret(String);
 
 impl Secret {
-    /// Wraps a secret.
     pub fn new(secret: impl Into<String>) -> Self {
         Self(secret.into())
     }

@@ -22,9 +22,8 @@ pub enum Source {
 pub struct Flag {
     /// The flag as typed, such as `--listen`.
     pub flag: &'static str,
-    /// The setting.
+    /// The setting that the flag sets, such as `http.listen`.
     pub key: &'static str,
-    /// Its value.
     pub value: String,
 }
 

@@ -9,7 +9,8 @@ use super::secret::Secret;
 use super::text;
 use super::value::WebUrl;
 
-/// Everybody can get an address here. The list can't be complete, and only catches the obvious mistake.
+/// Public mail providers, which `sso.domains` must not admit. The list is incomplete, and only catches obvious
+/// mistakes.
 const PUBLIC_MAIL: [&str; 9] = [
     "gmail.com",
     "googlemail.com",
@@ -28,13 +29,11 @@ const SHARED_ISSUERS: [&str; 3] = ["common", "organizations", "consumers"];
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct SsoConfig {
-    /// The provider. Without it, there is no single sign-on.
+    /// The provider's issuer URL. `None` disables single sign-on.
     #[serde(with = "text::optional")]
     pub issuer: Option<WebUrl>,
-    /// The client ID.
     #[serde(with = "text::optional")]
     pub client_id: Option<String>,
-    /// The client secret.
     #[serde(with = "text::optional")]
     pub client_secret: Option<Secret>,
     /// The provider's name on the pages.
@@ -57,13 +56,13 @@ pub struct SsoConfig {
     /// The claim that lists a person's groups.
     #[serde(with = "text::one")]
     pub groups_claim: String,
-    /// The team of everybody who is admitted.
+    /// The team that every admitted user joins.
     #[serde(with = "text::optional")]
     pub default_team: Option<Title>,
-    /// Their role in it.
+    /// The role that users get in `default_team`.
     #[serde(with = "text::one")]
     pub default_role: Role,
-    /// The roles of groups.
+    /// Maps the provider's groups to roles in teams.
     #[serde(with = "text::list")]
     pub roles: Vec<GroupRole>,
     /// The groups whose members are operators.
@@ -72,7 +71,7 @@ pub struct SsoConfig {
 }
 
 impl SsoConfig {
-    /// The broken rules, as in [`super::rules::broken`].
+    /// Validates this section. Returns each violation as a setting and a message.
     pub(super) fn broken(&self) -> Vec<(&'static str, String)> {
         let mut broken = Vec::new();
         let mut check = |key, is_broken, message: &str| {

@@ -20,7 +20,7 @@ const UNITS: [(&str, u64); 7] = [
     ("B", 1),
 ];
 
-/// With this limit, the allowance refills by at most one action per microsecond.
+/// The most actions per period in a rate limit. So a token bucket refills by at most one token per microsecond.
 const MAX_COUNT: u32 = 1_000_000;
 const MIN_PERIOD: Duration = Duration::from_secs(1);
 const MAX_PERIOD: Duration = Duration::from_hours(24);
@@ -69,19 +69,16 @@ impl BadValue {
 }
 
 impl Span {
-    /// The duration.
     pub const fn get(self) -> Duration {
         self.0
     }
 }
 
 impl ByteSize {
-    /// The number of bytes.
     pub const fn bytes(self) -> u64 {
         self.0
     }
 
-    /// The number of bytes as a `usize`.
     pub fn as_usize(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
     }
@@ -93,14 +90,12 @@ impl RateLimit {
         self.count
     }
 
-    /// The period.
     pub const fn period(self) -> Duration {
         self.period.get()
     }
 }
 
 impl ListenAddress {
-    /// The socket address.
     pub const fn get(self) -> SocketAddr {
         self.0
     }
@@ -112,7 +107,6 @@ impl ListenAddress {
 }
 
 impl Network {
-    /// The network.
     pub const fn get(self) -> IpNet {
         self.0
     }

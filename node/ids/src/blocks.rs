@@ -1,7 +1,9 @@
-//! Issues link keys from the blocks of one lane, counted in Redis or in Postgres.
+//! Issues link keys from blocks that a counter in Redis or Postgres hands out. Each of the two has its own *lane*
+//! (range of keys).
 //!
 //! **Invariant: no key is issued twice, even if the counter loses its data.** A block is used only after the database's
-//! primary has raised the lane's mark past it, and only while the database stays on the same timeline.
+//! primary has raised the lane's high-water mark past the block, and only while the database stays on the same timeline
+//! (that is, until a failover).
 
 #[cfg(test)]
 pub(super) mod testing;
@@ -39,14 +41,13 @@ pub struct LaneKeys {
     metrics: IdMetrics,
 }
 
-/// What each lane's pool needs in addition to its source.
+/// The options and dependencies that [`LaneKeys`] needs besides its block source.
 #[derive(Clone, Debug)]
 pub struct LaneParts {
     /// How large blocks are, and how long to wait for them.
     pub options: BlockOptions,
     /// The primary's timeline. When it changes, reserved IDs are discarded.
     pub timelines: watch::Receiver<Option<u32>>,
-    /// Where metrics are registered.
     pub registry: Registry,
     /// The clock, to measure rates.
     pub clock: Arc<dyn Clock>,
@@ -54,7 +55,7 @@ pub struct LaneParts {
     pub spawn: Arc<dyn Spawn>,
 }
 
-/// The source of a lane, with a time limit. It never issues IDs beyond the lane's end.
+/// Wraps a block source: adds a timeout, and cuts blocks off at the end of the lane's key range.
 #[derive(Debug)]
 struct LaneSource {
     lane: Lane,
@@ -63,15 +64,16 @@ struct LaneSource {
 }
 
 impl LaneKeys {
-    /// Blocks that Redis counts, under a name that contains `deployment`. `store` has the lane's mark. The lane should
-    /// already be claimed (`stint_service::fence::claim_block_lane`). Otherwise, the first block claims it.
+    /// Issues keys from a counter in Redis, whose Redis key contains `deployment`. `store` holds the lane's high-water
+    /// mark. The lane should already be claimed (`stint_service::fence::claim_block_lane`). Otherwise, the first
+    /// request for a block claims it.
     pub fn redis(server: RedisServer, store: Arc<dyn BlockStore>, deployment: &str, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, REDIS_SOURCE);
         let source = RedisBlocks::new(server, store, deployment, metrics.clone());
         Self::start(Lane::Redis, Box::new(source), metrics, parts)
     }
 
-    /// Blocks that the database counts. The lane is claimed as for [`LaneKeys::redis`].
+    /// Issues keys from a counter in Postgres. If the lane isn't claimed yet, the first request for a block claims it.
     pub fn postgres(store: Arc<dyn BlockStore>, parts: LaneParts) -> Self {
         let metrics = IdMetrics::new(&parts.registry, POSTGRES_SOURCE);
         Self::start(Lane::Postgres, Box::new(PostgresBlocks::new(store)), metrics, parts)
@@ -91,10 +93,7 @@ impl LaneKeys {
         Self { lane, supply, metrics }
     }
 
-    /// Whether keys can be drawn without the source.
-    ///
-    /// # Errors
-    /// Why they can't.
+    /// Checks that the node has reserved keys left. The error is a message for operators.
     pub fn readiness(&self) -> Result<(), String> {
         self.supply.readiness()
     }

@@ -9,14 +9,15 @@ use tokio::time::Instant;
 /// How long all callers fail immediately.
 const OPEN_FOR: Duration = Duration::from_secs(1);
 
-/// Decides which callers may wait. At first, all of them may.
+/// A circuit breaker that decides whether a request may wait for its ID source, or must fail fast. It starts closed.
 #[derive(Debug, Default)]
 pub(super) struct Breaker {
     open_until: Mutex<Option<Instant>>,
 }
 
 impl Breaker {
-    /// Whether the caller may wait, which it does for `patience` at most.
+    /// Whether the caller may wait for the ID source. `patience` is the caller's timeout: a half-open breaker admits no
+    /// other caller for that long.
     pub(super) fn admits(&self, patience: Duration) -> bool {
         let mut open_until = self.open_until.lock();
         let Some(until) = *open_until else { return true };
@@ -28,12 +29,12 @@ impl Breaker {
         admitted
     }
 
-    /// A caller has waited without success.
+    /// Opens the breaker, after a caller has waited without success.
     pub(super) fn trip(&self) {
         *self.open_until.lock() = Some(Instant::now() + OPEN_FOR);
     }
 
-    /// The source has answered.
+    /// Closes the breaker, after the ID source has answered.
     pub(super) fn reset(&self) {
         *self.open_until.lock() = None;
     }

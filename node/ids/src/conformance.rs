@@ -24,13 +24,13 @@ const DRAWS: usize = 12_800;
 /// How many IDs a block has, in sources with blocks.
 const BLOCK: u64 = 100;
 
-/// What several instances of one source share.
+/// The backend that the nodes of a test share: an allocator, Redis or Postgres.
 #[async_trait]
 trait Rig: Send + Sync + Sized {
-    /// Creates everything that the instances share.
+    /// Sets up an empty backend.
     async fn fresh() -> Self;
 
-    /// Creates another instance.
+    /// Starts another node on this backend.
     fn node(&self) -> Node;
 
     /// Whether a key belongs to the source.
@@ -39,10 +39,10 @@ trait Rig: Send + Sync + Sized {
     /// Makes the source's servers unavailable.
     async fn stop_source(&mut self);
 
-    /// Makes them available again.
+    /// Makes the source's servers available again.
     async fn restart_source(&mut self);
 
-    /// Lets reserved IDs expire, in sources where they do.
+    /// Advances time until the worker lease expires. Only the Snowflake source needs this.
     async fn let_ids_expire(&self) {}
 }
 
@@ -53,7 +53,7 @@ struct Node {
 }
 
 impl Node {
-    /// Draws a key before the deadline.
+    /// Draws a key, with retries until `DEADLINE`.
     async fn draw(&self) -> Key {
         draw(&*self.keys).await
     }
@@ -142,7 +142,7 @@ async fn without_the_source_draws_continue_then_fail_and_recover<R: Rig>() {
 async fn an_instance_that_starts_again_repeats_no_key<R: Rig>() {
     let rig = R::fresh().await;
     let mut drawn = Vec::new();
-    // Every other instance isn't stopped, like a process that hangs.
+    // Every second node is left running, like a process that hangs.
     for round in 0..6 {
         let node = rig.node();
         for _ in 0..BLOCK + 30 {

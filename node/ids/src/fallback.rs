@@ -37,7 +37,7 @@ pub struct FallbackKeys {
 #[derive(Debug)]
 struct List {
     sources: Vec<NamedSource>,
-    /// The current source.
+    /// The index in `sources` of the source in use.
     active: AtomicUsize,
     /// Which sources have failed. The lock is never held across an await.
     failed: Mutex<Vec<bool>>,

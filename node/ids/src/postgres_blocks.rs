@@ -1,4 +1,4 @@
-//! Blocks that the database itself counts, in the lane's row. This row is both the counter and the mark.
+//! Takes blocks of link keys from a counter in Postgres. The lane's row is both the counter and the high-water mark.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use stint_model::ports::block_store::{BlockStore, POSTGRES_SOURCE};
 
 use super::supply::{BlockSource, Ended, NoBlock};
 
-/// Gets blocks from the lane of Postgres.
+/// Gets blocks of link keys by incrementing a counter in Postgres.
 #[derive(Debug)]
 pub(super) struct PostgresBlocks {
     store: Arc<dyn BlockStore>,

@@ -38,13 +38,13 @@ use super::supply::{BlockOptions, Supply, TimelineWatch};
 /// The options of a node that gets IDs from the allocators.
 #[derive(Clone, Debug)]
 pub struct RaftIdOptions {
-    /// The node's name in the allocators' records, for people.
+    /// The node's human-readable name in the allocators' records.
     pub label: String,
     /// How long the reserved IDs should last at the current rate.
     pub headroom: Duration,
     /// The smallest block to request, in IDs.
     pub min_block: u64,
-    /// The same for link keys, which are practically unlimited.
+    /// The smallest block of link keys to request. It has its own minimum, because link keys are practically unlimited.
     pub min_links_block: u64,
     /// The largest block to request, in IDs.
     pub max_block: u64,
@@ -56,14 +56,14 @@ pub struct RaftIdOptions {
 #[derive(Debug)]
 struct Context {
     allocator: Arc<dyn Allocator>,
-    /// Where blocks of link keys are recorded. Without it, there is no pool for links.
+    /// The database in which blocks of link keys are recorded before use. `None` on a node that issues no link keys.
     fence: Option<Arc<dyn FenceStore>>,
     options: RaftIdOptions,
     metrics: IdMetrics,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
     spawn: Arc<dyn Spawn>,
-    /// Lets draws that need an answer of the allocators fail immediately while there is none.
+    /// Makes requests that need the allocators fail fast while the allocators are unreachable.
     breaker: Breaker,
 }
 
@@ -115,7 +115,7 @@ impl RaftIds {
         if supplies().next().is_none() {
             return Err("no IDs are reserved yet".to_owned());
         }
-        // Usually the first one is ready, and the others aren't looked at.
+        // Fast path: usually the first namespace has reserved IDs, so the other namespaces aren't checked.
         if supplies().any(|supply| supply.readiness().is_ok()) {
             return Ok(());
         }
@@ -131,8 +131,8 @@ impl RaftIds {
         self.start_pool(report)
     }
 
-    /// Drops a pool whose namespace a restore has lost. The next request then finds or begins the new one, and this one
-    /// can be repeated.
+    /// Evicts the cached pool if `error` says that the allocators lost the namespace in a restore from backup, and
+    /// returns a retryable error instead. The retry then looks the namespace up again, or creates it from its pattern.
     fn drop_if_lost(&self, namespace: &NamespaceName, pool: &Arc<NamespacePool>, error: IdError) -> IdError {
         if !matches!(&error, IdError::Refused(refusal) if is_lost(refusal)) {
             return error;
@@ -157,7 +157,7 @@ const fn is_lost(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::UnknownNamespace(_) | Refusal::OtherShape(_))
 }
 
-/// The namespace `links` is the whole Raft lane: its IDs are the lane's counters.
+/// The settings of the built-in namespace `links`. Its IDs number the link keys in the allocators' lane, from 0.
 pub fn links_spec() -> NamespaceSpec {
     NamespaceSpec::contiguous(0, Lane::CAPACITY, MAX_BLOCK)
 }
@@ -171,7 +171,7 @@ impl RaftIdOptions {
 }
 
 impl Context {
-    /// Waits for an answer of the allocators, unless they have just failed to give one.
+    /// Awaits a call to the allocators through the circuit breaker: fails fast if a recent call has failed.
     async fn ask<T>(&self, question: impl Future<Output = Result<T, CoordinationError>>) -> Result<T, IdError> {
         if !self.breaker.admits(self.options.patience) {
             return Err(IdError::Stalled { waited: self.options.patience });
@@ -199,7 +199,8 @@ fn start_supply(namespace: NamespaceName, holder: Holder, context: &Arc<Context>
     Supply::start(
         namespace,
         Box::new(holder),
-        // The allocators guarantee that the grant is unique, whatever happens to the database.
+        // A database failover needn't discard these blocks, because the allocators alone guarantee that they are
+        // unique.
         TimelineWatch::disabled(),
         options,
         context.metrics.clone(),

@@ -21,13 +21,13 @@ pub use timeline::RedisTimeline;
 use super::supply::{BlockSource, Ended, NoBlock};
 use stint_redis::server::RedisServer;
 
-/// How many blocks in a row the database may refuse before there is a pause. A refusal happens when another node has
-/// recorded a higher block first, or when Redis has lost its count.
+/// How many blocks in a row the database may refuse before the refill backs off. The database refuses a block if
+/// another node has recorded a higher block first, or if Redis has lost its counter.
 const ATTEMPTS: u32 = 8;
 
-/// Sets the counter to the mark, unless it is already a whole number between the mark and the lane's end. Counters are
-/// compared as text, because Lua's numbers can't hold them exactly. The counter has no expiry time, so that
-/// `volatile-*` policies don't evict it.
+/// Resets the Redis counter to the database's high-water mark, unless the counter is an integer between the mark and
+/// the lane's end. Values are compared as text, because Lua's numbers can't hold them exactly. The counter has no TTL,
+/// so that `volatile-*` policies don't evict it.
 const CORRECT_COUNTER: &str = r"
 local function below(a, b) return #a < #b or (#a == #b and a < b) end
 local mark, last = ARGV[1], ARGV[2]
@@ -38,7 +38,7 @@ redis.call('SET', KEYS[1], mark)
 return 1
 ";
 
-/// Gets blocks from the lane of Redis.
+/// Gets blocks of link keys by incrementing a counter in Redis, and confirms each block in the database.
 #[derive(Debug)]
 pub(super) struct RedisBlocks {
     server: RedisServer,
@@ -47,7 +47,8 @@ pub(super) struct RedisBlocks {
     counter: String,
     correct_counter: Script,
     metrics: IdMetrics,
-    /// The last known mark of the lane. The real one may be higher. `None` until the lane is known to belong to Redis.
+    /// The lane's high-water mark as last seen; the database may have a higher value. `None` until the lane is known to
+    /// belong to Redis.
     mark: Option<u64>,
 }
 

@@ -38,16 +38,17 @@ use super::breaker::Breaker;
 const SHORT_ROLLBACK: Duration = Duration::from_millis(50);
 /// The shortest pause before the clock is read again, because IDs count milliseconds.
 const TICK: Duration = Duration::from_millis(1);
-/// How many IDs are generated per lock, so that a large draw doesn't delay small ones.
+/// How many IDs are generated before the lease's lock is released, so that a large request doesn't delay small
+/// requests.
 const CHUNK: usize = 256;
 
 /// The options of a node that generates Snowflake IDs.
 #[derive(Clone, Debug)]
 pub struct SnowflakeOptions {
-    /// The node's name in the allocators' records, for people.
+    /// The node's human-readable name in the allocators' records.
     pub label: String,
-    /// How long a worker lease lasts, 10 s to 1 h. If the allocators fail for less than half of that time, it has no
-    /// effect.
+    /// How long a worker lease lasts, 10 s to 1 h. An outage of the allocators shorter than half a lease goes
+    /// unnoticed.
     pub lease: Duration,
     /// How long a draw waits for a lease before it fails.
     pub patience: Duration,
@@ -69,7 +70,7 @@ struct Shared {
     metrics: SnowflakeMetrics,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
-    /// Never locked across an await.
+    /// The current worker lease. The lock is never held across an await.
     lease: Mutex<LeaseState>,
     /// Notified when `lease` changes. Wakes callers that wait for a lease.
     changes: watch::Sender<()>,
@@ -179,10 +180,7 @@ impl SnowflakeIds {
         self.shared.had_lease.load(Ordering::Relaxed)
     }
 
-    /// The worker ID and its time window, if IDs can be generated now.
-    ///
-    /// # Errors
-    /// Why they can't.
+    /// The leased worker ID and its time window, or the reason why no IDs can be generated now.
     pub fn lease(&self) -> Result<WorkerWindow, IdError> {
         match &*self.shared.lease.lock() {
             LeaseState::Held(maker) => {
@@ -234,7 +232,7 @@ impl Shared {
         Unavailability::Unavailable(why.into())
     }
 
-    /// Generates IDs, and waits as long as waiting can help. The time limit starts again with each ID.
+    /// Generates IDs until `drawn` has `count`, and retries after temporary failures. Each new ID restarts the timeout.
     async fn take_in_time(&self, purpose: Purpose, count: usize, drawn: &mut Vec<u64>) -> Result<(), Unavailability> {
         // Subscribes before it reads the lease, so that it doesn't miss a lease that arrives later.
         let mut lease = self.changes.subscribe();
@@ -263,7 +261,7 @@ impl Shared {
 }
 
 impl Unavailability {
-    /// How long to wait before the next attempt, if `patience` is left. `None` if waiting can't help.
+    /// The delay before the next retry, at most the remaining timeout `patience`. `None` if retrying can't help.
     fn pause(&self, patience: Duration) -> Option<Duration> {
         let Self::Unavailable(why) = self else { return None };
         if patience.is_zero() {

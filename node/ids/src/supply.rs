@@ -59,17 +59,18 @@ pub(super) trait BlockSource: Send + Debug + 'static {
         block.len() < wanted
     }
 
-    /// Whether there may be thousands of such sources. They have no gauge, and their task sleeps while they are idle.
+    /// Whether a node may have thousands of sources like this, as with namespaces from a pattern. If so, the source
+    /// gets no headroom gauge, and its refill task doesn't poll while idle.
     fn is_one_of_many(&self) -> bool {
         false
     }
 
-    /// The largest block to request while no draw waits for more.
+    /// The largest block to prefetch. A block can be larger if waiting requests need more IDs.
     async fn max_advance(&mut self) -> u64 {
         u64::MAX
     }
 
-    /// Reports how many IDs were used of blocks that are finished.
+    /// Tells the source how many IDs of each finished block were issued.
     async fn report_uses(&mut self, uses: Vec<BlockUse>) {
         drop(uses);
     }
@@ -98,13 +99,13 @@ pub(super) enum NoBlock {
 #[derive(Clone, Debug)]
 pub(super) enum Ended {
     Refused(Refusal),
-    /// A restore has lost the namespace. The pool is closed, and its task ends.
+    /// The allocators lost the namespace in a restore from backup. The pool is closed, and its refill task ends.
     Lost(Refusal),
     Exhausted,
     LaneTaken,
 }
 
-/// One pool. It is shared by the callers that draw IDs and the refill task.
+/// The reserved IDs of one namespace, shared by the requests that draw IDs and the refill task.
 #[derive(Debug)]
 pub(super) struct Supply {
     namespace: NamespaceName,
@@ -119,21 +120,21 @@ pub(super) struct Supply {
     refill: Notify,
     /// Whether the refill task was already woken.
     asked: AtomicBool,
-    /// The next block has at least what these lack.
+    /// How many IDs the waiting requests need. The next block is sized to cover them.
     waiting: WaitingDraws,
-    /// Counts blocks. Wakes callers that wait for one.
+    /// Wakes waiting requests when a block arrives, or when the source has no more blocks.
     arrivals: watch::Sender<Arrivals>,
     /// Ends the refill task's pause after a refusal, because the source may have IDs again.
     reopened: Notify,
     /// Whether the source had no IDs left after its last answer.
     is_source_empty: AtomicBool,
-    /// Counts how often the source has answered that a block must wait.
+    /// How often the source has throttled a request for a block. Draws don't time out while this number rises.
     held_back: AtomicU64,
     /// Lets draws fail immediately while no block arrives.
     breaker: Breaker,
 }
 
-/// How many blocks have arrived, and why there are no more, if so.
+/// How many blocks have arrived, and why the source has stopped granting blocks, if it has.
 #[derive(Clone, Debug, Default)]
 struct Arrivals {
     blocks: u64,
@@ -143,7 +144,7 @@ struct Arrivals {
 }
 
 impl Ended {
-    /// Whether a later request can succeed, because an operator can raise a quota or a limit, and end a pause.
+    /// Whether a retry can succeed later, after an operator has raised a quota or limit, or resumed the namespace.
     const fn is_temporary(&self) -> bool {
         matches!(self, Self::Refused(Refusal::QuotaReached { .. } | Refusal::Exhausted(_) | Refusal::Paused(_)))
     }
@@ -193,7 +194,7 @@ impl Supply {
         supply
     }
 
-    /// Whether IDs can be drawn without the source.
+    /// Checks that reserved IDs are left. The error is a message for operators.
     pub(super) fn readiness(&self) -> Result<(), String> {
         match self.remaining() {
             0 => Err(format!("no reserved IDs of `{}` are left", self.namespace)),
@@ -201,7 +202,7 @@ impl Supply {
         }
     }
 
-    /// How many IDs can be drawn without the source.
+    /// How many reserved IDs are left.
     pub(super) fn remaining(&self) -> u64 {
         self.pool.remaining() + self.leftovers.len()
     }
@@ -211,12 +212,12 @@ impl Supply {
         self.draw(count, |pool| self.leftovers.take(pool, count)).await
     }
 
-    /// The same, unless it would have to wait.
+    /// Draws exactly `count` reserved IDs without waiting. Returns `None` if there are too few.
     pub(super) fn draw_reserved(&self, count: u64) -> Option<Vec<IdRange>> {
         self.leftovers.take(&self.pool, count).inspect(|_| self.request_block_if_due())
     }
 
-    /// Whether no IDs are left here although the source may have more. It has none for an exhausted namespace.
+    /// Whether the reserved IDs have run out although the source may have more. False for an exhausted namespace.
     pub(super) fn lacks_ids(&self) -> bool {
         self.remaining() == 0 && !self.is_source_empty.load(Ordering::Relaxed)
     }
@@ -228,8 +229,8 @@ impl Supply {
         self.reopened.notify_one();
     }
 
-    /// Calls `draw` until it returns something, and waits for new blocks in between. While the source holds blocks
-    /// back, it waits without a time limit, because the source works and the blocks will come.
+    /// Calls `draw` until it returns `Some`, and waits for new blocks in between. There is no timeout while the source
+    /// throttles requests, because the source works and the blocks will come.
     pub(super) async fn draw<T>(&self, wanted: u64, draw: impl Fn(&Pool) -> Option<T>) -> Result<T, IdError> {
         if let Some(drawn) = draw(&self.pool) {
             self.request_block_if_due();
@@ -261,7 +262,7 @@ impl Supply {
             Err(NoBlock::Fence(error @ StoreError::Refused { .. })) => Some(error.clone()),
             _ => None,
         };
-        // This wakes nobody: the next attempt may still succeed in time.
+        // Don't wake the waiting draws: a retry may still succeed before they time out.
         self.arrivals.send_if_modified(|arrivals| {
             arrivals.refusal = refusal;
             false

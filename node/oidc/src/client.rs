@@ -33,11 +33,11 @@ const MAX_REPLY: usize = 1 << 20;
 #[derive(Clone, Debug)]
 pub struct ProviderClient {
     http: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
-    /// Whether the issuer has `http`, which the settings allow only on this machine.
+    /// Whether the issuer's URL uses plain `http`, which the configuration allows only for loopback addresses.
     is_local: bool,
 }
 
-/// A complete answer.
+/// An HTTP response of the provider, with its whole body.
 pub(super) struct Reply {
     url: String,
     pub(super) status: StatusCode,
@@ -58,14 +58,15 @@ impl ProviderClient {
             None if is_local => trusting(RootCertStore::empty()),
             None => HttpsConnectorBuilder::new().with_provider_and_native_roots(stint_config::tls::provider())?,
         };
-        // Sign-ins are rare, and a code can't be sent again if an idle connection turns out to be closed.
+        // No connection pool: sign-ins are rare, and a single-use authorization code can't be resent if an idle
+        // connection turns out to be closed.
         let http = Client::builder(TokioExecutor::new())
             .pool_max_idle_per_host(0)
             .build(tls.https_or_http().enable_http1().build());
         Ok(Self { http, is_local })
     }
 
-    /// The URL of an endpoint, if secrets may be sent there.
+    /// Parses an endpoint's URL, and checks that it is safe for secrets: HTTPS, or loopback HTTP for a local provider.
     pub(super) fn endpoint(&self, url: &str) -> Result<Url, ProviderError> {
         let is_safe = |url: &Url| {
             let is_loopback = match url.host() {
@@ -120,7 +121,7 @@ impl Reply {
         if *status != StatusCode::OK {
             return Err(ProviderError::Answer(format!("{url} answered {status}")));
         }
-        // The parser's message could quote a token.
+        // Discard the parser's error message, because it could leak a token.
         serde_json::from_slice(body).map_err(|_| ProviderError::Answer(format!("{url} did not send the expected JSON")))
     }
 }

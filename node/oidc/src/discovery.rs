@@ -17,15 +17,15 @@ use url::Url;
 
 use super::client::{ANSWERED_WITHIN, ProviderClient};
 
-/// How long the answers are used. After this time, a key that the provider has withdrawn is no longer trusted.
+/// How long the discovery document and signing keys are cached. After that, a withdrawn key is no longer trusted.
 const KEPT_FOR: Duration = Duration::from_mins(10);
 /// The shortest time between two fetches.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// All who need the result wait for the same fetch. If one of them is cancelled, the next continues it.
+/// A fetch that concurrent sign-ins share. If one sign-in is cancelled, another continues the fetch.
 type Fetch = Shared<BoxFuture<'static, Result<Arc<Known>, ProviderError>>>;
 
-/// Finds and remembers what the provider publishes.
+/// Fetches and caches the provider's discovery document and signing keys.
 pub(super) struct Discovery {
     issuer: String,
     client: ProviderClient,
@@ -34,7 +34,7 @@ pub(super) struct Discovery {
     latest: Mutex<Option<(Duration, Fetch)>>,
 }
 
-/// What the provider publishes.
+/// The provider's discovery document and signing keys.
 pub(super) struct Known {
     pub(super) metadata: Metadata,
     pub(super) keys: CoreJsonWebKeySet,
@@ -65,12 +65,12 @@ impl Discovery {
         Self { issuer, client, clock, latest: Mutex::default() }
     }
 
-    /// What the provider has published in the last minutes.
+    /// The provider's endpoints and keys, cached for up to `KEPT_FOR`.
     pub(super) async fn recent(&self) -> Result<Arc<Known>, ProviderError> {
         self.not_older_than(KEPT_FOR).await
     }
 
-    /// What it publishes now.
+    /// Fetches the provider's endpoints and keys again, unless a fetch has only just begun.
     pub(super) async fn fresh(&self) -> Result<Arc<Known>, ProviderError> {
         self.not_older_than(PAUSE).await
     }

@@ -1,4 +1,8 @@
-//! The client of an OpenID Connect provider: the authorization code flow with PKCE.
+//! Single sign-on: the client of an OpenID Connect provider, with the authorization code flow and PKCE.
+//!
+//! Begin with [`OidcProvider`], which builds the sign-in URL and exchanges the returned code for the user's claims.
+//! `discovery` caches the provider's endpoints and keys, `token` verifies ID tokens, and `client` sends the HTTP
+//! requests.
 //!
 //! Nothing is sent to the provider before the first sign-in, so a node doesn't depend on it for anything else.
 
@@ -33,11 +37,9 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 /// How Stint is registered with the provider.
 #[derive(Debug)]
 pub struct Registration {
-    /// The provider, without a trailing slash.
+    /// The provider's issuer URL, without a trailing slash.
     pub issuer: String,
-    /// The client ID.
     pub client_id: String,
-    /// The client secret.
     pub client_secret: Secret,
     /// Where the provider sends the browser back to.
     pub redirect_uri: String,
@@ -45,7 +47,7 @@ pub struct Registration {
     pub scopes: Vec<String>,
 }
 
-/// A provider.
+/// Signs users in through one OpenID Connect provider.
 #[derive(Debug)]
 pub struct OidcProvider {
     registration: Registration,
@@ -62,7 +64,7 @@ struct Tokens {
     access_token: String,
 }
 
-/// The same for a request that it refuses.
+/// The error response of the token endpoint.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Failure {
@@ -132,7 +134,7 @@ impl IdentityProvider for OidcProvider {
             .append_pair("code_challenge", challenge.as_str())
             .append_pair("code_challenge_method", "S256");
         if asks_again {
-            // `login` is the value that every provider must support, but Google offers only the other one.
+            // Every provider must support `prompt=login`, but Google only offers `select_account`.
             url.query_pairs_mut().append_pair("prompt", if issuer == GOOGLE { "select_account" } else { "login" });
         }
         Ok(url.into())
@@ -152,7 +154,7 @@ impl IdentityProvider for OidcProvider {
         let Tokens { id_token, access_token } = self.exchange(&known.metadata, attempt, code).await?;
         let id_token = id_token.ok_or_else(|| ProviderError::Answer("it contains no ID token".to_owned()))?;
         let token = IdToken::parse(&id_token)?;
-        // If no known key fits, the provider may have a new one.
+        // If no cached key verifies the signature, the provider may have rotated its keys.
         let signer = if token.is_signed_by(&known.keys) { Arc::clone(&known) } else { self.discovery.fresh().await? };
         let (subject, content) = token.verify(&signer.keys, &expected)?;
         let claims = Claims { issuer: self.registration.issuer.clone(), subject, sources: vec![content] };

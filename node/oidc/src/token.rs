@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 use stint_model::domain::claims::GOOGLE;
 use stint_model::ports::identity_provider::ProviderError;
 
-/// Only signatures with a private key. With `HS256`, whoever knows the client secret could write tokens.
+/// The accepted signature algorithms, all asymmetric. With `HS256`, whoever knows the client secret could forge tokens.
 const ALGORITHMS: [&str; 9] = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"];
 /// By how many seconds the provider's clock may differ.
 const CLOCK_SKEW: f64 = 60.0;
@@ -32,7 +32,7 @@ pub(super) struct IdToken<'a> {
     claims: Map<String, Value>,
 }
 
-/// What a token must say.
+/// The values against which an ID token's claims are checked.
 pub(super) struct Expected<'a> {
     pub(super) issuer: &'a str,
     pub(super) client_id: &'a str,
@@ -90,7 +90,7 @@ impl Expected<'_> {
         named == self.issuer || (self.issuer == GOOGLE && GOOGLE.strip_prefix("https://") == Some(named))
     }
 
-    /// Returns the subject.
+    /// Validates the issuer, audience, lifetime and nonce, and returns the claim `sub`.
     fn check<'c>(&self, claims: &'c Map<String, Value>) -> Result<&'c str, ProviderError> {
         let claim = |name: &str| claims.get(name).unwrap_or(&Value::Null);
         if !claim("iss").as_str().is_some_and(|issuer| self.is_issuer(issuer)) {

@@ -38,12 +38,12 @@ use self::resolver::lookup_time;
 
 /// The pause after a failed attempt to connect. It doubles after each further failure.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
-/// The longest such pause. After Redis has recovered, it may take this long until the node notices.
+/// The longest backoff between attempts to connect. The node may take this long to notice that Redis has recovered.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// How often an idle connection is tested. Otherwise, the first caller after a silent disconnect would have to wait for
 /// its deadline. This is most of what an idle node sends.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
-/// How much later than asked for Redis may end a blocking command.
+/// Added to the timeout of a blocking command, because Redis may unblock it late.
 const LATE_UNBLOCKING: Duration = Duration::from_secs(2);
 
 /// The channel on which nodes announce changes of links and new timelines. All databases and deployments on a Redis
@@ -61,7 +61,7 @@ pub struct RedisServer {
 pub enum RedisState {
     /// There is a connection.
     Up {
-        /// Its number, from 1.
+        /// Identifies the connection. It starts at 1, and rises with each reconnect.
         generation: u64,
     },
     /// There is no connection.
@@ -71,12 +71,12 @@ pub enum RedisState {
 /// How long to wait for Redis.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
-    /// For a connection, from finding the server to its first response.
+    /// The timeout for connecting, from the lookup of the server to its first response.
     pub connect: Duration,
-    /// For a response that no redirect waits for.
+    /// The timeout for commands that don't delay a redirect.
     pub response: Duration,
-    /// For a response that a redirect waits for: a hundred times what it usually takes. Waiting longer would cost more
-    /// than asking the database.
+    /// The timeout for commands that delay a redirect: a hundred times their usual latency. Waiting longer would cost
+    /// more than asking the database.
     pub redirect: Duration,
 }
 
@@ -92,7 +92,7 @@ struct Shared {
     connection_lost: Notify,
     refusals: RefusalLog,
     deployment: OnceLock<DeploymentId>,
-    /// This deployment's keys, and the connection on which they were found.
+    /// Caches how this deployment's keys are named, with the generation of the connection on which that was determined.
     key_space: RwLock<Option<(KeySpace, u64)>>,
 }
 
@@ -127,8 +127,8 @@ impl RedisServer {
     /// # Errors
     /// [`RedisError`], if the URL's database number or `ca_file` can't be used.
     pub fn open_with(url: &RedisUrl, timeouts: Timeouts) -> Result<Self, RedisError> {
-        // The redis crate uses the process's TLS provider. There is no default one if two are compiled in. An existing
-        // one is kept.
+        // The redis crate uses the process-wide TLS provider, and rustls has no default if two providers are compiled
+        // in. A provider that is already installed stays.
         let _ = stint_config::tls::provider().install_default();
         let slot = Slot { connection: None, generation: 0, pause: FIRST_PAUSE, last_failure: None };
         Ok(Self {
@@ -174,7 +174,6 @@ impl RedisServer {
         self.connect().await
     }
 
-    /// How long to wait for this server.
     pub fn timeouts(&self) -> Timeouts {
         self.shared.timeouts
     }
@@ -213,7 +212,7 @@ impl RedisServer {
         let Shared { address, timeouts, .. } = &*self.shared;
         let opening = async {
             let client = within(timeouts.connect, address.client()).await?;
-            // This kind of connection can't use our resolver, so it gets time for its own lookup.
+            // Pub/sub connections can't use our DNS resolver, so the timeout includes time for their own DNS lookup.
             within(timeouts.connect + 2 * lookup_time(&client).await, client.get_async_pubsub()).await
         };
         opening.await.inspect_err(|_| address.try_another())
@@ -326,7 +325,7 @@ impl RedisServer {
     }
 }
 
-/// While this exists, the connection counts as kept.
+/// A guard that sets the flag `is_kept` while `keep_connected` runs.
 struct Kept<'a>(&'a AtomicBool);
 
 impl<'a> Kept<'a> {

@@ -17,13 +17,14 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-/// The maximum number of waiting requests, besides those in progress. It has room for all shares of new links: those
-/// of single requests and those of bulk requests.
+/// The maximum number of queued requests, besides those in progress. It fits all new links that a node admits at once,
+/// from single and bulk requests together.
 const QUEUE_LENGTH: usize = 8192;
 /// The maximum number of requests in a batch. It is large enough to make the cost of a commit small for each request,
 /// and small enough to commit within milliseconds.
 const LARGEST_BATCH: usize = 512;
-/// So many requests don't wait for a batch that is in progress. A commit costs them less than a tenth.
+/// Once this many requests wait, they may start a concurrent batch. At this size, the commit is less than a tenth of
+/// the batch's cost.
 const WORTH_A_BATCH: usize = 128;
 
 /// Why a batched request has no result.
@@ -85,9 +86,12 @@ impl<I, O> Batcher<I, O> {
         Self::start(stop, Pace { max_concurrent, longest_pause: Duration::ZERO }, work)
     }
 
-    /// The same for work that costs as much for one request as for many. Callers that send their next request right
-    /// after an answer would form two groups that take turns. So the next batch waits for the callers of the last one:
-    /// for as long as that took, but at most for `longest_pause`. A single caller never waits.
+    /// Like [`Batcher::new`], but a batch waits briefly for more requests. Use it if a batch costs the same whatever
+    /// its size.
+    ///
+    /// Without the wait, callers that send a request right after each answer would split into two alternating batches.
+    /// So a batch waits until the previous batch's callers are back, but no longer than that batch took, nor than
+    /// `longest_pause`. A single caller never waits.
     pub fn gathering<W, F>(
         stop: CancellationToken,
         longest_pause: Duration,
@@ -107,7 +111,7 @@ impl<I, O> Batcher<I, O> {
         W: Fn(Vec<I>) -> F,
         F: Future<Output = Result<Vec<O>, StoreError>>,
     {
-        // The worker takes the next batch out of the channel before it can start it. Its requests still wait.
+        // The worker buffers up to one batch outside the channel, and those requests count towards `QUEUE_LENGTH` too.
         let (queue, waiting) = mpsc::channel(QUEUE_LENGTH - LARGEST_BATCH);
         (Self { queue }, run(waiting, stop, pace, work))
     }
@@ -151,7 +155,7 @@ async fn run<I, O, W, F>(
             expected = 0;
         }
         if !is_open && in_progress.is_empty() {
-            // If all senders are gone, the worker still waits until it may end.
+            // Even if all senders are gone, wait for `stop`: a task that ends early counts as failed.
             return stop.cancelled().await;
         }
         let room = LARGEST_BATCH - next.len();

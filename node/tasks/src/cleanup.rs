@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use stint_telemetry::failing::TaskMonitor;
 
-/// Lets other writers use the database.
+/// The pause between two batches of deletions, so that other writers can use the database.
 const BETWEEN_BATCHES: Duration = Duration::from_millis(50);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
@@ -41,7 +41,7 @@ pub async fn keep_clean<C: Cleanup>(mut cleanup: C, clock: RetentionClock, monit
     }
 }
 
-/// Waits until [`RetentionClock::agreed`] is known.
+/// Waits until the database's time is known. Returns that time or the node's, whichever is earlier.
 pub async fn agreed_time(clock: &RetentionClock) -> UnixMs {
     loop {
         match clock.agreed() {

@@ -1,4 +1,9 @@
-//! Schedules concurrent work: starts and stops background tasks, batches requests, and shares capacity between clients.
+//! Building blocks for a node's concurrent work.
+//!
+//! - [`lifecycle`]: starts background tasks, handles signals, and shuts down gracefully. Begin here.
+//! - [`batch`]: combines concurrent requests into one transaction or command.
+//! - [`shares`]: limits how much of a resource each client can use at a time.
+//! - [`cleanup`]: regularly deletes expired data, in batches.
 
 pub mod batch;
 pub mod cleanup;

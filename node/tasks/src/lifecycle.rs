@@ -124,7 +124,8 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Takes over the signals. With a terminal, SIGHUP means that it was closed. Without one, it asks for a reload.
+    /// Installs the signal handlers. With a terminal, SIGHUP means that the terminal was closed, and stops the process.
+    /// Otherwise, SIGHUP only logs that reloading isn't supported.
     ///
     /// # Errors
     /// When the operating system refuses.
@@ -137,7 +138,7 @@ impl Signals {
         })
     }
 
-    /// Waits until one of them arrives.
+    /// Waits for a signal that stops the process.
     pub async fn next(&mut self) {
         loop {
             tokio::select! {

@@ -1,8 +1,8 @@
-//! Divides something scarce, such as memory or database connections, between those who send requests.
+//! Divides a scarce resource, such as memory or database connections, fairly between clients, with semaphores.
 //!
-//! **Invariant: no party can take what the others need.** Each owner has a share of its own. So does each address
-//! without an API key, and all of these together have a limit too. A party that waits has at most its share in the
-//! common queue, so parties take turns. docs/reference/limits.md has the sizes.
+//! **Invariant: no client can starve the others.** Each owner has its own limit, its *share*. So does each IP address
+//! without an API key, and all anonymous clients together have a limit too. A client can queue for the global semaphore
+//! with at most its share, so waiting clients alternate. docs/reference/limits.md has the sizes.
 
 #[cfg(test)]
 mod tests;
@@ -16,7 +16,7 @@ use stint_model::domain::access::OwnerId;
 use stint_model::domain::rate::Client;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Who uses a share.
+/// A client that has its own limit on a shared resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Party {
     /// All API keys of an owner.
@@ -25,23 +25,23 @@ pub enum Party {
     Stranger(Option<Client>),
 }
 
-/// How much there is, and how much of it one party can take.
+/// The limits on a shared resource, in permits.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
-    /// For everybody together.
+    /// The limit for all clients together.
     pub total: u32,
-    /// For one owner.
+    /// The limit for one owner.
     pub owner: u32,
-    /// For all strangers together.
+    /// The limit for all clients without an API key together.
     pub strangers: u32,
-    /// For one stranger.
+    /// The limit for one IP address without an API key.
     pub stranger: u32,
 }
 
-/// Something scarce, and who uses it at the moment.
+/// The semaphores that limit the use of one resource, per client and in total.
 #[derive(Debug)]
 pub struct Shares {
-    /// What there are too many of if it is used up, such as `streams`.
+    /// A plural noun for error messages, such as `streams` in "too many streams are in progress".
     what: &'static str,
     sizes: Sizes,
     total: Arc<Semaphore>,
@@ -49,7 +49,7 @@ pub struct Shares {
     parties: Mutex<HashMap<Party, Weak<Semaphore>>>,
 }
 
-/// What a party has taken. Dropping this gives it back.
+/// The permits that a client holds. Dropping this releases them.
 #[derive(Debug)]
 pub struct Share {
     _own: OwnedSemaphorePermit,
@@ -57,13 +57,13 @@ pub struct Share {
     _total: OwnedSemaphorePermit,
 }
 
-/// Why a party got nothing.
+/// Why a client got no permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Busy {
-    /// It has used up its own share.
+    /// The client has reached its own limit.
     #[error("too many of your {0} are in progress; wait until some of them end")]
     Own(&'static str),
-    /// Several others have used up the rest.
+    /// Other clients hold the remaining permits.
     #[error("too many {0} are in progress; try again shortly")]
     Others(&'static str),
 }
@@ -75,7 +75,7 @@ impl From<OwnerId> for Party {
 }
 
 impl Shares {
-    /// Shares of these sizes. `what` names the things that use them, for errors.
+    /// Creates the semaphores. `what` is a plural noun for error messages, such as `streams`.
     pub fn new(what: &'static str, sizes: Sizes) -> Self {
         Self {
             what,
@@ -86,7 +86,7 @@ impl Shares {
         }
     }
 
-    /// The most that the party can have. If it wants more at once, it gets this much.
+    /// The most permits that `party` can hold. Larger requests are capped at this number.
     pub const fn size_of(&self, party: Party) -> u32 {
         match party {
             Party::Owner(_) => self.sizes.owner,
@@ -94,7 +94,7 @@ impl Shares {
         }
     }
 
-    /// Takes `amount` if it is free now.
+    /// Acquires `amount` permits, or fails without waiting.
     pub fn try_take(&self, party: Party, amount: usize) -> Result<Share, Busy> {
         let (own, strangers, amount) = self.sources(party, amount);
         let common = |from: &Arc<Semaphore>| {
@@ -107,7 +107,7 @@ impl Shares {
         })
     }
 
-    /// Waits until `amount` is free, and takes it.
+    /// Waits for `amount` permits.
     pub async fn take(&self, party: Party, amount: usize) -> Share {
         let (own, strangers, amount) = self.sources(party, amount);
         Share {
@@ -120,19 +120,19 @@ impl Shares {
         }
     }
 
-    /// Waits for the party's turn, which is an amount of 1.
+    /// Waits for one permit.
     ///
     /// # Errors
-    /// [`Busy`] if it hasn't come within `patience`.
+    /// [`Busy`] after the timeout `patience`.
     pub async fn turn(&self, party: Party, patience: Duration) -> Result<Share, Busy> {
         let taken = tokio::time::timeout(patience, self.take(party, 1)).await;
         taken.or_else(|_| self.try_take(party, 1))
     }
 
-    /// Runs `work` in the party's turn, on a thread on which it delays no request.
+    /// Acquires one permit, and runs `work` on a blocking thread, where it delays no request.
     ///
     /// # Errors
-    /// [`Busy`] if the turn hasn't come within `patience`.
+    /// [`Busy`] if no permit is free within `patience`.
     pub async fn compute<T: Send + 'static>(
         &self,
         party: Party,
@@ -140,7 +140,7 @@ impl Shares {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Busy> {
         let turn = self.turn(party, patience).await?;
-        // The thread keeps the turn, because the work continues even if the request is cancelled.
+        // The thread holds the permit, because the work continues even if the request is cancelled.
         let computing = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             work()
@@ -148,12 +148,13 @@ impl Shares {
         computing.await.map_err(|_| Busy::Others(self.what))
     }
 
-    /// What the party takes from besides the total, and how much.
+    /// Returns the party's own semaphore, the common semaphore of anonymous clients if it applies, and `amount` capped
+    /// at the party's limit.
     fn sources(&self, party: Party, amount: usize) -> (Arc<Semaphore>, Option<&Arc<Semaphore>>, u32) {
         let size = self.size_of(party);
         let mut parties = self.parties.lock();
         let own = parties.get(&party).and_then(Weak::upgrade).unwrap_or_else(|| {
-            // Before the table grows, it forgets the parties that have nothing and wait for nothing.
+            // Before the map grows, remove the parties that neither hold permits nor wait for any.
             if parties.len() == parties.capacity() {
                 parties.retain(|_, own| own.strong_count() > 0);
                 let active = parties.len();

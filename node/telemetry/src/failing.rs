@@ -18,17 +18,18 @@ use stint_model::ports::error_chain::Chain;
 use tokio::time::Instant;
 
 const MIN_FAILURES: u64 = 3;
-/// Tasks retry quickly, so they fail several times during a hiccup that nobody notices.
+/// A background task is reported only if its failures span this long. Tasks retry quickly, so even a harmless hiccup
+/// causes several failures.
 const MIN_TASK_OUTAGE: Duration = Duration::from_secs(2);
 const RECOVERY_FACTOR: u64 = 5;
 /// Failures come in bursts, so successes prove nothing until this long after the last failure.
 const MIN_RECOVERY: Duration = Duration::from_secs(3);
 const REPORTED_FOR: Duration = Duration::from_mins(1);
-/// How long failures add up if the work doesn't recover. People may try an edit only every few minutes.
+/// How long failures are remembered without a recovery. Rare requests, such as edits, may be minutes apart.
 const REMEMBERED_FOR: Duration = Duration::from_mins(10);
 const MAX_ERROR_BYTES: usize = 1000;
 
-/// What users miss when some work fails.
+/// The feature that is affected when a request or task fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     Redirects,
@@ -38,11 +39,11 @@ pub enum Purpose {
     Background,
 }
 
-/// A kind of request, or a background task. Callers can't make up names, so their number is bounded.
+/// A kind of request, or a background task. Names never come from clients, so their number is bounded.
 #[derive(Clone, Copy, Debug)]
 pub struct Work<'a> {
     pub purpose: Purpose,
-    /// Such as `PATCH`. It is empty for a task.
+    /// The HTTP method, such as `PATCH`. Empty for a background task.
     pub method: &'static str,
     /// A route, or what a task does, such as "count clicks".
     pub name: &'a str,
@@ -52,12 +53,12 @@ pub struct Work<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failing {
     pub purpose: Purpose,
-    /// With the method, if there is one.
+    /// The HTTP method and route, or the description of a background task.
     pub name: String,
     pub failures: u64,
     /// All attempts since the first failure.
     pub attempts: u64,
-    /// It can name hosts and tables, so only operators may see it.
+    /// The latest error message. It can name hosts and tables, so only operators may see it.
     pub last_error: String,
 }
 
@@ -86,17 +87,17 @@ struct Series {
     last_error: String,
 }
 
-/// Takes the outcomes of one background task.
+/// Records the successes and failures of one background task.
 #[derive(Clone, Debug)]
 pub struct TaskMonitor {
     tracker: FailureTracker,
-    /// What the task does, to follow "can't".
+    /// What the task does, such as "count clicks". Messages use it as in "can't count clicks".
     pub job: &'static str,
     pub(crate) failures: Counter,
 }
 
 impl FailureTracker {
-    /// For the task that does `job`, such as "count clicks".
+    /// Creates a monitor for the task that does `job`, such as "count clicks".
     pub fn monitor(&self, job: &'static str) -> TaskMonitor {
         TaskMonitor { tracker: self.clone(), job, failures: Counter::noop() }
     }

@@ -1,4 +1,9 @@
-//! What a process reports about itself: its log, metrics and traces, and which work keeps failing.
+//! What a process reports about itself.
+//!
+//! - [`metrics`]: declares every Prometheus metric. To add a metric, begin with [`metrics::Registry`].
+//! - [`log`]: structured logging, with a filter that can be changed at run time.
+//! - [`traces`]: exports the spans of requests to an OpenTelemetry collector.
+//! - [`failing`]: tracks which routes and background tasks keep failing, with their latest errors.
 
 pub mod failing;
 pub mod log;

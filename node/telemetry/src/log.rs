@@ -58,7 +58,7 @@ where
 }
 
 impl LogLevel {
-    /// The filter in force, in the order in which it is applied.
+    /// The current log filter, with its directives in the order in which they are applied.
     pub fn get(&self) -> String {
         self.filter.lock().in_order()
     }

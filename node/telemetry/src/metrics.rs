@@ -46,10 +46,10 @@ pub use snowflake::{Discard, SnowflakeMetrics};
 
 use crate::failing::{FailureTracker, TaskMonitor};
 
-/// Bounds of all durations, in seconds: from a cache hit to a time-out.
+/// The histogram buckets for durations, in seconds: from a cache hit to a timeout.
 const DURATION_BOUNDS: [f64; 14] =
     [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
-/// Bounds of batch sizes, in links.
+/// The histogram buckets for batch sizes, in links.
 const BATCH_BOUNDS: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
 /// The registry of one node.
@@ -59,7 +59,7 @@ pub struct Registry {
     declared: Arc<Mutex<BTreeMap<&'static str, Declared>>>,
     process: Option<ProcessMetrics>,
     headroom: ids::Headrooms,
-    /// What keeps failing, with its errors, for which metrics have no room.
+    /// The requests and tasks that keep failing, with their error messages, which metrics can't carry.
     pub failures: FailureTracker,
 }
 
@@ -77,7 +77,7 @@ impl std::fmt::Debug for Registry {
     }
 }
 
-/// Why a registry can't be created: the bounds above are invalid.
+/// The exporter has rejected the histogram buckets.
 #[derive(Debug, thiserror::Error)]
 #[error("the metrics registry can't be built")]
 pub struct RegistryError(#[from] metrics_exporter_prometheus::BuildError);
@@ -184,7 +184,7 @@ impl Registry {
     }
 }
 
-/// The trait requires this, but the exporter ignores it.
+/// The trait `Recorder` requires metadata, but the Prometheus exporter ignores it.
 static METADATA: Metadata<'static> = Metadata::new(module_path!(), Level::INFO, Some(module_path!()));
 
 /// Handles of a metric whose label values are only known at run time. Each is registered when it is first used.

@@ -98,7 +98,8 @@ impl Traces {
                 KeyValue::new("http.request.method", method),
                 KeyValue::new("http.route", route.to_owned()),
             ]);
-        // Without a parent, the context must be empty. Even an empty span in it would mean that the trace isn't kept.
+        // Without a parent, the context must be empty. The sampler would take even an empty span for an unsampled
+        // parent.
         let parent_context =
             parent.as_ref().map_or_else(Context::new, |parent| Context::new().with_remote_span_context(remote(parent)));
         let span = started.tracer.build_with_context(builder, &parent_context);

@@ -28,7 +28,7 @@ impl Authority {
         Self { issuer: Issuer::new(params, key), pem }
     }
 
-    /// For a server at 127.0.0.1.
+    /// A TLS acceptor with a certificate for 127.0.0.1, signed by this authority.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         let params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
         let key = KeyPair::generate().unwrap();

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use aho_corasick::AhoCorasick;
 
-/// Parts of the names of bots, in any case. Most contain "bot".
+/// Case-insensitive substrings of the `User-Agent` of bots. Most bots have "bot" in their name.
 const BOTS: [&str; 37] = [
     "bot",
     "crawl",
@@ -59,7 +59,8 @@ const BOTS: [&str; 37] = [
 ];
 /// A phone brand that contains "bot".
 const PHONE: &str = "cubot";
-/// Parts of the names of monitors and scanners, in any case. Apps have such names too, but they also name a platform.
+/// Case-insensitive substrings of the `User-Agent` of monitors and scanners. Apps use these words too, but also name a
+/// platform such as Android.
 const MONITORS: [&str; 14] = [
     "monitor",
     "check",
@@ -76,7 +77,7 @@ const MONITORS: [&str; 14] = [
     "blackbox",
     "gatus",
 ];
-/// Crawlers and monitors say how to reach their operators. Browsers don't.
+/// Signs of a contact URL or email address in a `User-Agent`. Crawlers and monitors include one, browsers don't.
 const CONTACTS: [&str; 3] = ["http:", "https:", "@"];
 /// Libraries that name their home page, or call themselves compatible, as bots do.
 const LIBRARIES_LIKE_BOTS: [&str; 3] = ["sindresorhus/got", "node-fetch", "WinHttp.WinHttpRequest"];
@@ -101,9 +102,10 @@ const LIBRARIES: [&str; 18] = [
     "Faraday",
     "Ruby",
 ];
-/// Browsers and apps have one of these in their name.
+/// The `User-Agent` of a browser or app contains one of these substrings.
 const PLATFORMS: [&str; 6] = ["Mozilla/", "Opera", "Android", "iPhone", "iOS", "Darwin"];
-/// Tools with which people try their links. The load tester must cause the same work as people.
+/// Tools that count as people: people try links with `curl` and `wget`, and the load test must cause the same work as
+/// real clicks.
 const TOOLS: [&str; 3] = ["curl/", "Wget/", "stint-loadtest/"];
 
 /// Who sends a request.
@@ -111,9 +113,9 @@ const TOOLS: [&str; 3] = ["curl/", "Wget/", "stint-loadtest/"];
 pub enum AgentKind {
     /// A browser, an app or `curl`. Only these count as clicks.
     Person,
-    /// A program that somebody has told to follow the link. It uses up a visit.
+    /// An HTTP library that somebody has told to follow the link. Its request counts against `max_visits`.
     Library,
-    /// A crawler, a monitor or a preview, which opens every link that it finds. It never uses up a visit.
+    /// A crawler, monitor or link preview, which opens every link that it finds. It never counts against `max_visits`.
     Bot,
 }
 

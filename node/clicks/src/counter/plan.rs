@@ -8,13 +8,14 @@ use stint_model::ports::click_queue::Batch;
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(20);
-/// The pause gets a second for this cost, which is that of about 20 clicks on different links. With fewer clicks a
-/// second, each pause is shorter than the one before. With more, it grows to the longest.
+/// The pause between rounds is one second per this much work (bytes of `Count::cost`), about 20 clicks on different
+/// links. So below 20 clicks a second, the pauses shrink. Above, they grow to `LONGEST_PAUSE`.
 const COST_PER_SECOND: u64 = 16 << 10;
 
-/// How long a click may wait for the pause and then for the next round.
+/// The target for how late a click reaches the statistics: the pause between rounds plus the round that counts it.
 const LONGEST_DELAY: Duration = Duration::from_secs(25);
-/// A round may be this many times as slow as the one before, because more visitors leave it less CPU time.
+/// Safety factor: a round may be this many times slower than the previous round, because more visitors leave it less
+/// CPU time.
 const SLOWDOWN: u64 = 3;
 
 /// How much a round has counted, and how long that took.
@@ -30,7 +31,7 @@ impl Speed {
         self.time += time;
     }
 
-    /// The pause after which these batches can still be counted in time.
+    /// The longest pause after which the `waiting` batches can still be counted within `LONGEST_DELAY`.
     pub(super) fn longest_pause(self, waiting: &[Batch]) -> Duration {
         let percent = u32::try_from(100 * SLOWDOWN * cost_of(waiting) / self.cost.max(1)).unwrap_or(u32::MAX);
         LONGEST_DELAY.saturating_sub(self.time.saturating_mul(percent) / 100)
@@ -41,12 +42,13 @@ fn cost_of(batches: &[Batch]) -> u64 {
     batches.iter().map(|batch| batch.cost as u64).sum()
 }
 
-/// The time from the beginning of a round with these batches to the next one.
+/// The interval between the start of the round that counts `batches` and the start of the next round.
 pub(super) fn pause_after(batches: &[Batch]) -> Duration {
     Duration::from_millis(cost_of(batches) * 1000 / COST_PER_SECOND).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
 }
 
-/// A partition's batches stay together. The partition that has waited longest comes first, as a round may be cut short.
+/// Groups batches by owner, and sorts them by partition. The partition that has waited longest comes first, because a
+/// round may be cut short.
 fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch>> {
     batches.sort_unstable_by_key(|batch| batch.id);
     let oldest: HashMap<_, _> = batches.iter().rev().map(|batch| ((batch.owner, batch.partition), batch.id)).collect();
@@ -58,7 +60,7 @@ fn by_owner(mut batches: Vec<Batch>) -> BTreeMap<Option<OwnerId>, VecDeque<Batch
     owners
 }
 
-/// The batches that are left in a round. Owners take turns, and those with the least to count begin.
+/// The batches still to count in a round. Owners are served round-robin, beginning with the smallest backlog.
 #[derive(Debug)]
 pub(super) struct Plan {
     owners: VecDeque<VecDeque<Batch>>,
@@ -71,7 +73,8 @@ impl Plan {
         Self { owners: owners.into() }
     }
 
-    /// Gives the partitions that are left the batches that they have now. Other partitions wait for the next round.
+    /// Refreshes the plan from a new listing of the queue. Only partitions that are still in the plan get new batches.
+    /// Other partitions wait for the next round.
     pub(super) fn update(&mut self, mut waiting: Vec<Batch>) {
         let left: HashSet<_> = self.owners.iter().flatten().map(|batch| (batch.owner, batch.partition)).collect();
         waiting.retain(|batch| left.contains(&(batch.owner, batch.partition)));
@@ -83,10 +86,10 @@ impl Plan {
         self.owners.is_empty()
     }
 
-    /// Takes batches that cost about `room`. Returns their numbers and their cost.
+    /// Takes the batches for one transaction, with a total cost of about `room`. Returns their IDs and that cost.
     ///
-    /// The rows of a divided partition are written twice, which slows counting down just when it is behind. So this takes
-    /// half more or less if a partition ends there, and up to `most` rather than divide a partition.
+    /// Splitting a partition between transactions writes its rows twice, which slows counting just when it lags. So to
+    /// end at a partition's boundary, the cost may be as low as half of `room`, or as high as `most`.
     pub(super) fn take(&mut self, room: usize, most: usize) -> (Vec<i64>, usize) {
         let (mut ids, mut cost) = (Vec::new(), 0);
         while cost < room

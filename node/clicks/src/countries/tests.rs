@@ -17,7 +17,7 @@ fn a_new_file_is_used_and_a_damaged_one_is_not() {
     assert!(matches!(Countries::open(&path), Err(CountriesError::Unreadable { .. })));
     std::fs::write(&path, b"damaged").unwrap();
     assert!(matches!(Countries::open(&path), Err(CountriesError::Malformed { .. })));
-    // The time of a change may have a resolution of seconds.
+    // File modification times may have a resolution of seconds.
     let write = |bytes: &[u8], seconds| {
         std::fs::write(&path, bytes).unwrap();
         File::options()

@@ -1,4 +1,4 @@
-//! Tests of counting visits, and of how owners share the memory and take turns.
+//! Tests of aggregating visits, and of fairness between owners.
 
 use futures_util::FutureExt as _;
 use stint_model::domain::label::Tags;

@@ -29,18 +29,18 @@ use stint_redis::server::RedisServer;
 const DEADLINE: Duration = Duration::from_mins(1);
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The rows of lanes in a real Postgres. It implements no other part of a store.
+/// The table `lanes` in a real Postgres, without the rest of a store.
 #[derive(Debug)]
 pub(crate) struct PgMarks {
     pool: PgPool,
     pub(crate) is_down: AtomicBool,
 }
 
-/// The rows of lanes in memory.
+/// An in-memory fake of the table `lanes`.
 #[derive(Debug)]
 pub(crate) struct MemoryMarks {
     lanes: Mutex<HashMap<Lane, LaneMark>>,
-    /// Each block waits here for a permit before it is returned.
+    /// `take_block` needs a permit before it returns, so that a test can delay blocks.
     pub(crate) answers: Semaphore,
 }
 
@@ -263,7 +263,7 @@ impl Drawing {
         drawing
     }
 
-    /// Adds a node that draws.
+    /// Starts two more tasks, which draw keys from `node`.
     pub(crate) fn join(&mut self, node: &LaneNode) {
         for _ in 0..2 {
             let (keys, stop, count) = (Arc::clone(&node.keys), self.stop.clone(), Arc::new(AtomicU64::new(0)));
@@ -291,7 +291,8 @@ impl Drawing {
         self.wait_for_tasks_from(0, more).await;
     }
 
-    /// The same, but only for the tasks from number `from` on. The Redis of the earlier ones is gone.
+    /// Waits until each task with an index of at least `from` has drawn `more` further keys. Tests use this to skip the
+    /// tasks whose Redis they have killed.
     pub(crate) async fn wait_for_tasks_from(&self, from: usize, more: u64) {
         let counts = || self.counts[from..].iter().map(|count| count.load(Ordering::Relaxed));
         let before: Vec<u64> = counts().collect();

@@ -1,8 +1,9 @@
-//! Takes IDs straight from the allocators, without reserving any. Small requests of an ordered namespace share one
-//! command. If the allocators hold a command back, it is sent again when they say so.
+//! Takes IDs straight from the allocators, without reserving any. Small requests of an ordered namespace are batched
+//! into one command. If the allocators throttle a command, it is retried after the delay that they name.
 //!
-//! **Invariant: if one request was answered before another one began, on any node, its IDs are lower.** This holds
-//! because a command is sent only after all of its requests have arrived, and takes counters above all earlier ones.
+//! **Invariant: if request A was answered before request B began, on any node, A's IDs are lower than B's.** This holds
+//! because a command is sent only after all of its requests have arrived, and takes counters above all counters taken
+//! before.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,22 +21,23 @@ use tokio::time::sleep;
 
 use super::Context;
 
-/// Requests for more IDs than this have a command of their own. So a full batch stays below the allocators' limit for
-/// one command, and small requests don't wait behind large ones.
+/// Requests for more IDs than this aren't batched. So a full batch stays below the allocators' limit for one command,
+/// and small requests don't wait behind large requests.
 pub(super) const MAX_SHARED: u64 = 100_000;
-/// How long a shared command may wait for the callers of the one before. Each command is a commit on all allocators.
+/// How long a batch may wait for more requests before it is sent. Each batch costs a commit on all allocators.
 const LONGEST_PAUSE: Duration = Duration::from_millis(2);
-/// How far this node's clock may be outside the period that the allocators are in.
+/// The clock skew that is tolerated between this node and the allocators at the start and end of a period, such as a
+/// day.
 const PERIOD_GRACE_MS: u64 = 60_000;
 
-/// Which command takes the counters of a namespace.
+/// The kind of a namespace, which decides the allocator command that takes its IDs.
 #[derive(Debug)]
 pub(super) enum Counters {
     Plain,
     Compact,
-    /// With the fingerprint of the key.
+    /// A namespace with encrypted IDs. Holds the fingerprint of the encryption key.
     Scrambled(u64),
-    /// With the period that the allocators were last in. Their clock decides.
+    /// A namespace whose counter restarts each day, month or year. Caches the current period by the allocators' clock.
     Periodic(Periods, parking_lot::Mutex<Period>),
 }
 
@@ -50,35 +52,39 @@ impl Counters {
             Self::Compact => Command::TakeCompact { namespace, count },
             &Self::Scrambled(fingerprint) => Command::TakeScrambled { namespace, count, fingerprint },
             Self::Periodic(_, known) => {
-                // Without a period, the allocators only answer with their time.
+                // If the cached period is over, send an empty period. The allocators refuse it and report their time,
+                // for the retry.
                 let period = Some(*known.lock()).filter(|period| is_current(*period, clock)).unwrap_or_default();
                 Command::TakeInPeriod { namespace, count, period }
             }
         }
     }
 
-    /// Moves to the period of the allocators' time. Returns `false` if this node's clock is in another one.
+    /// Caches the period (day, month or year) that contains the allocators' time `now_ms`. Returns `false` instead if
+    /// this node's clock is outside that period.
     fn follow(&self, now_ms: u64, clock: &dyn Clock) -> bool {
         let Self::Periodic(periods, current) = self else { return false };
         periods.at(now_ms).filter(|period| is_current(*period, clock)).map(|period| *current.lock() = period).is_some()
     }
 }
 
-/// The allocators' time is behind for a while after their clocks were set ahead, and stays ahead after they were set
-/// back. Their numbers would then have the wrong date.
+/// Whether this node's clock is within `period`, give or take `PERIOD_GRACE_MS`.
+///
+/// This prevents IDs with a wrong date: the allocators' time lags for a while after their clocks were set ahead, and
+/// stays ahead after their clocks were set back.
 fn is_current(period: Period, clock: &dyn Clock) -> bool {
     let (first, last) =
         (period.begins_ms.saturating_sub(PERIOD_GRACE_MS), period.ends_ms.saturating_add(PERIOD_GRACE_MS));
     (first..=last).contains(&clock.unix_ms())
 }
 
-/// Takes IDs of one namespace with a command for each request.
+/// Takes IDs of one namespace straight from the allocators, with one command per request.
 #[derive(Debug)]
 pub(super) struct DirectIds {
     namespace: NamespaceName,
     counters: Counters,
     pub(super) context: Arc<Context>,
-    /// Large requests wait here in the order of their arrival, so that only one of them keeps asking the allocators.
+    /// Large requests queue on this FIFO lock, so that only one at a time polls the allocators while they throttle.
     turn: Mutex<()>,
 }
 
@@ -93,7 +99,8 @@ impl DirectIds {
         self.send(count).await
     }
 
-    /// The same without waiting for other requests.
+    /// Takes `count` consecutive counters without queueing behind large requests. Retries while the allocators
+    /// throttle.
     async fn send(&self, count: u64) -> Result<IdRange, IdError> {
         loop {
             let command = self.counters.command(self.namespace.clone(), count, &*self.context.clock);
@@ -142,7 +149,7 @@ async fn take_together(direct: &DirectIds, counts: Vec<u64>) -> Vec<Result<IdRan
             counts.into_iter().map(cut).collect()
         }
         Err(error) if counts.len() == 1 => vec![Err(error)],
-        // The rest of the namespace or of its quota may be enough for some of them.
+        // Retry the requests separately: what is left of the namespace or its quota may be enough for some requests.
         Err(IdError::Refused(_)) => join_all(counts.into_iter().map(|count| direct.send(count))).await,
         Err(error) => {
             let error = Arc::new(error);

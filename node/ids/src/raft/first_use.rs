@@ -1,6 +1,6 @@
-//! Finds a namespace at its first use on this node, or begins it if a pattern covers its name.
+//! Looks a namespace up at its first use on this node, or creates it if its name matches a pattern such as `tickets.*`.
 //!
-//! No step costs more with the number of namespaces, and only a namespace that can begin causes a commit.
+//! No step gets slower with the number of namespaces, and only a name that may be created causes a Raft commit.
 
 use stint_idgen::allocator::{Command, NamespaceName, Refusal, Reply};
 use stint_model::ports::coordination::{CoordinationError, NamespaceReport};
@@ -9,7 +9,7 @@ use stint_model::ports::id_source::IdError;
 use super::Context;
 
 impl Context {
-    /// The namespace, or `None` if it would begin with its first request for IDs.
+    /// Looks a namespace up. Returns `None` if it doesn't exist yet, but a pattern allows creating it at its first use.
     pub(super) async fn find(&self, name: &NamespaceName) -> Result<Option<NamespaceReport>, IdError> {
         if let Some(report) = self.report(name).await? {
             return Ok(Some(report));
@@ -18,12 +18,13 @@ impl Context {
         let pattern = pattern.ok_or_else(|| IdError::Refused(Refusal::UnknownNamespace(name.clone())))?;
         match pattern.check_may_begin(name) {
             Ok(()) => Ok(None),
-            // Another request may have taken the pattern's last place for this very namespace.
+            // A concurrent request may have just created this namespace, and so reached the pattern's limit. Look it up
+            // again.
             Err(refusal) => self.report(name).await?.map(Some).ok_or(IdError::Refused(refusal)),
         }
     }
 
-    /// The namespace, which may be new.
+    /// Looks a namespace up, and creates it from its pattern if it doesn't exist yet.
     pub(super) async fn find_or_begin(&self, name: &NamespaceName) -> Result<NamespaceReport, IdError> {
         if let Some(report) = self.find(name).await? {
             return Ok(report);

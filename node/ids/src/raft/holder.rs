@@ -18,20 +18,21 @@ use crate::supply::{BlockSource, Ended, NoBlock};
 /// How long a stopping node may take to report its unused IDs. A lost report only affects the allocators' statistics.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The holder has a new identity after each start, so it can't be confused with an earlier process.
+/// Requests one namespace's blocks from the allocators. Its random `id` is new after each start, so that the allocators
+/// can't confuse it with an earlier process.
 #[derive(Debug)]
 pub(super) struct Holder {
     id: HolderId,
     namespace: NamespaceName,
-    /// `None` for link keys, which are practically unlimited.
+    /// How many IDs the namespace has left. `None` for link keys, which are practically unlimited.
     stock: Option<Arc<Stock>>,
-    /// That of the key, if the namespace is scrambled.
+    /// The fingerprint of the encryption key, if the namespace is scrambled.
     fingerprint: Option<u64>,
-    /// Whether a pattern covers the namespace.
+    /// Whether the namespace belongs to a pattern such as `tickets.*`.
     has_pattern: bool,
-    /// The number of the next request, or of the current one until it is answered.
+    /// The sequence number of the next request for a block. Retries reuse it, so that they are idempotent.
     request: u64,
-    /// Grants that were not reported yet, oldest first.
+    /// The granted blocks whose usage wasn't reported to the allocators yet, oldest first.
     grants: VecDeque<Grant>,
     context: Arc<Context>,
 }

@@ -16,28 +16,28 @@ use super::stock::Stock;
 use super::{Context, start_supply};
 use crate::supply::Supply;
 
-/// Up to this many consecutive IDs come from reserved blocks. More would too often reach the end of a block.
+/// Requests for up to this many consecutive IDs are served from reserved blocks. Larger requests would too often span
+/// two blocks.
 const MAX_CONSECUTIVE_FROM_BLOCKS: u64 = 1_000;
-/// Other tasks can run after this many IDs were scrambled, which takes less than a millisecond.
+/// The task yields after scrambling this many IDs, which takes less than a millisecond.
 const SCRAMBLED_AT_ONCE: usize = 2_048;
 const GRANTED: &str = "granted counters lie in their namespace";
 
-/// The IDs of one namespace.
 #[derive(Debug)]
 pub(super) struct NamespacePool {
-    /// How counters are converted to IDs. It has no limit, because the namespace's limit can rise.
+    /// Converts counters to IDs. Its `limit` is `u64::MAX`, because an operator can raise the namespace's real limit.
     spec: NamespaceSpec,
-    /// Converts them instead, in a scrambled namespace.
+    /// In a scrambled namespace, encrypts counters to get IDs. `spec` converts them otherwise.
     scrambler: Option<Scrambler>,
     pub(super) shape: Option<Shape>,
-    /// Whether clients may reserve its IDs.
+    /// Whether clients may reserve IDs of this namespace in advance.
     pub(super) is_reservable: bool,
     /// The namespace's name in metrics: its own, or the prefix of its pattern.
     pub(super) label: NamespaceName,
     source: Source,
-    /// For the requests that are too large for `source`.
+    /// Takes IDs straight from the allocators, for requests that are too large for `source`.
     direct: Arc<DirectIds>,
-    /// Counts its issued IDs. It is kept here, so that a request doesn't have to look it up.
+    /// The cached handle of the metric for issued IDs, so that a request doesn't have to look it up.
     issued: OnceLock<Counter>,
 }
 
@@ -108,7 +108,7 @@ impl NamespacePool {
         self.issued.get_or_init(|| self.direct.context.metrics.issued(&self.label)).increment(count);
     }
 
-    /// Draws one ID, unless it would have to wait.
+    /// Takes one reserved ID without waiting. Returns `None` if the node has no reserved IDs.
     pub(super) fn draw_reserved(&self) -> Option<u64> {
         let counter = self.supply()?.draw_reserved(1)?.first()?.start();
         Some(self.scrambler.as_ref().map_or_else(|| self.spec.id(counter), |it| it.id(counter)).expect(GRANTED))
@@ -129,11 +129,12 @@ impl NamespacePool {
         })
     }
 
-    /// Draws more IDs than blocks seem able to serve. The allocators then give all of them at once, or none.
+    /// Serves a request that may be too large for reserved blocks. If fresh numbers confirm that, it takes all `count`
+    /// IDs from the allocators in one all-or-nothing command.
     async fn draw_large(&self, supply: &Supply, stock: &Stock, count: u64) -> Result<Vec<IdRange>, IdError> {
         if count > supply.remaining() {
             stock.refresh(&*self.direct.context.allocator).await;
-            // A block may be on its way to this node.
+            // Also count a block that may be granted to this node, but hasn't arrived yet.
             let own = supply.remaining() + stock.max_advance(self.direct.context.options.min_block);
             if !stock.blocks_can_serve(count, own) {
                 return Ok(vec![self.direct.take(count).await?]);
@@ -142,13 +143,13 @@ impl NamespacePool {
         supply.draw_exactly(count).await
     }
 
-    /// `None` if the namespace has no consecutive IDs.
+    /// Draws `count` consecutive IDs. Returns `None` if that is impossible, because of a stride or scrambling.
     pub(super) async fn draw_consecutive(&self, count: u64) -> Result<Option<IdRun>, IdError> {
         if self.spec.stride != 1 || self.scrambler.is_some() {
             return Ok(if count == 1 { self.draw(1).await?.pop() } else { None });
         }
         if count <= MAX_CONSECUTIVE_FROM_BLOCKS {
-            // IDs from the end of one block and the start of the next become a gap.
+            // If the drawn IDs span two blocks and aren't consecutive, discard them and try again.
             for _ in 0..2 {
                 if let [run] = self.draw(count).await?[..] {
                     return Ok(Some(run));
@@ -156,7 +157,7 @@ impl NamespacePool {
             }
         }
         match self.direct.take(count).await {
-            // The rest of the namespace or of its quota may be in this node's blocks.
+            // The allocators have too few IDs left, but this node may still have enough in its reserved blocks.
             Err(refused @ IdError::Refused(_)) if count > MAX_CONSECUTIVE_FROM_BLOCKS => {
                 if let [run] = self.draw(count).await?[..] { Ok(Some(run)) } else { Err(refused) }
             }
@@ -164,7 +165,7 @@ impl NamespacePool {
         }
     }
 
-    /// Only for a namespace that isn't scrambled.
+    /// Converts a range of counters to IDs. The namespace must not be scrambled.
     fn run(&self, counters: IdRange) -> IdRun {
         IdRun::of_counters(&self.spec, counters).expect(GRANTED)
     }

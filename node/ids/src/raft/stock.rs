@@ -6,15 +6,16 @@
 use parking_lot::Mutex;
 use stint_model::ports::coordination::{Allocator, NamespaceStatus};
 
-/// A block has at most this fraction of what is left: 65,535 IDs of 31 bits. Without a `max` or a quota, that is
-/// more than any block.
+/// A block reserved in advance has at most 1/`SHARE` of the namespace's remaining IDs: 65,535 in a 31-bit namespace.
+/// Without a `max` or a quota, this cap is larger than any block.
 const SHARE: u64 = 32_768;
-/// The same for `ids.min_block`, so that a namespace of a million still gets blocks of 1,000.
+/// `ids.min_block` applies only up to 1/128 of the namespace's remaining IDs. So a namespace of a million IDs still
+/// gets blocks of 1,000.
 const SHARE_OF_MIN_BLOCK: u64 = 128;
 /// A request doesn't wait for more blocks than this, because each takes a commit.
 const MAX_BLOCKS_PER_DRAW: u64 = 16;
 
-/// A namespace, as the allocators last described it.
+/// The cached status of a namespace, which tells how many IDs the allocators have left.
 #[derive(Debug)]
 pub(super) struct Stock(Mutex<NamespaceStatus>);
 
@@ -23,7 +24,7 @@ impl Stock {
         Self(Mutex::new(known))
     }
 
-    /// Asks the allocators again. If they don't answer, what was known stays.
+    /// Fetches the namespace's status from the allocators. Keeps the cached status if they don't answer.
     pub(super) async fn refresh(&self, allocator: &dyn Allocator) {
         let name = self.0.lock().name.clone();
         if let Ok(Some(report)) = allocator.namespace(&name).await {
@@ -31,7 +32,7 @@ impl Stock {
         }
     }
 
-    /// Whether nothing is left after a grant of so many IDs, for a request of `wanted`.
+    /// Whether the namespace is exhausted after the allocators granted `granted` of the `wanted` IDs.
     pub(super) fn ends_with(&self, granted: u64, wanted: u64) -> bool {
         let known = self.0.lock();
         granted < wanted.min(known.spec.max_block) || granted == known.left()
@@ -43,14 +44,15 @@ impl Stock {
         (left / SHARE).max(min_block.min(left / SHARE_OF_MIN_BLOCK)).max(1)
     }
 
-    /// Whether blocks can serve a request even if half of what was left has been granted since.
+    /// Whether a request for `count` IDs can be served from blocks, even if the cached status is stale and half of the
+    /// remaining IDs are gone.
     pub(super) fn is_plenty_for(&self, count: u64) -> bool {
         let left = self.0.lock().left();
         count <= left / 2 && self.blocks_can_serve(count, 0)
     }
 
-    /// Whether blocks can serve a request, if this node has at most `own` IDs. A request for more than is left would
-    /// reserve all of it, and still fail.
+    /// Whether a request for `count` IDs can be served from blocks, if this node holds at most `own` IDs. Without this
+    /// check, too large a request would reserve all remaining IDs, and still fail.
     pub(super) fn blocks_can_serve(&self, count: u64, own: u64) -> bool {
         let known = self.0.lock();
         count <= known.left() + known.totals.live.min(own)

@@ -214,7 +214,7 @@ async fn exactly_as_many_ids_are_issued_as_were_asked_for() {
     }
 }
 
-/// `granted` IDs, of which `used` were used and the rest was returned.
+/// The expected totals after `granted` IDs were granted, `used` of them were used, and the rest was returned.
 fn settled(granted: u64, used: u64) -> NamespaceTotals {
     NamespaceTotals { granted, live: 0, used, returned: granted - used, lost: 0 }
 }

@@ -16,9 +16,10 @@ use tokio::time::{sleep, timeout};
 
 use stint_redis::server::{CHANNEL, RedisServer};
 
-/// How often the timeline is read without an announcement. Some services charge for each command.
+/// How often the timeline is polled if no pub/sub message arrives. Some Redis services charge for each command.
 const READ_INTERVAL: Duration = Duration::from_secs(10);
-/// The shortest pause between two reads. Most announcements are about changes of links.
+/// The shortest pause between two reads of the timeline. Every pub/sub message triggers a read, but most messages are
+/// about changed links.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Timelines have 32 bits, so Lua's numbers hold them exactly. A stored value that isn't a number is ignored.
@@ -49,7 +50,7 @@ impl RedisTimeline {
         Self { server, key, raise: Script::new(RAISE), announced, own: AtomicU32::new(0) }
     }
 
-    /// Reads the timeline, and stores this node's own again if Redis has lost it.
+    /// Reads the stored timeline. If it is below the highest timeline that this node has seen, raises it again.
     async fn read(&self) -> Option<u32> {
         let mut connection = self.server.connection().await.ok()?;
         // One command costs less than a script. If the value is invalid, the script replaces it.

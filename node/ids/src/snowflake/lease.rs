@@ -18,10 +18,10 @@ use super::{LeaseState, Shared, Unavailability};
 
 /// How often the lease is checked. Timers stop while the machine sleeps, but leases don't.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause before the first repeat of a failed request; it doubles up to [`LONGEST_PAUSE`].
+/// The first backoff after a failed request. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// One request may take a fifth of a lease before its outcome counts as unknown. That leaves room for one retry.
+/// A request to the allocators times out after a fifth of the lease's duration. That leaves time for one retry.
 const REQUESTS_PER_LEASE: u32 = 5;
 /// How long stopping may take to release the worker ID. If it isn't released, it is free once the lease has expired.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -33,7 +33,7 @@ struct Holder {
     request: u64,
 }
 
-/// Growing pauses between attempts.
+/// Exponential backoff between retries.
 struct Pauses(Duration);
 
 /// Why a request has no answer.
@@ -53,7 +53,7 @@ pub(super) async fn run(shared: Arc<Shared>, stop: CancellationToken) {
         () = keep_lease(&shared, &mut holder) => {}
     }
     let window = shared.window();
-    // Before the release, so that no more IDs are generated after it.
+    // Stop generating IDs before the worker ID is released.
     shared.drop_lease(Unavailability::Unavailable(SnowflakeError::Stopping));
     if let Some(window) = window {
         release(&shared, holder.id, &window).await;
@@ -143,7 +143,8 @@ async fn keep_renewing(shared: &Shared, holder: HolderId) {
             return;
         }
         let mut pause = window.renew_at().saturating_sub(now).min(CHECK_INTERVAL);
-        // After the clocks were set ahead, a new window is available as soon as the allocators' time has followed.
+        // Also renew early if the wall clock has jumped past the lease's end. The renewal covers the new time as soon
+        // as the allocators' time has caught up.
         if window.renewal_due(now) || shared.clock.unix_ms() >= window.lease_until_ms() {
             match renew(shared, holder, &window, now).await {
                 Ok(true) => pauses = Pauses(FIRST_PAUSE),
@@ -177,7 +178,8 @@ async fn renew(
             shared.renew(&renewed, epoch, sent_at);
             Ok(true)
         }
-        // This is also how a node leaves a worker ID that its cluster no longer has.
+        // Renewal is also refused if the worker ID was removed from the cluster's range. The node then leases another
+        // worker ID.
         Err(refusal) => {
             tracing::warn!(%worker, %refusal, "the allocators refused to renew the worker lease");
             Ok(false)

@@ -18,7 +18,6 @@ use stint_telemetry::metrics::Discard;
 
 use super::generator::{Generator, GeneratorFactory};
 
-/// The highest sequence number.
 const LAST_SEQUENCE: u16 = (1 << SEQUENCE_BITS) - 1;
 
 /// Generates the IDs of one lease.
@@ -51,7 +50,7 @@ pub(super) enum NotMade {
 }
 
 impl IssuedId {
-    /// Whether its millisecond has no further ID.
+    /// Whether this is the last ID that fits into its millisecond.
     const fn is_last(self) -> bool {
         self.in_millisecond >= MAX_PER_MS || self.sequence == LAST_SEQUENCE
     }
@@ -80,7 +79,8 @@ impl Maker {
         self.window.renew(renewed, sent_at);
     }
 
-    /// Uses the epoch that came with this lease or its renewal. A late reply can't move it back.
+    /// Adopts the epoch that came with a lease or renewal. The epoch only ever gets earlier, so a delayed reply can't
+    /// undo a change.
     pub(super) fn move_epoch(&mut self, epoch: Epoch) {
         self.epoch = self.epoch.min(epoch);
     }
@@ -101,9 +101,8 @@ impl Maker {
         let issued = self.validate(id);
         match issued {
             Ok(issued) => self.last = Some(issued),
-            // The generator may have read a wrong time, and would continue from it. So a new one replaces it. Because
-            // no generator is used again after a number that was not issued, none generates more numbers in a
-            // millisecond than were issued.
+            // Replace the generator: it may have read a wrong time, and would continue from there. This also ensures
+            // that a generator's sequence never runs ahead of the IDs that were issued in a millisecond.
             Err(_) => self.generator = generators.make(self.window.worker()),
         }
         issued.map(|issued| issued.id).map_err(NotMade::Discarded)
@@ -155,7 +154,7 @@ impl Maker {
         }
         let first = u16::from(first_sequence(timestamp_ms));
         let (id, sequence) = (number + u64::from(first), sequence + first);
-        // The sum would have changed the worker ID.
+        // Adding `first` has overflowed the sequence bits into the worker ID.
         if sequence > LAST_SEQUENCE {
             return Err(Discard::Rate);
         }

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use parking_lot::{Mutex, MutexGuard};
 use stint_idgen::{BlockUse, IdRange, Pool};
 
-/// The leftovers of one pool, in order.
+/// Ranges of IDs that were taken from the pool but not issued yet, in ascending order.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers(Mutex<VecDeque<IdRange>>);
 
@@ -43,7 +43,7 @@ impl Leftovers {
         sum(&self.kept())
     }
 
-    /// Removes and returns the blocks in `done` that have no more IDs here.
+    /// Removes and returns the blocks in `done` that have no leftover IDs, so that their usage can be reported.
     pub(super) fn release(&self, done: &mut Vec<BlockUse>) -> Vec<BlockUse> {
         let first = first(&self.kept());
         done.extract_if(.., |done| done.block.end() <= first).collect()

@@ -15,16 +15,15 @@ use super::{BlockSource, Ended, NoBlock, Supply, TimelineWatch};
 
 /// How often the rate is measured and the gauges are set.
 const MEASURED_EVERY: Duration = Duration::from_secs(1);
-/// The pause before the first repeat of a failed request; it doubles up to [`LONGEST_PAUSE`].
+/// The first backoff after a failed request. It doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// How long the reserved IDs must seem too few before the next block is requested early. Just after the rate has risen
-/// it is still underestimated, and a block sized for that estimate would delay a larger one.
+/// How long the headroom must stay low before the next block is requested early. Just after a surge, the rate is still
+/// underestimated, and a block sized for that estimate would delay a larger block.
 const SHORT_FOR: Duration = Duration::from_secs(3);
-/// The pause before IDs are requested again after the source had none left. Each request adds an entry to the log.
+/// The backoff after the source had no IDs left. Each retry adds an entry to the allocators' Raft log.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(1);
 
-/// The state of the refill task.
 #[derive(Debug)]
 pub(super) struct Refill {
     supply: Arc<Supply>,
@@ -99,7 +98,7 @@ impl Refill {
                 // After a refusal, a block is requested only when a caller needs an ID, and not every second.
                 continue;
             }
-            // A draw still wakes this task when the next block is due.
+            // Idle namespaces of a pattern skip the timer. A draw still wakes this task when the next block is due.
             let claimed = supply.pool.claimed();
             let rests = last_claimed.replace(claimed) == Some(claimed) && supply.is_one_of_many;
             tokio::select! {
@@ -140,7 +139,7 @@ impl Refill {
             let taken = tokio::select! {
                 biased;
                 timeline = self.timeline_watch.changed() => {
-                    // The requested block may belong to either timeline, so it is not used.
+                    // The block in flight may have been recorded before the database's failover, so it is dropped too.
                     self.discard(timeline);
                     continue;
                 }
@@ -171,7 +170,7 @@ impl Refill {
                 Err(NoBlock::HeldBack(wait)) => {
                     supply.note_answer(false);
                     supply.held_back.fetch_add(1, Ordering::Relaxed);
-                    // Asks again before the waiting draws lose their patience.
+                    // Retry before the waiting draws time out.
                     self.stop.run_until_cancelled(sleep(wait.min(options.patience / 4))).await;
                     continue;
                 }

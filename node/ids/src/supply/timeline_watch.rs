@@ -13,7 +13,7 @@ pub(crate) struct TimelineWatch {
 }
 
 impl TimelineWatch {
-    /// For blocks whose safety doesn't depend on the database alone.
+    /// A watch that never fires, for sources whose blocks stay unique after a database failover.
     pub(crate) const fn disabled() -> Self {
         Self { timelines: None, current: None }
     }

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 #[derive(Debug, Default)]
 pub(super) struct WaitingDraws(Mutex<u64>);
 
-/// One draw. It counts until it succeeds or is dropped.
+/// A waiting request for `count` IDs. It is included in the total until it succeeds or is dropped.
 pub(super) struct WaitingDraw<'a> {
     all: &'a WaitingDraws,
     count: u64,
@@ -18,14 +18,15 @@ impl WaitingDraws {
         WaitingDraw { all: self, count }
     }
 
-    /// How many more IDs they want than are `reserved`.
+    /// How many IDs the waiting requests need beyond the `reserved` IDs.
     pub(super) fn lacking(&self, reserved: impl FnOnce() -> u64) -> u64 {
         self.0.lock().saturating_sub(reserved())
     }
 }
 
 impl WaitingDraw<'_> {
-    /// Draws under the lock. Otherwise, its IDs could be gone while it still counts, and would be requested again.
+    /// Runs `draw`, and on success subtracts this request from the total, under one lock. Otherwise, the refill task
+    /// could see the IDs gone but the request still waiting, and would request them again.
     pub(super) fn attempt<T>(&mut self, draw: impl FnOnce() -> Option<T>) -> Option<T> {
         let mut total = self.all.0.lock();
         draw().inspect(|_| *total -= std::mem::take(&mut self.count))

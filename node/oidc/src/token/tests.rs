@@ -1,4 +1,4 @@
-//! The limits of the checks. `tests/interop/sso.rs` has tokens of a real provider.
+//! Edge cases of validating ID tokens. `tests/interop/sso.rs` has tokens of a real provider.
 
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};

@@ -50,10 +50,10 @@ use crate::server::{PAUSE_AFTER_REFUSAL, RedisServer, Refusal};
 const CONCURRENT_READS: usize = 4;
 /// How many writes may wait. A busy node stores about as many in a second.
 const QUEUE_LENGTH: usize = 4096;
-/// A link is queued only if the queue would fit into this many bytes with all its links as large as this one.
+/// Bounds the write queue's memory: a link is dropped if its size times the queue's length exceeds this many bytes.
 const QUEUE_BYTES: usize = 8 << 20;
 
-/// The names of all deployments begin with this.
+/// The prefix of the cache's Redis keys, in all deployments.
 const PREFIX: &str = "st:";
 
 /// Links and aliases in Redis.
@@ -64,26 +64,27 @@ pub struct RedisLinkCache {
     queue: mpsc::Sender<Waiting>,
 }
 
-/// A value, and what the node trusted when it was read. `None` for a miss.
+/// An encoded value from Redis, with the `TrustScope` that applied when it was read. `None` for a cache miss.
 type Fetched = Option<(TrustScope, Vec<u8>)>;
 
-/// What reading, writing and recording changes share.
+/// The state shared by the cache's reader, its writer, and the code that invalidates changed links.
 #[derive(Debug)]
 struct Shared {
     server: RedisServer,
     trust: Trust,
     bookmarks: Bookmarks,
-    /// When a replay may begin, if Redis has refused a command.
+    /// The earliest time at which link changes may be replayed into Redis: a backoff after Redis has refused a command.
     next_replay: Mutex<Instant>,
     scripts: Scripts,
     names: Names,
-    /// This node's own cache in memory, which knows the changes of the last minute.
+    /// The node's in-memory cache (L1). It knows the minimum valid version of each link that changed in the last
+    /// minute.
     floors: Arc<MemoryLinkCache>,
     metrics: CacheMetrics,
     clock: Arc<dyn Clock>,
 }
 
-/// The prefix of all names of a deployment.
+/// The prefix of a deployment's Redis keys.
 pub fn prefix_of(deployment: &str) -> String {
     format!("{PREFIX}{deployment}:")
 }
@@ -138,7 +139,8 @@ impl RedisLinkCache {
         decode: impl FnOnce(&TrustScope, &[u8]) -> Option<T>,
     ) -> Option<T> {
         let Shared { trust, server, .. } = &*self.shared;
-        // This limit includes the wait for the previous batch, so exceeding it is a miss, and no failure of Redis.
+        // The timeout includes queueing behind the previous batch, so it counts as a cache miss, not as a failure of
+        // Redis.
         let found = if trust.scope().is_some()
             && let Ok(Ok(Some((scope, bytes)))) =
                 timeout(server.timeouts().redirect, self.reads.submit(name.into())).await
@@ -260,7 +262,7 @@ fn read_key(name: &[u8], scope: &TrustScope, bytes: &[u8]) -> Option<Key> {
 }
 
 impl Stamp {
-    /// Whether a value with this stamp may be written in the trusted session.
+    /// Whether the value was read on the database timeline that `scope` trusts. Only then may it be cached.
     const fn fits(self, scope: &TrustScope) -> bool {
         self.as_of.timeline == scope.covered.timeline
     }

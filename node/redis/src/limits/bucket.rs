@@ -1,25 +1,25 @@
-//! The arithmetic of one client's allowance, in nanoseconds.
+//! The arithmetic of a rate limit's token bucket, in nanoseconds.
 
 use std::time::Duration;
 
 use stint_model::domain::rate::Rate;
 use stint_model::ports::rate_limiter::Taken;
 
-/// An allowance, ready to be counted.
+/// The parameters of a token bucket. Each action of a client takes one token.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bucket {
-    /// The time until one action is back.
+    /// The time to refill one token, in nanoseconds.
     interval: u64,
-    /// How many actions the whole allowance has.
+    /// The bucket's capacity, in tokens.
     count: u64,
 }
 
 /// Whether a client can use more actions than it has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// It can't: the other actions are refused.
+    /// Actions beyond the limit are refused.
     Take,
-    /// It already has, so the others become a debt.
+    /// The actions have already happened, so any excess over the limit becomes a debt.
     Owe,
 }
 
@@ -28,8 +28,8 @@ impl Bucket {
         Self { interval: nanoseconds(rate.interval()), count: rate.count.get().into() }
     }
 
-    /// Uses `wanted` actions at `now`. `full_at` is the time at which the whole allowance will be back. Returns the new
-    /// `full_at`, and the result.
+    /// Takes `wanted` tokens at `now`. `full_at` is when the client's bucket is full again. Returns the new `full_at`,
+    /// and the result.
     pub(super) fn step(self, full_at: u64, now: Duration, wanted: u32, mode: Mode) -> (u64, Taken) {
         let (now, period) = (nanoseconds(now), self.interval * self.count);
         let full_at = full_at.max(now);

@@ -20,13 +20,13 @@ const MAX_CLIENTS: usize = 200_000;
 #[derive(Debug)]
 pub struct LocalLimiter {
     bucket: Bucket,
-    /// The time at which each client's whole allowance will be back.
+    /// When each client's token bucket is full again, in nanoseconds of the monotonic clock.
     clients: Cache<Client, Arc<AtomicU64>>,
     clock: Arc<dyn Clock>,
 }
 
 impl LocalLimiter {
-    /// A limiter that gives this allowance to each client.
+    /// Limits each client to `rate`.
     pub fn new(rate: Rate, clock: Arc<dyn Clock>) -> Self {
         Self { bucket: Bucket::new(rate), clients: Cache::new(MAX_CLIENTS), clock }
     }

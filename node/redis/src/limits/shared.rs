@@ -15,10 +15,13 @@ use super::LocalLimiter;
 use super::bucket::Mode;
 use crate::server::{RedisServer, within};
 
-/// The same calculation as in `bucket`, in microseconds. `KEYS`: the client. `ARGV`: the time until one action is back,
-/// the whole allowance, how many actions are wanted, and 1 if they have already happened. The stored time can be too
-/// far ahead, because Redis's clock may have been set back. Returns how many actions are granted, how many are left,
-/// and the time until the next one is available.
+/// The token bucket of `Bucket::step` in Lua, in microseconds. Returns how many actions are granted, how many are left,
+/// and the time until the next token.
+///
+/// - `KEYS`: the client.
+/// - `ARGV`: the time to refill one token, the capacity, the number of actions, and 1 if they have already happened.
+///
+/// The stored time is capped, because Redis's clock may have been set back.
 const USE_ACTIONS: &str = r"
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
@@ -43,19 +46,19 @@ return {granted, left, math.max(full_at + (left + 1) * interval - now - period, 
 pub struct SharedLimiter {
     server: RedisServer,
     script: Script,
-    /// The prefix of the names under which this policy's clients are stored.
+    /// The prefix of the Redis keys for this policy's clients.
     prefix: String,
     policy: Policy,
     interval_us: u64,
     count: u32,
     local: Arc<LocalLimiter>,
-    /// Whether this node counted by itself the last time.
+    /// Whether the last call fell back to the local limiter, so that only changes are logged.
     is_local: AtomicBool,
 }
 
 impl SharedLimiter {
-    /// A limiter that gives this allowance to each client, and stores it under names that begin with `prefix`. While
-    /// Redis is unavailable, `local` decides.
+    /// Limits each client to `rate`, with Redis keys that begin with `prefix`. Falls back to `local` while Redis is
+    /// unavailable.
     pub fn new(server: RedisServer, prefix: &str, policy: Policy, rate: Rate, local: Arc<LocalLimiter>) -> Self {
         Self {
             server,

@@ -73,7 +73,8 @@ impl Address {
         Ok(Self { nodes: url.nodes.clone(), seeds, sentinel, login, has_tls: url.has_tls, roots })
     }
 
-    /// Waits for the first lookup of the servers in the URL, which can take longer than connecting may.
+    /// Resolves the host names in the URL in advance, because the first DNS lookup can outlast the timeout for
+    /// connecting.
     pub(super) async fn look_up(&self) {
         join_all(self.nodes.iter().map(|(host, port)| names::resolve(host, *port))).await;
     }
@@ -98,7 +99,7 @@ impl Address {
         self.seeds.lock().rotate_left(1);
     }
 
-    /// Begins a client of the cluster to which the server of `seed` belongs.
+    /// A builder for a Redis Cluster client that discovers the cluster through `seed`.
     pub(super) fn cluster_client(&self, seed: &Client) -> ClusterClientBuilder {
         let builder = ClusterClientBuilder::new([seed.get_connection_info().clone()]);
         let builder = builder.async_dns_resolver(Resolver).tcp_settings(TcpSettings::default().set_nodelay(true));

@@ -15,10 +15,11 @@ use stint_allocator::transport::names;
 
 use super::resolver::Resolver;
 
-/// The announced addresses, in the order of their numbers.
+/// A resolver that treats a port as an index, from 1, into the cluster's announced addresses.
 struct Numbered(Vec<SocketAddr>);
 
-/// Expects from each of `servers` the name among `hosts` that leads to it, or else the first name.
+/// Sets the host name that each server's TLS certificate must have: the name in `hosts` that resolves to the server's
+/// IP address, or else the first name.
 pub(super) async fn expect(
     builder: ClusterClientBuilder,
     hosts: &[&str],

@@ -14,23 +14,23 @@ use super::{Refusal, certified_names, within};
 
 /// How often the cluster client follows a slot that has moved, or repeats a command.
 const RETRIES: u32 = 3;
-/// The longest pause in between, in milliseconds. By default, it is over a second.
+/// The longest backoff between retries of the cluster client, in milliseconds. The default is over a second.
 const RETRY_WAIT_MS: u64 = 10;
 
 /// A connection. Clones share it.
 #[derive(Clone)]
 pub enum Connection {
-    /// To a server without cluster mode.
+    /// A connection to a server without cluster mode.
     Single(MultiplexedConnection),
-    /// To all servers of a cluster. It follows failovers by itself, without telling its user.
+    /// Connections to all servers of a cluster. The client follows failovers silently.
     Cluster(ClusterConnection),
-    /// To a server of a cluster that doesn't let this user ask for the others. That is enough if it has all slots.
+    /// A connection to one server of a cluster that refuses `CLUSTER SLOTS`. It works if that server has all slots.
     Shard(MultiplexedConnection),
 }
 
 impl Connection {
-    /// Reaching a server may take the time `connect`. A cluster gets that time for each of its steps, so that a replica
-    /// that hangs doesn't use it up.
+    /// Connects to a server or cluster. For a cluster, the timeout `connect` applies to each step separately, so that a
+    /// hanging replica doesn't use it up.
     pub(super) async fn open(address: &Address, connect: Duration, response: Duration) -> Result<Self, RedisError> {
         let (client, mut server) = match within(connect, Self::open_first(address, connect, response)).await? {
             (client, Self::Shard(server)) => (client, server),
@@ -51,7 +51,7 @@ impl Connection {
             return opened;
         }
         let builder = certified_names::expect(address.cluster_client(&client), &address.tls_names(), announced).await;
-        // An address without its name is of no use for a first connection.
+        // Forget the announced IP addresses as seeds: without a host name, their certificates can't be verified.
         Self::open_cluster(builder, connect, response).await.inspect(|_| address.remember(Vec::new()))
     }
 

@@ -10,21 +10,22 @@ use stint_model::domain::deployment::DeploymentId;
 use super::{RedisServer, Refusal};
 
 const OWNER: &str = "st:owner";
-/// The same in a cluster. It is in the slot of the stream, so that a shard can't lose one without the other.
+/// In Redis Cluster, the key that names the first deployment. It shares the click stream's hash slot, so that a shard
+/// can't lose only one of the two.
 const OWNER_IN_CLUSTER: &str = "st:owner{stint:clicks}";
 
-/// The keys of one deployment.
+/// How a deployment's Redis keys are named, so that several deployments can share a Redis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeySpace {
-    /// Keys such as `stint:clicks`.
+    /// The first deployment on a Redis has plain keys, such as `stint:clicks`.
     First,
-    /// Keys such as `stint:3f9c01d27a55:clicks`.
+    /// Other deployments have their ID in their keys, such as `stint:3f9c01d27a55:clicks`.
     Further(DeploymentId),
 }
 
 impl KeySpace {
-    /// The key for what the first deployment stores under `name`. The ID follows the first colon, so that the same ACL
-    /// allows the keys of all deployments.
+    /// This deployment's Redis key for `name`. A deployment ID goes after the first colon, so that one ACL pattern
+    /// matches the keys of all deployments.
     pub fn key(self, name: impl Into<Vec<u8>>) -> Vec<u8> {
         let mut key = name.into();
         if let Self::Further(id) = self {
@@ -36,7 +37,8 @@ impl KeySpace {
 }
 
 impl RedisServer {
-    /// Says whose data this node stores in Redis. Until then, it stores none. Only the first call counts.
+    /// Sets the deployment that this node belongs to. Until then, the node stores nothing in Redis. Later calls are
+    /// ignored.
     pub fn set_deployment(&self, id: DeploymentId) {
         self.shared.deployment.get_or_init(|| id);
     }
@@ -45,7 +47,7 @@ impl RedisServer {
         Ok(*self.shared.deployment.get().ok_or((ErrorKind::Client, "the database was not checked yet"))?)
     }
 
-    /// This deployment's keys, as they were last found on the current connection.
+    /// How this deployment's keys are named. The answer is cached until the next reconnect.
     pub async fn key_space(&self) -> Result<KeySpace, RedisError> {
         let known = *self.shared.key_space.read();
         match known {
@@ -54,7 +56,7 @@ impl RedisServer {
         }
     }
 
-    /// Asks Redis which keys this deployment has. It becomes the owner if there is none.
+    /// Asks Redis which deployment owns the keys without a deployment ID, and claims them if none does.
     pub async fn claim_key_space(&self) -> Result<KeySpace, RedisError> {
         let id = self.deployment()?;
         let (mut connection, generation) = self.connection_with_generation().await?;
@@ -70,13 +72,14 @@ impl RedisServer {
         let space = match ask.await.inspect_err(|error| self.report_failure_of(generation, error)) {
             Ok(Some(owner)) if owner == id.to_string().as_bytes() => KeySpace::First,
             Ok(_) => KeySpace::Further(id),
-            // Clicks from before an upgrade may be what fills Redis. They must be counted, to make room.
+            // Redis is too full to store the claim, perhaps with clicks that an older release left under the plain
+            // keys. Use those keys, so that counting the clicks frees memory.
             Err(error) if Refusal::of(&error) == Some(Refusal::Full) => KeySpace::First,
             Err(error) => return Err(error),
         };
         let before = self.shared.key_space.write().replace((space, generation));
         if before.is_some_and(|(before, _)| before != space) {
-            // Ends a read that waits for clicks in the former stream.
+            // Interrupts a blocking read of the click stream under its previous key.
             self.shared.state.send_modify(|_| {});
         }
         if space != KeySpace::First && before.is_none_or(|(before, _)| before != space) {

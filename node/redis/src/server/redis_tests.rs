@@ -5,7 +5,7 @@ use stint_testbed::redis::Redis;
 
 use super::*;
 
-/// Longer than anything here takes on a busy machine.
+/// A timeout that is long enough for any step of these tests on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// A server with long time limits, so that it doesn't seem unreachable on a busy machine.

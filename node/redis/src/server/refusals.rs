@@ -1,6 +1,6 @@
-//! Commands that Redis answers with an error that neither a retry nor a new connection cures: a missing permission, a
-//! full memory, a hidden shard. The node continues without the refused feature, and logs the cause with its cure once,
-//! however many of its parts are affected.
+//! Classifies Redis errors that neither a retry nor a reconnect fixes: a missing permission, full memory, an
+//! undiscoverable shard. The node continues without the refused feature. It logs each cause with advice once an hour,
+//! however many features are affected.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,17 +21,17 @@ const LOGGED_EVERY: Duration = Duration::from_hours(1);
 pub enum Refusal {
     /// The user's ACL lacks the command, the key or the channel.
     Permission,
-    /// It has reached `maxmemory`, and can't evict anything.
+    /// Redis has reached `maxmemory`, and can't evict anything.
     Full,
     /// The keys belong to another server of a cluster.
     Cluster,
-    /// It has no database with the number in the URL.
+    /// Redis has no database with the number in the URL.
     Database,
     /// Anything else, such as an unknown command or a quota of a managed service.
     Other,
 }
 
-/// The causes that have occurred.
+/// Tracks when each kind of refusal last occurred, and rate-limits its log line.
 #[derive(Debug, Default)]
 pub(super) struct RefusalLog(Mutex<HashMap<Refusal, Occurrence>>);
 

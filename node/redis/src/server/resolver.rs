@@ -1,4 +1,5 @@
-//! Gives the Redis client the process's lookup of names, which outlasts an attempt to connect.
+//! Makes the Redis client use the process's shared DNS resolver, whose lookups continue after an attempt to connect has
+//! timed out.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,13 +20,13 @@ impl AsyncDNSResolver for Resolver {
     }
 }
 
-/// How long the system takes to look up the server of a client, or zero if it is quick.
+/// How long the DNS lookup of the client's server takes, or zero if it is fast.
 pub(super) async fn lookup_time(client: &Client) -> Duration {
     let (ConnectionAddr::Tcp(host, _) | ConnectionAddr::TcpTls { host, .. }) = client.get_connection_info().addr()
     else {
         return Duration::ZERO;
     };
-    // Connecting reports the error.
+    // A DNS error is ignored here, because connecting will report it.
     let _ = names::resolve(host, 0).await;
     names::slowness(host).unwrap_or_default()
 }

@@ -10,9 +10,10 @@ use super::RedisServer;
 /// The result of the first check.
 #[derive(Clone, Debug)]
 pub enum StartupCheck {
-    /// Redis answers.
+    /// Redis is reachable and accepts the node.
     Answers {
-        /// Its `maxmemory-policy`, if this evicts keys that never expire, such as the click stream and the counters.
+        /// Redis's `maxmemory-policy`, if that policy also evicts keys without a TTL, such as the click stream and the
+        /// ID counters.
         evicts_everything: Option<String>,
     },
     /// Redis can't be reached. The node continues without it until it can.

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-/// After a failure, the size is divided by this. A failure may have taken a whole timeout, so few must be enough.
+/// After a failure, the batch size is divided by this. It must shrink fast, because each failure may take a whole
+/// timeout.
 const SHRINK: usize = 4;
 
 /// The size of the next batch. It is never 0, and a batch takes at least one item even if that costs more.
@@ -23,14 +24,14 @@ impl BatchSize {
         Self { size: first, largest, least: 1, aim }
     }
 
-    /// Batches that succeed don't shrink below `least`. If a distant or slow database needs `aim` for any batch, smaller
-    /// ones would only slow the work down.
+    /// Sets the size below which slow but successful batches don't shrink. If a distant or slow database exceeds the
+    /// target time at any size, smaller batches would only lower the throughput.
     #[must_use]
     pub const fn at_least(self, least: usize) -> Self {
         Self { least, ..self }
     }
 
-    /// How much the next batch may cost.
+    /// The size limit of the next batch, in the caller's unit, such as rows or bytes.
     pub const fn size(&self) -> usize {
         self.size
     }

@@ -1,4 +1,4 @@
-//! How parties share places and take turns.
+//! Tests of the limits per client, and of fairness between waiting clients.
 
 use futures_util::future::join_all;
 

@@ -1,4 +1,4 @@
-//! When work begins and ends to count as failing.
+//! Tests of when repeated failures are reported, and when the report ends.
 
 use tokio::time::advance;
 

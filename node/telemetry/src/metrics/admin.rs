@@ -16,7 +16,6 @@ pub struct AdminMetrics {
 }
 
 impl AdminMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         let help = "1 if the node is ready for requests, otherwise 0. /readyz shows the reason.";
         let ready = registry.plain_gauge("stint_ready", help);

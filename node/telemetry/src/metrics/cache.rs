@@ -10,9 +10,9 @@ use crate::failing::TaskMonitor;
 pub struct CacheMetrics {
     pub shared_reads: TaskMonitor,
     pub change_reads: TaskMonitor,
-    /// `…{what="link"}`
+    /// Cache hits and misses with the label `what="link"`.
     pub links: CacheReads,
-    /// `…{what="alias"}`
+    /// Cache hits and misses with the label `what="alias"`.
     pub aliases: CacheReads,
     /// `stint_cache_errors_total`
     pub errors: Counter,
@@ -30,7 +30,7 @@ pub struct CacheMetrics {
     pub changes_missing: Gauge,
 }
 
-/// How often something was found.
+/// The hits and misses of the shared cache, for one kind of value.
 #[derive(Clone, Debug)]
 pub struct CacheReads {
     /// `stint_cache_hits_total{tier="l2"}`
@@ -40,7 +40,6 @@ pub struct CacheReads {
 }
 
 impl CacheMetrics {
-    /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter("stint_cache_hits_total", "Lookups for which the cache had a value.");
         registry.describe_counter("stint_cache_misses_total", "Lookups for which the cache had no value.");

@@ -64,7 +64,6 @@ impl ClickMetrics {
         Duration::max(*self.stream_delay.latest.lock(), *self.queue_delay.latest.lock())
     }
 
-    /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_clicks_total",

@@ -31,7 +31,6 @@ struct Pool {
 }
 
 impl DatabaseMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_gauge(
             "stint_db_primary_timeline",

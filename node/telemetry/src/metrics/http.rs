@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 
 use super::Registry;
 
-/// Request methods as label values. Others share one, so that clients can't make up labels.
+/// An HTTP method as a label value. Unknown methods share one value, so that clients can't create new time series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Method(pub &'static str);
 
@@ -17,7 +17,7 @@ pub struct Method(pub &'static str);
 #[derive(Clone, Debug)]
 pub struct HttpMetrics {
     registry: Registry,
-    /// There are so few routes that comparing them is faster than hashing one.
+    /// The metric handles by route. With so few routes, a `BTreeMap` is faster than hashing.
     routes: Arc<RwLock<BTreeMap<String, Route>>>,
 }
 
@@ -29,7 +29,6 @@ struct Route {
 }
 
 impl HttpMetrics {
-    /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter("stint_http_requests_total", "Requests answered on the public port.");
         registry.describe_histogram(

@@ -20,7 +20,7 @@ pub(super) type Headrooms = Arc<Mutex<BTreeMap<(NamespaceName, &'static str), He
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Headroom {
     pub lasts: Duration,
-    /// Since when there have been none.
+    /// When the reserved IDs ran out. `None` while some are left.
     pub empty_since: Option<Instant>,
     /// Whether the source refuses the next block, or doesn't answer.
     pub is_starved: bool,
@@ -139,7 +139,7 @@ impl Registry {
     }
 }
 
-/// Metrics of a list of sources, of which one is in use.
+/// Counts switches between the preferred source of link keys and its fallbacks.
 #[derive(Clone, Debug)]
 pub struct FallbackMetrics {
     registry: Registry,
@@ -147,7 +147,6 @@ pub struct FallbackMetrics {
 }
 
 impl FallbackMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_id_source_switches_total",

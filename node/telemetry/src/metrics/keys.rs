@@ -17,12 +17,12 @@ pub struct KeyMetrics {
     /// `stint_keys_file_broken`
     pub file_broken: Gauge,
     registry: Registry,
-    /// By namespace, and then by key. With a pair as the index, each request would have to copy both names.
+    /// The counters by namespace, then by the API key's name. With a tuple as the map's key, each lookup would copy
+    /// both names.
     issued: Arc<RwLock<BTreeMap<NamespaceName, BTreeMap<String, Counter>>>>,
 }
 
 impl KeyMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter("stint_ids_issued_by_key_total", "Issued IDs, by the name of the API key.");
         let help = "1 if the file of API keys can't be used, so that the node keeps the keys that it read before.";

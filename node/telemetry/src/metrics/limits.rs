@@ -7,9 +7,9 @@ use super::Registry;
 /// Metrics of rate limits. All handles are registered at the start.
 #[derive(Clone, Debug)]
 pub struct LimitMetrics {
-    /// `stint_rate_limited_total{policy="create"}`: links with an API key.
+    /// `stint_rate_limited_total{policy="create"}`: attempts to create links with an API key.
     pub create: Counter,
-    /// `stint_rate_limited_total{policy="anonymous"}`: links without one.
+    /// `stint_rate_limited_total{policy="anonymous"}`: attempts to create links without an API key.
     pub anonymous: Counter,
     /// `stint_rate_limited_total{policy="guess"}`: requests of an address that guessed too many links or API keys.
     pub guess: Counter,
@@ -18,7 +18,6 @@ pub struct LimitMetrics {
 }
 
 impl LimitMetrics {
-    /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         let name = "stint_rate_limited_total";
         let help = "Requests, and rows of bulk requests, that were refused because of a rate limit.";

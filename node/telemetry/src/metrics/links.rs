@@ -44,7 +44,6 @@ pub struct LinkMetrics {
 }
 
 impl LinkMetrics {
-    /// Registers the metrics.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_redirects_total",

@@ -16,7 +16,6 @@ pub(super) struct ProcessMetrics {
 }
 
 impl ProcessMetrics {
-    /// Registers them.
     pub(super) fn new(registry: &Registry) -> Self {
         let gauge = |name, help| registry.plain_gauge(name, help);
         Self {

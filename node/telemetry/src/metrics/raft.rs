@@ -94,7 +94,7 @@ pub fn condition_metrics(registry: &Registry) -> ConditionMetrics {
     }
 }
 
-/// `name{label}`
+/// A family of gauges called `name`, with one gauge for each value of `label`.
 fn per<K: Ord + ToString>(registry: &Registry, label: &'static str, name: &'static str) -> GaugePer<K> {
     let registry = registry.clone();
     GaugePer::new(move |key: &K| registry.gauge(name, &[(label, &key.to_string())]))

@@ -16,7 +16,6 @@ pub struct RespMetrics {
 }
 
 impl RespMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         let help =
             "Commands on the port for the Redis protocol: `ok`, `refused` (like 4xx in HTTP) or `failed` (like 5xx).";

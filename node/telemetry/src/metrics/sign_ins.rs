@@ -14,7 +14,6 @@ pub struct SignInMetrics {
 }
 
 impl SignInMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_counter(
             "stint_sign_in_failures_total",

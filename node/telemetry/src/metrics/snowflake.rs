@@ -9,15 +9,15 @@ use super::{IdMetrics, Registry};
 /// Why a generated ID is not issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Discard {
-    /// Its timestamp lies outside the lease's window.
+    /// The ID's timestamp lies outside the lease's time window.
     Window,
-    /// It contains another worker's ID.
+    /// The ID contains the wrong worker ID.
     Worker,
-    /// It is not higher than the previous one.
+    /// The ID isn't higher than the previous ID.
     Order,
-    /// Its millisecond already has enough IDs.
+    /// The limit of IDs per millisecond is reached.
     Rate,
-    /// It is not a valid ID: it is 0, or has more than 63 bits.
+    /// The number isn't a valid ID: it is 0, or has more than 63 bits.
     Layout,
 }
 
@@ -46,7 +46,6 @@ impl Discard {
 }
 
 impl SnowflakeMetrics {
-    /// Registers them.
     pub fn new(registry: &Registry) -> Self {
         registry.describe_gauge(
             "stint_snowflake_lease_remaining_seconds",

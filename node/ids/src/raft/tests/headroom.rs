@@ -38,7 +38,7 @@ async fn ten_seconds_after_a_load_began_the_reserved_ids_last_for_half_the_headr
                 max_block: 10_000_000,
                 patience: PATIENCE,
             });
-            // The load can begin at any moment between two measurements.
+            // The load can begin at any moment between two measurements of the rate.
             node.ids.issue(&name("orders"), 1).await.unwrap();
             node.pass(Duration::from_millis(began_after_ms)).await;
             assert_eq!(node.draw_steadily(per_second, age).await, age);

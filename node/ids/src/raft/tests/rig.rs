@@ -38,7 +38,7 @@ pub(crate) enum Trouble {
     /// The request is lost: nothing is granted, but the caller can't know that.
     LostRequest,
     Refused(Refusal),
-    /// The leader holds the request back for a minute.
+    /// The leader throttles the request: it asks for a retry in a minute.
     HeldBack,
 }
 
@@ -53,25 +53,25 @@ pub(crate) struct TestAllocator {
     requests: Mutex<Vec<(HolderId, u64)>>,
 }
 
-/// The Raft lane's row, in memory.
+/// An in-memory fake of the database row with the Raft lane's high-water mark.
 #[derive(Debug)]
 pub(crate) struct TestFence {
     lane: Mutex<LaneMark>,
     pub(crate) is_down: AtomicBool,
 }
 
-/// Returns bytes that count up, so that all identities differ.
+/// Fake entropy: returns bytes that count up, so that all holder IDs differ.
 #[derive(Debug, Default)]
 struct Counting(AtomicU8);
 
-/// An allocator and a lane's row that several nodes share.
+/// The fake allocator and database that the nodes of a test share.
 pub(crate) struct Rig {
     pub(crate) allocator: Arc<TestAllocator>,
     pub(crate) fence: Arc<TestFence>,
     entropy: Arc<Counting>,
 }
 
-/// The IDs of one node.
+/// One test node: its ID source, tasks, metrics and clock.
 pub(crate) struct Node {
     pub(crate) ids: Arc<RaftIds>,
     pub(crate) tasks: Tasks,

@@ -1,4 +1,4 @@
-//! The stored timeline, with a real Redis.
+//! Tests of storing the Postgres timeline in a real Redis.
 
 use stint_model::ports::coordination::CoordinationError;
 use stint_model::ports::timeline::TimelineRegister as _;

@@ -47,7 +47,6 @@ impl Rig {
         self.make()
     }
 
-    /// Generates one ID, which must succeed.
     fn one(&mut self) -> u64 {
         self.make().expect("nothing is wrong")
     }
@@ -106,7 +105,7 @@ async fn a_number_of_64_bits_is_discarded() {
 async fn a_number_that_is_not_above_the_last_one_is_discarded() {
     let mut rig = Rig::new();
     let first = rig.one();
-    // Two new generators in a row start the same millisecond again.
+    // A replacement generator restarts the sequence in the same millisecond, so its number must be discarded.
     rig.faults.flipped.store(1 << 12, Ordering::Relaxed);
     assert_eq!(rig.make(), Err(NotMade::Discarded(Discard::Worker)));
     rig.faults.flipped.store(0, Ordering::Relaxed);

@@ -19,7 +19,7 @@ enum Step {
     Jumps { holder: usize, ahead_ms: i64 },
     /// A holder's monotonic clock stops or continues.
     Stands { holder: usize, stands: bool },
-    /// The clock of a holder's generator is wrong by this much more.
+    /// The clock of a holder's generator is set `ahead_ms` ahead of the holder's wall clock.
     Errs { holder: usize, ahead_ms: i64 },
     /// A holder requests a lease. The answer takes this long.
     Leases { holder: usize, takes_ms: u64 },
@@ -31,7 +31,7 @@ enum Step {
     Draws { holder: usize, count: usize },
 }
 
-/// A holder's clocks: wall clock, monotonic clock, and that of its generator.
+/// A holder's wall clock, monotonic clock and generator clock.
 #[derive(Debug, Default)]
 struct HolderClock(Mutex<Times>);
 
@@ -47,7 +47,7 @@ struct Times {
 #[derive(Debug)]
 struct HolderGenerators(Arc<HolderClock>);
 
-/// Works like the crate's generator, but with another epoch. Where the crate would busy-wait, it panics.
+/// Works like the generator of `snowflake-rs`, but with another epoch, and panics instead of busy-waiting.
 #[derive(Debug)]
 struct HolderGenerator {
     worker: WorkerId,

@@ -29,11 +29,11 @@ pub(crate) const START_MS: u64 = 1_767_225_600_000;
 /// What goes wrong with a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Trouble {
-    /// It is applied, but the answer is lost.
+    /// The request is applied, but the answer is lost.
     LostAnswer,
-    /// It isn't applied, but the caller can't know that.
+    /// The request isn't applied, but the caller can't know that.
     LostRequest,
-    /// It is applied, but never answered.
+    /// The request is applied, but never answered.
     Hangs,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct TestClock {
     pub(crate) stopped_at_ms: AtomicI64,
 }
 
-/// Generators that work like the crate's, with a node's clock.
+/// Creates generators that work like `snowflake-rs`, but use a test node's clock.
 #[derive(Debug)]
 pub(crate) struct TestGenerators {
     clock: Arc<TestClock>,
@@ -68,7 +68,7 @@ pub(crate) struct TestGenerators {
 /// What is wrong with the generators.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
-    /// How far their clock is ahead of the node's.
+    /// How far the generators' clock is ahead of the node's clock.
     pub(crate) ahead_ms: AtomicI64,
     /// The bits to flip in each number.
     pub(crate) flipped: AtomicI64,
@@ -83,7 +83,7 @@ struct TestGenerator {
     faults: Arc<Faults>,
 }
 
-/// Returns bytes that count up, so that all identities differ.
+/// Fake entropy: returns bytes that count up, so that all holder IDs differ.
 #[derive(Debug, Default)]
 struct Counting(AtomicU8);
 
@@ -93,7 +93,7 @@ pub(crate) struct Rig {
     entropy: Arc<Counting>,
 }
 
-/// The IDs of one node.
+/// One test node: its Snowflake source, and the clock and faults that the test controls.
 pub(crate) struct Node {
     pub(crate) ids: Arc<SnowflakeIds>,
     pub(crate) clock: Arc<TestClock>,
@@ -290,7 +290,7 @@ impl Rig {
         Node { ids, clock, faults, tasks, metrics }
     }
 
-    /// IDs of the real crate, with the machine's clocks.
+    /// A source with the real `snowflake-rs` generator and the system's clocks.
     pub(crate) fn real_ids(&self, tasks: &Tasks) -> Arc<SnowflakeIds> {
         self.start(LEASE, Arc::new(CrateGenerators), &Registry::new().unwrap(), Arc::new(SystemClock), tasks)
     }
@@ -316,7 +316,6 @@ impl Rig {
 }
 
 impl Node {
-    /// A metric's value.
     pub(crate) fn metric(&self, name: &str) -> String {
         let text = self.metrics.render();
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));

@@ -37,7 +37,7 @@ async fn receive(server: &RedisServer, wake: &[Arc<Notify>]) -> Result<(), Redis
     let (mut sink, mut messages) = server.open_pubsub().await?.split();
     sink.subscribe(CHANNEL).await?;
     loop {
-        // Also after connecting, because an earlier announcement may have been missed.
+        // Wake the tasks right after subscribing too, because a message may have been missed before.
         for task in wake {
             task.notify_one();
         }

@@ -11,7 +11,8 @@ use stint_model::domain::alias::Alias;
 use crate::server::KeySpace;
 
 pub(super) const MAX_SECTIONS: usize = 16;
-/// Their slots are evenly spread, about 1,024 apart. All releases must agree on them, and on [`hash`].
+/// The Redis Cluster hash tag of each section. The tags' slots are evenly spread, about 1,024 apart. All releases must
+/// agree on the tags, and on [`hash`].
 const HASH_TAGS: [u16; MAX_SECTIONS] = [18, 455, 333, 223, 553, 443, 95, 663, 265, 375, 908, 155, 985, 895, 405, 515];
 
 /// How the keys in one Redis are named.
@@ -26,7 +27,7 @@ impl Layout {
         if self.has_slots { MAX_SECTIONS } else { 1 }
     }
 
-    /// Groups names, each with an item, by their section.
+    /// Groups pairs of a name and an item by section (hash tag), so that each group fits into one Redis command.
     pub(super) fn divide<T>(self, named: impl IntoIterator<Item = (Vec<u8>, T)>) -> BTreeMap<usize, Vec<(Vec<u8>, T)>> {
         let mut sections = BTreeMap::<_, Vec<_>>::new();
         for (name, item) in named {
@@ -37,7 +38,7 @@ impl Layout {
     }
 }
 
-/// Builds the names of values.
+/// Builds the names and Redis keys of cached values.
 #[derive(Debug)]
 pub(super) struct Names {
     pub(super) prefix: Vec<u8>,
@@ -54,12 +55,13 @@ impl Names {
         self.of(b'a', alias.as_str().as_bytes())
     }
 
-    /// The key of this process's bookmark in a section.
+    /// The Redis key of this process's bookmark in a section: the counter by which the node detects data loss.
     pub(super) fn bookmark(&self, layout: Layout, section: usize) -> Vec<u8> {
         self.key(layout, section, self.of(b'b', &self.process))
     }
 
-    /// The key for a name. Redis takes the first braces as the tag, so it comes before the name's own bytes.
+    /// The full Redis key for `name`. The hash tag goes right after the prefix, because Redis uses the first braces in
+    /// a key, and the rest of the name may contain braces.
     pub(super) fn key(&self, layout: Layout, section: usize, mut name: Vec<u8>) -> Vec<u8> {
         if layout.has_slots {
             name.splice(self.prefix.len()..self.prefix.len(), format!("{{{}}}", HASH_TAGS[section]).bytes());

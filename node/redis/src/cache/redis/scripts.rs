@@ -3,8 +3,9 @@
 
 use redis::Script;
 
-/// Compares the stamps of two values, from the timeline up to byte `last`. Positive if that of `a` is higher. The numbers
-/// are big-endian, so their bytes have the same order. Upstash doesn't document Lua's `struct` library.
+/// Lua function that compares the headers (timeline, version, seq) of two cached values, up to byte `last`. Positive if
+/// `a` is newer. The numbers are big-endian, so they can be compared byte by byte. That avoids Lua's `struct` library,
+/// which Upstash doesn't document.
 const COMPARE: &str = r"
 local function compare(a, b, last)
   for i = 3, last do
@@ -15,9 +16,13 @@ local function compare(a, b, last)
 end
 ";
 
-/// Stores values, except where a newer one exists. `KEYS`: the writer's bookmark, then the keys of the values. `ARGV`:
-/// the bookmark's expected number, then a value and its TTL in seconds for each key. Returns how many were stored, or -1
-/// if the bookmark is behind. Most keys are new, so trying `SET NX` first saves Redis about a tenth of its time.
+/// Stores values, except where Redis has a newer value. Returns how many were stored, or -1 if the node's bookmark (a
+/// counter) is too low, which means that Redis has lost data.
+///
+/// - `KEYS`: the bookmark, then the keys of the values.
+/// - `ARGV`: the bookmark's expected number, then a value and its TTL in seconds for each key.
+///
+/// Most keys are new, so trying `SET NX` first saves Redis about a tenth of its time.
 const PUT: &str = r"
 if (tonumber(redis.call('GET', KEYS[1]) or 0) or 0) < tonumber(ARGV[1]) then return -1 end
 local stored = 0
@@ -40,9 +45,13 @@ end
 return stored
 ";
 
-/// Replaces older values by floors. `KEYS`: the writer's bookmark, then the keys of the values. `ARGV`: the bookmark's
-/// expected and next number, how many seconds to keep it and a floor, then a floor for each key. Returns 0 if the
-/// bookmark is behind, and leaves it so.
+/// Invalidates changed links: replaces each outdated value by a *floor*, a marker with the link's minimum version. Then
+/// advances the node's bookmark (a counter). If the bookmark is too low, Redis has lost data: the script leaves the
+/// bookmark unchanged and returns 0.
+///
+/// - `KEYS`: the bookmark, then the keys of the values.
+/// - `ARGV`: the bookmark's expected and next number, the TTLs of bookmark and floors in seconds, then a floor for each
+///   key.
 const NOTE: &str = r"
 for i = 2, #KEYS do
   local floor = ARGV[i + 3]

@@ -1,5 +1,5 @@
-//! Begins a session, and records changes and reads values in it. Each command checks the node's bookmark, which `trust`
-//! explains.
+//! Begins a cache session, and reads and invalidates values in it. Each command checks the node's *bookmark*, a counter
+//! in Redis that reveals data loss. `trust.rs` explains the protocol.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -14,29 +14,32 @@ use super::trust::Session;
 use super::{Fetched, Shared, value};
 use crate::server::{Connection, KeySpace, within};
 
-/// How long a floor is kept: much longer than a value may wait to be written, or a replica may lag.
+/// The TTL of a floor, the marker that keeps old versions of a link out of Redis. It is much longer than a write may be
+/// queued, or a replica may lag.
 const FLOOR_KEPT: Duration = Duration::from_mins(10);
-/// How long a bookmark is kept without changes. If its node still runs then, it begins a new session.
+/// The TTL of a bookmark, renewed with each recorded change. If it expires while its node runs, the node begins a new
+/// session.
 const BOOKMARK_KEPT: Duration = Duration::from_hours(24);
 /// How many changes one call of the script records. It blocks Redis for well under a millisecond.
 const CHANGES_PER_CALL: usize = 200;
 
-/// The numbers that this node has written to its bookmarks.
+/// The numbers that this node has written to its bookmarks: counters in Redis that reveal data loss by going backwards.
 #[derive(Debug, Default)]
 pub(super) struct Bookmarks {
-    /// The last one that was sent. It is locked until Redis has answered.
+    /// The last bookmark number sent to Redis. The lock is held until Redis has answered.
     sent: Mutex<u64>,
     confirmed: [AtomicU64; MAX_SECTIONS],
 }
 
 impl Bookmarks {
-    /// The lowest number that a command finds in this section from now on, unless Redis has lost data.
+    /// The last number that Redis confirmed for this section's bookmark. Reading a lower number means that Redis has
+    /// lost data.
     pub(super) fn expected(&self, section: usize) -> u64 {
         self.confirmed[section].load(Ordering::Acquire)
     }
 }
 
-/// Whether a command failed because its slot is being moved to another server. That makes no value outdated.
+/// Whether a command failed because Redis Cluster is migrating its slot. Cached values stay valid in that case.
 pub(super) fn is_moving(error: &RedisError) -> bool {
     matches!(error.code(), Some("TRYAGAIN" | "ASK"))
 }
@@ -65,14 +68,14 @@ impl Shared {
         Ok(session)
     }
 
-    /// In a cluster, one shard can forget which deployment came first while the others keep its values. So there, all
-    /// deployments have their ID in their keys.
+    /// Decides how keys are named. In Redis Cluster, keys always contain the deployment ID, because one shard can lose
+    /// the record of who owns the keys without an ID while other shards keep those keys.
     fn layout(&self, connection: &Connection, space: KeySpace) -> RedisResult<Layout> {
         let has_slots = connection.has_slots();
         Ok(Layout { space: if has_slots { KeySpace::Further(self.server.deployment()?) } else { space }, has_slots })
     }
 
-    /// The connection of a session. Without it, the session is lost.
+    /// The connection on which `session` began. If that connection is gone, ends the session and returns `None`.
     pub(super) async fn connection(&self, session: Session) -> Option<Connection> {
         match self.server.connection_with_generation().await {
             Ok((connection, generation)) if generation == session.generation => Some(connection),
@@ -127,8 +130,8 @@ impl Shared {
         None
     }
 
-    /// Records changes, in calls of limited size. Returns true if all of them were certainly recorded in the current
-    /// session. Without a session, this still helps the other nodes.
+    /// Invalidates changed links in Redis, in batches. Returns true if all changes were certainly recorded in the
+    /// current session. It also runs without a session, because other nodes may be reading the cache.
     pub(super) async fn record_changes(&self, timeline: u32, changes: &[(Key, i64)]) -> bool {
         let session = self.trust.session();
         for chunk in changes.chunks(CHANGES_PER_CALL) {
@@ -140,7 +143,7 @@ impl Shared {
         session.is_some_and(|session| session.generation == self.server.generation())
     }
 
-    /// Returns whether the bookmarks were as expected.
+    /// Invalidates one batch of changed links. Returns `false` if a bookmark shows that Redis has lost data.
     async fn record_chunk(&self, timeline: u32, changes: &[(Key, i64)]) -> RedisResult<bool> {
         let mut sent = self.bookmarks.sent.lock().await;
         let (connection, generation) = self.server.connection_with_generation().await?;

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::server::Timeouts;
 
-/// Longer than anything here takes on a busy machine.
+/// A timeout that is long enough for any step of these tests on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);
 const TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -20,8 +20,8 @@
 //!
 //! For rule 2, the record must show where it begins, even if nothing has changed for hours. So it is never empty:
 //! deleting old changes keeps the newest of them, and a record that is new or was emptied gets a first entry whose
-//! number is above all numbers ever used (`storage/postgres/changes.rs`). An empty record would not show whether
-//! nothing had ever changed or all changes had been deleted.
+//! number is above all numbers ever used (`node/storage/src/postgres/changes.rs`). An empty record would not show
+//! whether nothing had ever changed or all changes had been deleted.
 
 use parking_lot::RwLock;
 use stint_model::ports::change_feed::FeedPosition;
@@ -29,23 +29,23 @@ use stint_model::ports::change_feed::FeedPosition;
 use super::keys::Layout;
 use super::value::Stamp;
 
-/// One state of Redis's memory, over one connection.
+/// A period in which the node keeps one connection to Redis, and Redis loses no data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Session {
-    /// The connection's number.
+    /// Identifies the connection. It rises with each reconnect.
     pub(super) generation: u64,
-    /// The number with which its bookmarks began.
+    /// The number written to the node's bookmarks when the session began.
     pub(super) number: u64,
-    /// This deployment's keys. They can change only if Redis loses its data, and the bookmarks with it.
+    /// How this deployment's keys are named. That can change only if Redis loses its data, which ends the session.
     pub(super) layout: Layout,
 }
 
 /// Which values are trusted, and in which session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TrustScope {
-    /// The session.
     pub(super) session: Session,
-    /// The timeline on which trusted values were read, and the lowest position for links.
+    /// A cached value must have been read on this database timeline, and a link also at or after this position in the
+    /// change record.
     pub(super) covered: FeedPosition,
 }
 
@@ -77,7 +77,7 @@ impl TrustScope {
 }
 
 impl Trust {
-    /// What is trusted, if anything.
+    /// Which cached values may be used. `None` while the node doesn't trust Redis.
     pub(super) fn scope(&self) -> Option<TrustScope> {
         match *self.state.read() {
             TrustState::Trusted(scope) => Some(scope),
@@ -94,12 +94,12 @@ impl Trust {
         }
     }
 
-    /// Begins a replay in this session. Until it is finished, nothing is trusted.
+    /// Marks the start of replaying the change record into Redis. No cached value is trusted until `finish`.
     pub(super) fn begin(&self, session: Session) {
         *self.state.write() = TrustState::Replaying(session);
     }
 
-    /// Finishes the replay in this session. Returns false if it is no longer the current one.
+    /// Starts trusting Redis after the change record was replayed. Returns false if `session` has ended meanwhile.
     pub(super) fn finish(&self, session: Session, covered: FeedPosition) -> bool {
         let mut state = self.state.write();
         let is_replaying = *state == TrustState::Replaying(session);

@@ -20,7 +20,7 @@ const KEY: u8 = 2;
 const HEADER: usize = 22;
 const CHECKSUM: usize = 4;
 
-/// What is known about a value without reading its body.
+/// The header of a cached value, which tells how fresh the value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     /// The version of the link, or 0 if the value has none.
@@ -32,9 +32,8 @@ pub(super) struct Stamp {
 /// The content of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Value {
-    /// A floor: older versions of the link are outdated.
+    /// An invalidation marker: versions of the link below the stamp's version are outdated.
     Floor,
-    /// A link.
     Link(Box<Link>),
     /// The key of the link that an alias belongs to.
     Key(Key),

@@ -21,8 +21,8 @@ use crate::server::CHANNEL;
 
 /// How many values one call of the script stores.
 const VALUES_PER_CALL: usize = 128;
-/// Values that waited longer are dropped, because the floors that would stop an outdated value are only kept for a
-/// minute.
+/// Writes that were queued for longer are dropped. They could be stale, and the node remembers changes of links for
+/// only a minute.
 const MAX_WAIT: Duration = Duration::from_secs(10);
 /// How long a value is kept, in seconds. It varies by a tenth, so that values that were stored together don't expire
 /// together.
@@ -31,9 +31,8 @@ const TTL_SECS: u64 = 24 * 60 * 60;
 /// Something to write.
 #[derive(Debug)]
 pub(super) enum Write {
-    /// A link.
     Link(Arc<Link>, FeedPosition),
-    /// The link of an alias, under its name.
+    /// Maps an alias, given by its name in the cache, to the key of its link.
     Key(Vec<u8>, Key, FeedPosition),
     /// An announcement to the other nodes that something changed.
     Announcement,
@@ -77,7 +76,8 @@ impl Shared {
         }
         match self.store(&scope, values, is_announced).await {
             Ok(()) => {}
-            // A missing value or announcement makes no other value outdated, so those in a full Redis stay in use.
+            // A failed write makes no cached value stale, so the node keeps reading from Redis, even if Redis is out of
+            // memory.
             Err(error) if is_moving(&error) || self.server.report_refusal(&error) => self.metrics.errors.increment(1),
             Err(error) => self.failed(scope.session, &error),
         }
@@ -132,7 +132,7 @@ enum Stored {
     Announcement,
 }
 
-/// Between 90% and 110% of a day, and always the same for the same name.
+/// A TTL with jitter: between 90% and 110% of a day, derived from the hash of `name`.
 fn ttl_secs(name: &[u8]) -> u64 {
     TTL_SECS * 9 / 10 + (hash(name) >> 20) % (TTL_SECS / 5)
 }

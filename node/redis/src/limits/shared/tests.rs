@@ -14,7 +14,7 @@ use crate::limits::{LocalLimiter, SharedLimiter};
 use crate::server::{RedisServer, Timeouts};
 
 const HOUR: Duration = Duration::from_hours(1);
-/// Longer than anything here takes on a busy machine.
+/// A timeout that is long enough for any step of these tests on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);
 const SOMEBODY: Client = Client::V4(1);
 const ANOTHER: Client = Client::V4(2);
@@ -36,7 +36,7 @@ fn shared(redis: &Redis, policy: Policy, rate: Rate) -> SharedLimiter {
     SharedLimiter::new(server, "test:", policy, rate, local(rate))
 }
 
-/// One limiter of each kind.
+/// A local and a shared limiter, which each allow five actions an hour.
 fn five_an_hour(redis: &Redis) -> [Arc<dyn RateLimiter>; 2] {
     let rate = rate(5, HOUR);
     [local(rate), Arc::new(shared(redis, Policy::Create, rate))]

@@ -54,7 +54,7 @@ async fn an_old_dump_brings_no_old_target_back() {
     node.cache.put_link(&link(7, 1), at(10));
     node.settle().await;
     let dump = redis.keep_dump();
-    // Change number 11.
+    // This edit has position 11 in the change record.
     assert!(node.cache.note_changes(1, &[(link(7, 2).key, 2)]).await);
     node.cache.put_link(&link(7, 2), at(11));
     node.settle().await;
@@ -79,7 +79,7 @@ async fn an_emptied_redis_accepts_no_writes_until_the_changes_were_replayed() {
     let (one, other) = (Node::trusting(&redis, at(0)).await, Node::trusting(&redis, at(0)).await);
     assert!(one.cache.note_changes(1, &[(link(7, 2).key, 2)]).await);
     redis.flush();
-    // The floor is lost. A reader that began before the change now stores the old link.
+    // Redis has lost the link's invalidation marker. A reader that began before the change now stores the old link.
     other.cache.put_link(&link(7, 1), at(0));
     eventually("the loss is noticed by writing", async || other.cache.needs_replay()).await;
     one.replay(at(0), &[]).await;
