@@ -18,9 +18,9 @@ use crate::wire::{BulkForm, CreateRequest};
 /// Creates the configured number of links with one request. The last row has the same URL as the first.
 pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
-    session.turn += 1;
+    session.iteration += 1;
     let target = session.target;
-    let form = if session.turn.is_multiple_of(2) { BulkForm::Json } else { BulkForm::Ndjson };
+    let form = if session.iteration.is_multiple_of(2) { BulkForm::Json } else { BulkForm::Ndjson };
     let mut urls: Vec<String> = (1..run.options.bulk_rows).map(|_| run.new_url()).collect();
     urls.push(urls[0].clone());
 

@@ -20,18 +20,18 @@ const POSSIBLE_COUNTS: &[(Count, u64)] = &[(Count::Created, 1), (Count::Reused, 
 /// and the tenth to get the same link back.
 pub(super) async fn create(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
-    session.turn += 1;
-    let (turn, last) = (session.turn, session.last.take());
+    session.iteration += 1;
+    let (iteration, last) = (session.iteration, session.last.take());
     match last {
-        Some((url, first)) if turn % 10 == 5 => {
+        Some((url, first)) if iteration % 10 == 5 => {
             let (own, _) = send(&run, user, &url, Some(Outcome::New), LinkKind::Separate).await?;
             debug_assert_ne!(own.code, first.code, "the ledger would have refused it");
         }
-        Some((url, _)) if turn % 10 == 0 => {
+        Some((url, _)) if iteration % 10 == 0 => {
             send(&run, user, &url, Some(Outcome::Reused), LinkKind::Plain).await?;
         }
         _ => {
-            let url = if turn % 50 == 7 { run.new_international_url() } else { run.new_url() };
+            let url = if iteration % 50 == 7 { run.new_international_url() } else { run.new_url() };
             let (link, _) = send(&run, user, &url, Some(Outcome::New), LinkKind::Plain).await?;
             super::user::session(user).last = Some((url, link));
         }

@@ -17,9 +17,9 @@ const MOST: u64 = 500;
 /// Requests IDs, alternating between a single ID and a random number of up to [`MOST`].
 pub(super) async fn draw(run: Arc<Run>, user: &mut GooseUser) -> TransactionResult {
     let session = session(user);
-    session.turn += 1;
-    let form = IdForm::ALL[usize::try_from(session.turn / 2 % 4).unwrap_or_default()];
-    let count = if session.turn.is_multiple_of(2) { 1 } else { session.rng.random_range(2..=MOST) };
+    session.iteration += 1;
+    let form = IdForm::ALL[usize::try_from(session.iteration / 2 % 4).unwrap_or_default()];
+    let count = if session.iteration.is_multiple_of(2) { 1 } else { session.rng.random_range(2..=MOST) };
     let request = run.api.draw(&run.targets[session.target], &run.options.namespace, count, form);
     let possible_counts = [(Count::Ids, count)];
     let call = Call::post("/api/v1/ids", request, &possible_counts);

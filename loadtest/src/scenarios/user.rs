@@ -23,7 +23,7 @@ pub(super) struct Session {
     /// The index of this user's server in `Run::targets`.
     pub(super) target: usize,
     /// Counts this user's iterations. Scenarios use it to vary their requests.
-    pub(super) turn: u64,
+    pub(super) iteration: u64,
     pub(super) rng: SmallRng,
     /// The last URL that this user shortened, and the resulting link.
     pub(super) last: Option<(String, Link)>,
@@ -38,9 +38,9 @@ pub(super) async fn begin(run: Arc<Run>, user: &mut GooseUser) -> TransactionRes
     user.client = run.api.client.clone();
     let number = run.next_user();
     // The users are spread over the targets, and begin with different kinds of requests.
-    let (target, turn) = (number % run.targets.len(), u64::try_from(number).unwrap_or_default());
+    let (target, iteration) = (number % run.targets.len(), u64::try_from(number).unwrap_or_default());
     let rng = SmallRng::from_os_rng();
-    user.set_session_data(Session { target, turn, rng, last: None, fresh: None, finished: false });
+    user.set_session_data(Session { target, iteration, rng, last: None, fresh: None, finished: false });
     // After the timeout, this user begins without waiting for the other users.
     let _ = tokio::time::timeout(LATEST_START, run.start.wait()).await;
     tokio::time::sleep(SETTLE).await;

@@ -63,7 +63,7 @@ pub(super) struct Counter {
     /// Whether another node holds the counting lease.
     pub(super) is_standing_by: watch::Sender<bool>,
     /// When this node last acquired or renewed the counting lease. `None` if it doesn't hold the lease.
-    turn: Option<Instant>,
+    leased_at: Option<Instant>,
     /// The queue's state at the last poll. `changed_at` is when that state last changed, or a round ended.
     backlog: Option<Backlog>,
     changed_at: Instant,
@@ -90,7 +90,7 @@ impl Counter {
             metrics,
             appended: Arc::default(),
             is_standing_by: watch::Sender::new(false),
-            turn: None,
+            leased_at: None,
             backlog: None,
             changed_at: Instant::now(),
             next_round: Instant::now(),
@@ -113,11 +113,11 @@ impl Counter {
     async fn keep_counting(&mut self) {
         loop {
             let outcome = self.step().await;
-            if outcome.is_ok() && (self.retries.is_empty() || self.turn.is_none()) {
+            if outcome.is_ok() && (self.retries.is_empty() || self.leased_at.is_none()) {
                 self.metrics.counting.succeeded();
             }
             match outcome {
-                Ok(()) if self.turn.is_some() => sleep(LOOK_EVERY).await,
+                Ok(()) if self.leased_at.is_some() => sleep(LOOK_EVERY).await,
                 Ok(()) if self.backlog.is_some() => sleep(ASK_EVERY).await,
                 Ok(()) => drop(timeout(IDLE_LOOK_EVERY, self.appended.notified()).await),
                 Err(error) => {
@@ -177,16 +177,16 @@ impl Counter {
 
     /// Whether this node holds the counting lease. First tries to acquire or renew it, if that is due.
     async fn has_lease(&mut self) -> Result<bool, WriteError> {
-        if self.turn.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
+        if self.leased_at.is_none_or(|since| since.elapsed() >= ASK_EVERY) {
             let asked = Instant::now();
-            self.turn = in_time(self.queue.acquire_lease(self.process, LEASE)).await?.then_some(asked);
-            self.is_standing_by.send_replace(self.turn.is_none());
+            self.leased_at = in_time(self.queue.acquire_lease(self.process, LEASE)).await?.then_some(asked);
+            self.is_standing_by.send_replace(self.leased_at.is_none());
         }
-        Ok(self.turn.is_some())
+        Ok(self.leased_at.is_some())
     }
 
     async fn release_lease(&mut self) -> Result<(), WriteError> {
-        if self.turn.take().is_some() {
+        if self.leased_at.take().is_some() {
             in_time(self.queue.acquire_lease(self.process, Duration::ZERO)).await?;
             // Poll once more: since the last poll, another node may have queued a batch and failed to get the lease.
             self.appended.notify_one();

@@ -41,7 +41,7 @@ pub(super) struct Digest {
     /// The buffered clicks of each owner. Owners without clicks have no entry.
     owners: BTreeMap<OwnerId, OwnerClicks>,
     /// The round-robin cursor: the owner whose clicks were taken last.
-    last_turn: OwnerId,
+    last_owner: OwnerId,
     /// Requests for codes that don't exist.
     missing: BTreeMap<Quarter, Tally>,
     links: Budget,
@@ -96,7 +96,7 @@ impl Digest {
     pub(super) fn new(max_links: usize, salts: Arc<Salts>, countries: Option<Arc<Countries>>, shed: Counter) -> Self {
         Self {
             owners: BTreeMap::new(),
-            last_turn: OwnerId::ANONYMOUS,
+            last_owner: OwnerId::ANONYMOUS,
             missing: BTreeMap::new(),
             links: Budget { used: 0, limit: max_links },
             details: Budget { used: 0, limit: MAX_DETAILS },
@@ -201,18 +201,18 @@ impl Digest {
 
     /// Removes the oldest buffered link of the next owner, in round-robin order.
     fn take_link(&mut self) -> Option<(OwnerId, (Key, Quarter), LinkClicks)> {
-        let later = self.owners.range((Bound::Excluded(self.last_turn), Bound::Unbounded));
-        self.last_turn = *later.chain(&self.owners).next()?.0;
-        let owner = self.owners.get_mut(&self.last_turn)?;
+        let later = self.owners.range((Bound::Excluded(self.last_owner), Bound::Unbounded));
+        self.last_owner = *later.chain(&self.owners).next()?.0;
+        let owner = self.owners.get_mut(&self.last_owner)?;
         let (key, link) = owner.links.remove_entry(&owner.order.pop_front()?)?;
         let details = link.tally.memory();
         owner.details -= details;
         self.details.used -= details;
         self.links.used -= 1;
         if owner.order.is_empty() {
-            self.owners.remove(&self.last_turn);
+            self.owners.remove(&self.last_owner);
         }
-        Some((self.last_turn, key, link))
+        Some((self.last_owner, key, link))
     }
 }
 

@@ -139,10 +139,10 @@ impl Shares {
         patience: Duration,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Busy> {
-        let turn = self.turn(party, patience).await?;
+        let permit = self.turn(party, patience).await?;
         // The thread holds the permit, because the work continues even if the request is cancelled.
         let computing = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             work()
         });
         computing.await.map_err(|_| Busy::Others(self.what))

@@ -85,17 +85,17 @@ pub(super) struct DirectIds {
     counters: Counters,
     pub(super) context: Arc<Context>,
     /// Large requests queue on this FIFO lock, so that only one at a time polls the allocators while they throttle.
-    turn: Mutex<()>,
+    large_requests: Mutex<()>,
 }
 
 impl DirectIds {
     pub(super) fn new(namespace: NamespaceName, counters: Counters, context: &Arc<Context>) -> Self {
-        Self { namespace, counters, context: Arc::clone(context), turn: Mutex::new(()) }
+        Self { namespace, counters, context: Arc::clone(context), large_requests: Mutex::new(()) }
     }
 
     /// Takes exactly `count` consecutive counters.
     pub(super) async fn take(&self, count: u64) -> Result<IdRange, IdError> {
-        let _turn = if count > MAX_SHARED { Some(self.turn.lock().await) } else { None };
+        let _guard = if count > MAX_SHARED { Some(self.large_requests.lock().await) } else { None };
         self.send(count).await
     }
 

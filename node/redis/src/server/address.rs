@@ -128,8 +128,8 @@ impl Address {
         let Some(sentinel) = &self.sentinel else { return self.client_of(&self.seeds.lock()[0], &self.login) };
         let first = sentinel.first.load(Ordering::Relaxed);
         let mut failed = RedisError::from((ErrorKind::EmptySentinelList, "no Sentinel was asked"));
-        for turn in 0..self.nodes.len() {
-            let at = (first + turn) % self.nodes.len();
+        for attempt in 0..self.nodes.len() {
+            let at = (first + attempt) % self.nodes.len();
             match timeout(SENTINEL_TIMEOUT, self.ask(&self.nodes[at], sentinel)).await {
                 Ok(Ok(primary)) => {
                     sentinel.first.store(at, Ordering::Relaxed);
