@@ -15,7 +15,7 @@ impl Hits {
         Self((0..COUNTERS).map(|_| AtomicU8::new(0)).collect())
     }
 
-    /// A full counter is only read, so cores don't compete for that of a busy link.
+    /// Counts a hit. A saturated counter isn't written, so cores don't contend for the counter of a busy link.
     pub(super) fn count(&self, key: Key) {
         let counter = self.counter(key);
         if let Some(more) = counter.load(Ordering::Relaxed).checked_add(1) {

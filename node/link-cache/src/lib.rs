@@ -47,14 +47,14 @@ pub struct MemoryLinkCache {
     /// Unpacked copies of the most followed links. Each takes three times as much memory.
     popular: Cache<Key, Entry, BySize>,
     hits: Hits,
-    /// By their bytes, so that a name that was put together needs no check that it is text.
+    /// Link keys by alias. The aliases are bytes, so that a name built in a buffer needs no UTF-8 check.
     aliases: Cache<Box<[u8]>, Key>,
     targets: Cache<(OwnerId, UrlHash), (Key, i64)>,
     floors: Mutex<Floors>,
     ttl: Option<Duration>,
-    /// Up to this second of the clock, all changes of links were noted.
+    /// Up to this second of the monotonic clock, all changes of links have been applied to the cache.
     confirmed_at: AtomicU64,
-    /// Links that were stored before this second are never confirmed.
+    /// [`Self::confirm`] doesn't extend the lifetime of links that were cached before this second.
     confirmable_from: AtomicU64,
     clock: Arc<dyn Clock>,
 }
@@ -86,7 +86,8 @@ impl MemoryLinkCache {
     pub fn new(entries: usize, ttl: Option<Duration>, clock: Arc<dyn Clock>) -> Self {
         let popular = entries.min(POPULAR_LINKS);
         let links = Cache::with_weighter(entries, entries as u64, BySize);
-        // With this, no request waits while a large table grows. Pages take no memory until they are used.
+        // Preallocate, so that no request waits while a large table grows. Memory pages cost nothing until they are
+        // used.
         links.reserve(entries.min(MAX_RESERVED));
         Self {
             links,
@@ -137,7 +138,8 @@ impl MemoryLinkCache {
         }
     }
 
-    /// Records that every change up to this monotonic time was noted, so the links that are left were current then.
+    /// Records that all changes up to the monotonic time `at` have been applied. The links still in the cache were
+    /// current then, which extends their lifetime.
     pub fn confirm(&self, at: Duration) {
         self.confirmed_at.fetch_max(at.as_secs(), Ordering::Release);
     }
@@ -171,7 +173,8 @@ impl MemoryLinkCache {
     /// Removes everything except the floors, because cached changes may have been undone.
     pub fn clear(&self) {
         let _floors = self.floors.lock();
-        // A read that is in progress can still bring a link from a replaced primary, and no change would remove that.
+        // A read in progress can still cache a link from a replaced primary, and no change would evict it. So links
+        // that are cached soon after this must expire.
         self.confirmable_from.store((self.clock.monotonic() + FLOOR_KEPT).as_secs(), Ordering::Release);
         self.links.clear();
         self.popular.clear();
@@ -301,7 +304,7 @@ mod tests {
         assert!(cache.link(link(1).key).is_none());
     }
 
-    /// For how many seconds a link stays without a TTL, if it is confirmed during the first ones.
+    /// How many seconds a link stays in a cache without a TTL, if the cache is confirmed for `confirmed_for` seconds.
     fn seconds_kept(stored_after_clear: u64, confirmed_for: u64) -> u64 {
         let clock = Arc::new(ManualClock::default());
         let cache = MemoryLinkCache::new(100, None, clock.clone());

@@ -5,17 +5,15 @@ use std::sync::Arc;
 use stint_model::domain::permit::{Administer, Permit};
 use stint_model::ports::coordination::Allocator;
 
-/// The allocators, for those who may operate them.
+/// Guards the allocator client, so that using it takes an admin's permit.
 #[derive(Debug)]
 pub struct OperateAllocators(Arc<dyn Allocator>);
 
 impl OperateAllocators {
-    /// Keeps `allocator` from everybody except admins.
     pub const fn new(allocator: Arc<dyn Allocator>) -> Self {
         Self(allocator)
     }
 
-    /// The allocators.
     pub fn as_admin(&self, _: &Permit<Administer>) -> &dyn Allocator {
         &*self.0
     }

@@ -11,7 +11,7 @@ use stint_model::ports::clock::Clock;
 use stint_model::ports::error_chain::Chain;
 use stint_model::ports::link_store::StoreError;
 
-/// How long to wait for a write that isn't required.
+/// The timeout for best-effort writes to the audit log.
 const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The audit log. Clones share it.
@@ -19,7 +19,6 @@ const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct AuditLog {
     /// The database. A node that serves only IDs has none.
     pub store: Option<Arc<dyn AuditStore>>,
-    /// The clock.
     pub clock: Arc<dyn Clock>,
 }
 
@@ -27,7 +26,7 @@ impl AuditLog {
     /// Records a change, makes it, and records whether it succeeded. `details` must contain no secret.
     ///
     /// # Errors
-    /// Those of `change`, or a [`StoreError`] if it can't be recorded. Then it isn't made.
+    /// The error of `change`, or a [`StoreError`] if the entry can't be written. The change isn't made then.
     pub async fn record<T, E: From<StoreError>>(
         &self,
         by: &Identity,
@@ -41,11 +40,11 @@ impl AuditLog {
         outcome
     }
 
-    /// The same for a change of the allocators. It is made even if the database is down, because operators may need it
-    /// most then. The allocators record it in any case.
+    /// Like [`Self::record`], for a change of the allocators. The change is made even if the database is down, because
+    /// operators may need it most then. The allocators record it in any case.
     ///
     /// # Errors
-    /// Those of `change`.
+    /// The error of `change`.
     pub async fn record_for_allocators<T, E>(
         &self,
         by: &Permit<Administer>,

@@ -28,17 +28,18 @@ use crate::links::{LinkError, ManageLinks, RowMode, Update};
 /// How many rows are created at the same time: two of the store's largest batches, so that one fills while the other is
 /// written.
 const IN_FLIGHT: usize = 1024;
-/// How many rows are taken from a sender's allowance at a time, if so many have arrived.
+/// The maximum number of rows that are charged to the sender's rate limit in one call.
 const ADMITTED_TOGETHER: usize = 256;
-/// Each update reads its link by itself. With few at a time, the team's other edits don't wait long.
+/// How many rows update existing links concurrently. Each update needs its own read, and a low limit keeps the team's
+/// other edits from waiting long.
 const UPDATED_TOGETHER: usize = 4;
 
-/// A link as an entry point has read it. Its values are only checked when it is its turn.
+/// An unvalidated row of a bulk request, as an entry point parsed it. It is validated just before it is processed.
 pub trait Draft: Send + Sync {
     /// The entry point's form of errors.
     type Error: From<CreateError> + From<LinkError> + From<Denied> + From<Interruption> + Send + Sync;
 
-    /// All names that it asks for.
+    /// All link names that the row asks for.
     fn names(&self) -> Vec<&str>;
 
     fn mode(&self) -> RowMode;
@@ -54,13 +55,14 @@ pub trait Draft: Send + Sync {
 }
 
 pub struct Row<D: Draft> {
-    /// With the same idempotency key, the same number never creates a second link.
+    /// The row's number. A retry with the same idempotency key and row number never creates a second link.
     pub number: usize,
-    /// The link, and the memory that is reserved until it is created. An error if the input ends with one here.
+    /// The parsed row, and its share of memory, which is held until the link is created. An error if reading the input
+    /// failed at this row.
     pub draft: Result<(D, Share), D::Error>,
 }
 
-/// The result of a row. It is small, because a request keeps all of them.
+/// The result of a row. Keep it small, because a request holds the results of all its rows in memory.
 pub enum Outcome<E> {
     Done {
         key: Key,
@@ -70,7 +72,7 @@ pub enum Outcome<E> {
         created: bool,
         update: Update,
     },
-    /// A dry run has found nothing against a new link.
+    /// In a dry run: the new link passed all checks.
     Accepted,
     Failed(E),
     /// Refused by the rate limit in [`Bulk::last_allowance`].
@@ -87,7 +89,7 @@ pub struct Bulk {
     /// Set when a dependency is unreachable. Later rows are then not tried, because each would wait for it.
     gave_up: AtomicBool,
     allowance: Mutex<Option<Allowance>>,
-    /// Rows with passwords take turns, because a thousand hashes take longer than a request may wait for one.
+    /// Lets one row with a password proceed at a time. A thousand queued hashes would exceed the hashing timeout.
     hashing: tokio::sync::Mutex<()>,
     names: NameLocks,
     updating: Semaphore,

@@ -21,8 +21,8 @@ use tokio::time::timeout;
 
 /// How many changes are read at a time.
 const PAGE_SIZE: usize = 2000;
-/// How long the position stays below a missing number. Transactions take seconds, and most numbers that stay missing
-/// belong to a transaction that was rolled back.
+/// How long a gap in the sequence numbers holds back the feed position. Transactions take seconds, and most numbers
+/// that stay missing belong to a transaction that was rolled back.
 const WAIT_FOR_MISSING: Duration = Duration::from_mins(1);
 /// The maximum number of missing numbers to request again. After a larger gap, only the last ones can still be in
 /// progress.
@@ -53,7 +53,7 @@ pub struct FollowChanges {
     timeline: u32,
     /// The highest number seen so far.
     seen: i64,
-    /// Lower numbers that were not seen, and when each was first missing.
+    /// The sequence numbers below `seen` that haven't appeared, and when each gap was first noticed.
     missing: BTreeMap<i64, Duration>,
     last_read: Option<Duration>,
 }
@@ -74,7 +74,6 @@ impl FeedProgress {
 
 #[cfg(test)]
 impl FeedProgress {
-    /// Sets the position.
     pub(super) fn set(&self, position: FeedPosition) {
         self.0.send_replace(position);
     }

@@ -37,24 +37,23 @@ pub trait KnownServers: Send + Sync + Debug + 'static {
 /// Whether a node gets IDs from the allocators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Contact {
-    /// They have a leader.
+    /// The allocators have a leader.
     Works,
-    /// They don't answer or have no leader, and the error.
+    /// The allocators don't answer or have no leader. Contains the error.
     Lost(String),
-    /// They and the node don't accept each other, and the error.
+    /// The allocators and the node don't accept each other. Contains the error.
     Rejected(String),
 }
 
 /// Reserved IDs of one namespace from one source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReservedIds {
-    /// The namespace.
     pub namespace: NamespaceName,
-    /// Whether new ones come from the allocators. Link keys can have other sources.
+    /// Whether new blocks come from the allocators. Link keys can have other sources.
     pub from_allocators: bool,
-    /// How long they last at the current rate, at most a day.
+    /// How long the reserved IDs last at the current rate, at most a day.
     pub lasts: Duration,
-    /// Whether there have been none for longer than a request waits.
+    /// Whether the node has had no reserved IDs for longer than a request would wait.
     pub are_used_up: bool,
     /// Whether the source refuses the next block, or doesn't answer.
     pub is_starved: bool,
@@ -76,7 +75,7 @@ pub struct InspectCluster {
 pub struct Overview {
     /// The name of the node, as in the allocators' records. `None` for a node that would start now.
     pub node: Option<String>,
-    /// The free space in the data directory of those settings, if they are an allocator's.
+    /// The free space in the data directory, if the checked settings are an allocator's.
     pub free_bytes: Option<u64>,
     /// Whether the database and the allocator are part of the node's process.
     pub is_embedded: bool,
@@ -92,7 +91,7 @@ pub struct Overview {
     pub database: Option<Database>,
     /// Whether Redis answers, or why not. `None` if the node doesn't use it.
     pub redis: Option<Result<(), String>>,
-    /// Whether the node still lacks a server to start its sources of link keys.
+    /// Whether the node's sources of link keys haven't started yet, because a server that they need is unavailable.
     pub awaits_link_keys: bool,
     /// The IDs that the node has reserved.
     pub reserved: Vec<ReservedIds>,
@@ -100,43 +99,41 @@ pub struct Overview {
     pub worker: Option<Result<(), String>>,
     /// `None` if the node uses no allocators.
     pub contact: Option<Contact>,
-    /// The allocators, if one of them has answered. Namespaces that certainly grant IDs can be missing.
+    /// The allocators' status, if an allocator has answered. It may omit namespaces that have no problem.
     pub allocators: Option<ClusterStatus>,
-    /// Their clocks and paused namespaces.
+    /// The allocators' clocks and paused namespaces.
     pub condition: Condition,
-    /// When they were asked, in Unix milliseconds. It decides which period is the current one.
+    /// When the allocators were asked, in Unix milliseconds. It selects the current period of periodic namespaces.
     pub asked_at_ms: u64,
-    /// Their pools of worker IDs.
+    /// The allocators' pools of worker IDs.
     pub pools: Vec<PoolStatus>,
 }
 
 /// An allocator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its address, `host:port`. It is empty if the allocator is part of this process.
+    /// The allocator's address, `host:port`. Empty if the allocator is part of this process.
     pub name: String,
-    /// Whether it votes. An allocator that was just added doesn't yet.
+    /// False for a learner: an allocator that was just added and doesn't vote yet.
     pub is_voter: bool,
-    /// Its state.
     pub state: MemberState,
 }
 
 /// The state of an allocator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
-    /// It is the leader.
+    /// The allocator is the leader.
     Leads,
-    /// It follows the leader, and lacks this many log entries.
+    /// The allocator follows the leader, and lacks `behind` log entries.
     Follows {
-        /// The number of entries.
         behind: u64,
     },
-    /// It doesn't answer the leader.
+    /// The allocator doesn't answer the leader.
     Silent {
         /// The time since its last answer, if the current leader ever got one.
         silence: Option<Duration>,
     },
-    /// Only the leader knows, and it hasn't answered.
+    /// Only the leader knows the state of other members, and the status didn't come from the leader.
     Unknown,
 }
 
@@ -161,8 +158,8 @@ impl InspectCluster {
         self.known.overview()
     }
 
-    /// The checks for `/health`: those of the node's readiness, of which one has failed if the service is down. Anybody
-    /// can ask at any rate, so the report is made at most once a second.
+    /// The checks for `/health`: the node's readiness checks, with one marked as failed if the service is down. Anybody
+    /// can ask at any rate, so the report is cached for a second.
     pub fn public_report(&self) -> Arc<[Check]> {
         let (now, mut public) = (self.clock.monotonic(), self.public.lock());
         public.take_if(|(at, _)| now >= *at + CACHED_FOR);
@@ -184,7 +181,7 @@ impl InspectCluster {
 }
 
 impl Contact {
-    /// Takes the answers of `Availability`.
+    /// Converts the results of the allocator client's `Availability` methods.
     pub fn new(availability: Result<(), String>, is_rejected: bool) -> Self {
         availability.err().map_or(Self::Works, if is_rejected { Self::Rejected } else { Self::Lost })
     }

@@ -38,10 +38,10 @@ use super::short_domains::{DomainError, ShortDomains};
 use super::targets::{TargetPolicy, TargetRefusal};
 use super::tiers::Tiers;
 
-/// How often to try to create a link. Two keys in a row are never taken by chance, but they can be after an import into
-/// an emptied deployment. That may take millions of keys, so each retry skips twice as many.
+/// How many keys to try for a new link. Two keys in a row are never taken by chance, but an import into an emptied
+/// deployment can occupy millions of consecutive keys. So each retry skips twice as many keys as the last.
 const TRIES: u32 = 24;
-/// The error after so many tries.
+/// The error when all [`TRIES`] keys were taken.
 const NO_FREE_KEY: StoreError = StoreError::Corrupt { what: "new link keys that are all taken already" };
 
 /// A request to create a link, with valid values. The API, the pages and imports all make one.
@@ -51,7 +51,7 @@ const NO_FREE_KEY: StoreError = StoreError::Corrupt { what: "new link keys that 
 pub struct CreateRequest {
     /// The owner of the new link.
     pub owner: OwnerId,
-    /// Its further domain. `None` is the first domain.
+    /// The link's short domain. `None` is the first domain.
     pub domain: Option<DomainId>,
     /// The content, without the password. It is `None` if a deleted link is restored.
     pub content: Option<LinkContent>,
@@ -59,7 +59,7 @@ pub struct CreateRequest {
     pub alias: Option<Alias>,
     /// Asks for a random alias of this length, instead of `alias`.
     pub alias_length: Option<AliasLength>,
-    /// The names that lead to the link besides. It gets all of them, or isn't created.
+    /// Additional names for the link. If any of them is refused, the link isn't created.
     pub other_names: Vec<Alias>,
     /// The password that visitors need.
     pub password: Option<Password>,
@@ -68,13 +68,14 @@ pub struct CreateRequest {
     /// Whether an existing link can be used instead. By default, this is allowed if the request contains nothing but a
     /// URL.
     pub reuse: Option<bool>,
-    /// Whether the title is only for a new link, so that an existing link with another one can be used instead.
+    /// Whether an existing link can be reused whatever its title is. The requested title then applies only to a new
+    /// link.
     pub any_title: bool,
-    /// Whether a deleted link is reclaimed only if the request has all its names. Otherwise the shown one is enough.
+    /// Whether reclaiming a deleted link requires the request to list all its names, and not just its shown name.
     pub confirms_each_name: bool,
     /// Recognises a repeated request.
     pub idempotency: Option<Idempotency>,
-    /// Whether this is one of many requests. Their links aren't cached, because they would displace links that people
+    /// Whether this is a row of a bulk request. Such links aren't cached, because they would evict links that people
     /// follow.
     pub is_bulk: bool,
 }
@@ -84,16 +85,16 @@ pub struct CreateRequest {
 pub struct Restored {
     /// When the link was created. `None` means now.
     pub created_at: Option<UnixMs>,
-    /// The code that was generated for it, if it also has an alias.
+    /// The link's generated code, if it also has an alias.
     pub drawn_code: Option<Alias>,
-    /// Its other names. If there is such a list, even an empty one, the generated code is never dropped.
+    /// The link's other names. If this is `Some`, even if empty, the generated code is never dropped.
     pub former_codes: Option<Vec<Alias>>,
-    /// How often it was followed before.
+    /// The clicks that the link had before.
     pub clicks: u64,
     /// The team that gets the link, in place of the author's. Only an admin can choose one.
     pub team: Option<Title>,
-    /// Whether an admin restores it. Then similar names and unwanted hosts are accepted, because otherwise anybody
-    /// could take the link's code. A link to a blocked domain still doesn't redirect.
+    /// Whether an admin restores the link. Then similar names and unwanted hosts are accepted, because otherwise
+    /// anybody could take the link's code. A link to a blocked domain still doesn't redirect.
     pub by_admin: bool,
 }
 
@@ -118,7 +119,7 @@ impl CreateRequest {
         }
     }
 
-    /// Whether the link gets one of the [`SpareKeys`] if its names determine none.
+    /// Whether the link's key comes from [`SpareKeys`] if neither its alias nor its restored code determines the key.
     const fn takes_spare_key(&self) -> bool {
         self.restored.is_some() && self.alias.is_some()
     }
@@ -158,7 +159,6 @@ impl CreateRequest {
 /// The link that a request created or reused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatedLink {
-    /// The link.
     pub link: Arc<Link>,
     /// Whether the link is new. For a repeated request, whether it was new the first time.
     pub created: bool,
@@ -167,7 +167,6 @@ pub struct CreatedLink {
 /// Why no link was created.
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
-    /// Another link has this alias.
     #[error("the alias `{0}` is taken")]
     AliasTaken(Alias),
     #[error("nearly all names with {} characters are taken; choose a greater length", .0.get())]
@@ -187,13 +186,12 @@ pub enum CreateError {
     /// The part before a slash is the name of another owner's link.
     #[error("`{0}` is a path below another link")]
     BelowOtherLink(Alias),
-    /// The link would have more than this number of former names.
     #[error("a link can have at most {0} other or former names")]
     TooManyNames(usize),
     /// One of the link's other names is refused, for this reason.
     #[error(transparent)]
     OtherName(Box<Self>),
-    /// A target isn't allowed: that of the rule with this index, or the link's own.
+    /// A target isn't allowed. The index identifies the rule; `None` means the link's main target.
     #[error("a target is not allowed")]
     Target(Option<usize>, #[source] TargetRefusal),
     /// The rule with this index needs the visitor's country, which this node can't find.
@@ -202,19 +200,17 @@ pub enum CreateError {
     /// The link would expire before it begins to redirect.
     #[error("the link would never work")]
     EmptyPeriod,
-    /// The domain takes no such name.
+    /// The short domain refuses the link or its name.
     #[error(transparent)]
     Domain(#[from] DomainError),
     /// Too many requests wait to be stored, or for the hash of a password.
     #[error(transparent)]
     Busy(#[from] Busy),
-    /// The expiry is in the past.
     #[error("the expiry {0} has passed")]
     ExpiryPassed(UnixMs),
     /// The request allows reuse, but has settings that an existing link doesn't have.
     #[error("a link can be reused only if the request contains nothing but a URL and tags")]
     ReuseNotPlain,
-    /// The same idempotency key was used before, for another request.
     #[error("the idempotency key was used for another request")]
     IdempotencyMismatch,
     /// The link that the request is about got another owner.
@@ -226,10 +222,8 @@ pub enum CreateError {
     /// The link to rename doesn't have the expected version.
     #[error("the link was changed in the meantime")]
     Stale,
-    /// No link key was available.
     #[error("no link key is available")]
     Ids(#[from] IdError),
-    /// The link couldn't be stored.
     #[error("the link could not be stored")]
     Store(#[source] BatchError),
 }
@@ -252,7 +246,7 @@ impl From<StoreError> for CreateError {
 pub struct CreateLinks {
     /// The source of link keys.
     pub keys: Arc<dyn KeySource>,
-    /// The keys of further and restored names.
+    /// The link keys for additional and restored names.
     pub spare_keys: SpareKeys,
     /// The teams of restored links.
     pub teams: TeamsByName,
@@ -260,7 +254,7 @@ pub struct CreateLinks {
     pub store: Arc<dyn LinkStore>,
     /// Sends new links to the store.
     pub writes: Batcher<NewLink, CreateOutcome>,
-    /// Each owner's part of that queue, from [`Self::shares`].
+    /// Limits how much of the `writes` queue each owner can fill. Made by [`Self::shares`].
     pub shares: Shares,
     /// Gives existing links more names.
     pub edits: Arc<Edits>,
@@ -272,7 +266,6 @@ pub struct CreateLinks {
     pub codec: Arc<KeyCodec>,
     /// Where links may lead.
     pub targets: Arc<TargetPolicy>,
-    /// The short domains.
     pub domains: Arc<ShortDomains>,
     /// Whether rules can depend on the visitor's country.
     pub knows_countries: bool,
@@ -318,8 +311,8 @@ impl CreateLinks {
         self.replay_or(&request, refused).await
     }
 
-    /// The same request may have succeeded before: when its expiry was in the future, its domain was open, or keys were
-    /// available.
+    /// Returns the result of an earlier request with the same idempotency key, or else the error `refused`. The earlier
+    /// request may have succeeded while the expiry was in the future, the domain was open, or keys were available.
     async fn replay_or(&self, request: &CreateRequest, refused: CreateError) -> Result<CreatedLink, CreateError> {
         match &request.idempotency {
             Some(idempotency) => self.find_replay(request.owner, idempotency).await?.ok_or(refused),
@@ -327,7 +320,7 @@ impl CreateLinks {
         }
     }
 
-    /// Which of these idempotency keys the owner has used before. None if the store doesn't respond.
+    /// Which of these idempotency keys the owner has used before. Empty if the store doesn't respond.
     pub(crate) async fn find_used(&self, owner: OwnerId, idempotency_keys: Vec<String>) -> HashSet<String> {
         let found = self.store.find_requests(owner, idempotency_keys).await.unwrap_or_default();
         found.into_iter().map(|request| request.idempotency.key).collect()
@@ -389,7 +382,8 @@ impl CreateLinks {
         let now = self.now();
         let content = self.content_with_password(request).await?;
         let key_of_alias = request.alias.as_ref().and_then(|alias| self.codec.key(alias.as_str()));
-        // Each domain can have the same alias, but only one link can have the key.
+        // The same alias can exist on several domains, but link keys are unique. So an alias determines the key only on
+        // the first domain.
         let named_key = key_of_alias.filter(|_| request.domain.is_none());
         let restored = request.restored.clone().unwrap_or_default();
         let named_at = restored.created_at.filter(|_| !restored.by_admin).map(|_| now);
@@ -402,7 +396,7 @@ impl CreateLinks {
             None => self.draw().await?,
         };
         let names = self.domains.names_on(request.domain);
-        // This comes last, so that little time passes until the link is stored.
+        // Get the place last, so that it is still current when the link is stored.
         let place = self.domains.place(request.domain).await?;
         Ok(NewLink {
             key,

@@ -24,10 +24,10 @@ pub enum DecodeError {
     /// Only admins can decode link keys, because these say how many links there are, and in which order.
     #[error("decoding link keys needs the scope `admin`")]
     NotAdmin,
-    /// The same holds for scrambled IDs.
+    /// Only admins can decode scrambled IDs, because the counters reveal how many IDs there are, and in which order.
     #[error("decoding scrambled IDs needs the scope `admin`")]
     Scrambled,
-    /// Counters were requested for a namespace whose IDs show them.
+    /// Counters were requested, but only scrambled namespaces hide them.
     #[error("the namespace `{0}` isn't scrambled")]
     NotScrambled(NamespaceName),
     /// One of several IDs can't belong to the scrambled namespace.
@@ -36,17 +36,13 @@ pub enum DecodeError {
     /// The text isn't an ID.
     #[error("an ID is a decimal number below 2^64, a number in Base62, or a client's text")]
     Malformed,
-    /// The ID is a link key, and this node has no links.
     #[error("this node has no links")]
     NoLinks,
     /// The namespace doesn't contain this ID.
     #[error("the namespace `{namespace}` has no ID {id}: {why}")]
     Foreign {
-        /// The namespace.
         namespace: NamespaceName,
-        /// The ID.
         id: u64,
-        /// The reason.
         why: &'static str,
     },
     /// The allocator refused the request, or didn't respond.
@@ -80,7 +76,6 @@ pub enum Trace {
     NotIssued,
     /// The ID belongs to this grant.
     Granted {
-        /// The grant.
         grant: GrantRecord,
         /// The IDs of the grant.
         run: IdRun,
@@ -112,7 +107,7 @@ pub enum IdState {
 pub struct DecodeIds {
     allocator: Arc<dyn Allocator>,
     codec: Option<Arc<KeyCodec>>,
-    /// The last answer of the allocators, with which Snowflake IDs are decoded while they are down.
+    /// The Snowflake epochs from the allocators' last answer, so that decoding works while the allocators are down.
     epochs: Mutex<Epochs>,
 }
 
@@ -181,7 +176,6 @@ impl DecodeIds {
         Ok(DecodedId { id, code: None, counter: hidden, trace: trace.ok_or_else(outside)? })
     }
 
-    /// Decodes a link key.
     async fn decode_key(
         &self,
         namespace: &NamespaceName,

@@ -17,7 +17,7 @@ use super::targets::{DomainList, ListSource, TargetPolicy};
 pub struct ManageDomains {
     store: Arc<dyn AbuseStore>,
     targets: Arc<TargetPolicy>,
-    /// They have the same version, so one statement looks for the changes of both.
+    /// Short domains share a version with the blocked and allowed domains, so one query detects changes of both.
     short_domains: Arc<ShortDomains>,
     audit: AuditLog,
     /// The version that this node uses. It is locked during a refresh, so an older list never replaces a newer one.
@@ -54,14 +54,14 @@ impl ManageDomains {
         self.refresh().await.map(|()| existed)
     }
 
-    /// Reads these domains and the short domains again if they have changed.
+    /// Reloads the blocked, allowed and short domains if they have changed.
     ///
     /// # Errors
     /// [`StoreError`]. The domains from before still apply.
     pub async fn refresh(&self) -> Result<(), StoreError> {
         let mut known = self.version.lock().await;
         let latest = match self.short_domains.refresh().await {
-            // A replica can still answer.
+            // The primary is unavailable, but a replica can still tell the version.
             Err(error) if error.retryable() => self.store.domains_version().await?,
             latest => latest?,
         };

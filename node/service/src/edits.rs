@@ -18,7 +18,7 @@ type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
 #[derive(Debug)]
 pub struct Edits {
     queue: Batcher<(Editor, Key, Edit), Edited>,
-    /// Each edit is a transaction of its own, so only a few of an owner's are queued, and the others wait.
+    /// Limits the queued edits per owner, because each edit is a transaction of its own. Further edits wait.
     turns: Shares,
 }
 
@@ -33,7 +33,7 @@ impl Edits {
         Self { queue, turns: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }) }
     }
 
-    /// Edits a link when it is its owner's turn.
+    /// Edits a link. Waits first if the owner's share of the queue is full.
     pub(crate) async fn make(
         &self,
         by: Editor,

@@ -89,10 +89,8 @@ pub enum FenceError {
         /// The identity stored in the database.
         stored: String,
     },
-    /// The allocators refused a command.
     #[error("the allocator refused the request")]
     Refused(#[source] Refusal),
-    /// The allocators didn't respond.
     #[error("the allocator didn't respond")]
     Allocator(#[from] CoordinationError),
     /// The database didn't respond.

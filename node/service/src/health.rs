@@ -15,13 +15,13 @@ pub use stint_model::ports::id_source::IdReadiness;
 
 /// A component of the node that knows whether it works.
 pub trait Component: Send + Sync + Debug + 'static {
-    /// Its name in reports and in the metric.
+    /// The component's name in reports and in the metric.
     fn name(&self) -> &'static str;
 
-    /// Its current condition. This must not wait for another server.
+    /// The component's current condition. This must not wait for another server.
     fn condition(&self) -> Condition;
 
-    /// Why a new node isn't ready, even if the component is [`Optional`].
+    /// An error here keeps a new node from becoming ready, even if the component is [`Optional`].
     fn admission(&self) -> Result<(), String> {
         Ok(())
     }
@@ -32,7 +32,7 @@ pub trait Component: Send + Sync + Debug + 'static {
 pub enum Condition {
     /// The component works.
     Healthy,
-    /// The node works, but without some of the component: one line for each thing that is missing.
+    /// The node works, but a part of the component doesn't. Contains one line for each problem.
     Degraded(Vec<String>),
     /// The node can't work, and why.
     Failed(String),
@@ -41,9 +41,7 @@ pub enum Condition {
 /// One component's part of a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
-    /// The component's name.
     pub name: &'static str,
-    /// The component's condition.
     pub condition: Condition,
 }
 
@@ -70,7 +68,7 @@ impl Health {
         Self { components: components.into() }
     }
 
-    /// The same health with one more component.
+    /// Adds a component to check.
     #[must_use]
     pub fn with(self, component: impl Component) -> Self {
         Self::new(self.components.iter().cloned().chain([Arc::new(component) as _]).collect())
@@ -84,7 +82,7 @@ impl Health {
 }
 
 impl Check {
-    /// This check for a node that must issue IDs of every kind, for which it needs the allocators and its worker ID.
+    /// Treats degraded allocators or a missing worker ID as a failure, for a node that must issue IDs of every kind.
     #[must_use]
     pub fn for_all_ids(self) -> Self {
         match (self.name, &self.condition) {

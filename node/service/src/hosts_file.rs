@@ -18,7 +18,8 @@ use stint_model::ports::error_chain::Chain;
 use self::adblock::Rule;
 use stint_telemetry::failing::TaskMonitor;
 
-/// How often the file is checked for changes. The rest of a second is enough to read half a million domains.
+/// How often the file is checked for changes. This leaves time to load half a million domains within a second of a
+/// change.
 const CHECKED_EVERY: Duration = Duration::from_millis(100);
 
 /// A file that was read.
@@ -28,16 +29,16 @@ pub struct HostsFile {
     stamp: Option<Stamp>,
 }
 
-/// The inode, size and time of change. If they are the same, so is the file.
+/// The file's inode, size and ctime (seconds and nanoseconds). An unchanged stamp means an unchanged file.
 type Stamp = (u64, u64, i64, i64);
 
 /// Why the file can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum HostsFileError {
-    /// It can't be read.
     #[error("can't read the file {}", .0.display())]
     Io(PathBuf, #[source] io::Error),
-    /// Most lines are invalid, or none names a domain, beginning with this one. A download may have saved an error page.
+    /// Most lines are invalid, or no line names a domain. Contains the first bad line's number. A download may have
+    /// saved an error page.
     #[error("{path} isn't a list of domains (see line {1}); write one on each line", path = .0.display())]
     Format(PathBuf, usize),
 }
@@ -93,8 +94,8 @@ fn read(path: &Path) -> Result<HostSet, HostsFileError> {
     Ok(set)
 }
 
-/// Reads UTF-8, or UTF-16 after its byte order mark. Without the zeros, ASCII names in UTF-16 can be read even if there
-/// is no mark. Windows PowerShell's `>>` appends such lines to any file.
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Removing NUL bytes also makes ASCII names readable in UTF-16
+/// without a mark, which Windows PowerShell's `>>` appends to any file.
 fn decode(bytes: &[u8]) -> String {
     encoding_rs::UTF_8.decode(bytes).0.replace('\0', "")
 }
@@ -106,7 +107,7 @@ struct List {
     domains: usize,
     /// The numbers of the lines that can't be read.
     invalid: Vec<usize>,
-    /// Those of Adblock rules that add no domain.
+    /// The line numbers of Adblock rules that add no domain.
     other_rules: Vec<usize>,
 }
 

@@ -16,7 +16,6 @@ pub const MAX_COUNT_IN_RANGES: u64 = 10_000_000;
 /// Why no IDs were issued.
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
-    /// The namespace `links` is reserved for Stint's own links.
     #[error("the namespace `links` is reserved for Stint's own links")]
     OwnNamespace,
     /// The API key may not use the namespace.
@@ -31,15 +30,11 @@ pub enum IssueError {
     /// The request is for no IDs, or for too many.
     #[error("{asked} IDs were requested; the maximum is {most}")]
     BadCount {
-        /// The requested number.
         asked: u64,
-        /// The maximum.
         most: u64,
     },
-    /// This node doesn't issue Snowflake IDs.
     #[error("this node issues no Snowflake IDs")]
     NoSnowflakes,
-    /// The source returned no IDs.
     #[error("the ID source returned no IDs")]
     Source(#[from] IdError),
 }
@@ -47,11 +42,8 @@ pub enum IssueError {
 /// Why a namespace has no consecutive IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GapCause {
-    /// Its stride is above 1.
     Stride,
-    /// Its IDs are scrambled.
     Scrambled,
-    /// They are Snowflake IDs.
     Snowflake,
 }
 
@@ -144,11 +136,11 @@ impl IssueIds {
         self.issuer.stride_if_ordered(namespace)
     }
 
-    /// Checks that `sender` can ask this node for IDs of `namespace`. It issues none, but the node starts to reserve
+    /// Checks that `sender` can ask this node for IDs of `namespace`. No ID is issued, but the node starts to reserve
     /// some. So only the first check of a namespace needs the allocators.
     ///
     /// # Errors
-    /// Those of a request for IDs, except that the namespace may be used up.
+    /// As [`Self::issue`], except that a used-up namespace is no error.
     pub async fn prepare(&self, sender: &Identity, namespace: &NamespaceName) -> Result<(), IssueError> {
         check(sender, namespace, 1, 1)?;
         if namespace.is_snowflake() {

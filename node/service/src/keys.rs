@@ -30,7 +30,7 @@ use super::known_people::KnownPeople;
 const CACHED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of cached keys.
 const MAX_CACHED: usize = 10_000;
-/// How many keys that this node doesn't know are looked up at a time. Anybody can send any number of them.
+/// The limit on concurrent database lookups of uncached API keys, because anybody can send made-up keys.
 const UNKNOWN_LOOKUPS: usize = 2;
 /// How often the use of a key is written to the database.
 const USE_NOTED_EVERY: Duration = Duration::from_mins(1);
@@ -38,24 +38,18 @@ const USE_NOTED_EVERY: Duration = Duration::from_mins(1);
 /// The properties of a new key.
 #[derive(Clone, Debug)]
 pub struct KeySettings {
-    /// Its name.
     pub name: Title,
-    /// The name of its owner.
     pub owner_name: Title,
-    /// What it allows.
     pub scopes: Scopes,
-    /// The namespaces to which it is limited.
+    /// The ID namespaces that the key may use.
     pub namespaces: Namespaces,
-    /// From this time on, it doesn't work any more.
     pub expires_at: Option<UnixMs>,
 }
 
 /// Why and since when a key no longer works.
 #[derive(Clone, Copy, Debug)]
 pub enum KeyEnd {
-    /// Somebody has revoked it.
     Revoked(UnixMs),
-    /// Its time is over.
     Expired(UnixMs),
 }
 
@@ -77,12 +71,11 @@ pub struct IdentifyCallers {
     people: Option<Arc<KnownPeople>>,
 }
 
-/// The sender of a credential that works.
+/// The sender whom a valid credential identifies.
 #[derive(Clone, Debug)]
 pub struct Checked {
-    /// Their name, team and rights.
     pub identity: Arc<Identity>,
-    /// The person, if they are one.
+    /// `None` if the credential is an API key.
     pub person: Option<Arc<Person>>,
 }
 
@@ -92,7 +85,7 @@ pub struct ManageKeys {
     store: Arc<dyn KeyStore>,
     known: Cache<ApiKeyHash, (Arc<Identity>, Duration)>,
     unknown_lookups: Semaphore,
-    /// Uses that aren't in the database yet, by the key's number.
+    /// The times of last use that aren't written to the database yet, by key ID.
     used: Mutex<HashMap<i64, UnixMs>>,
     audit: AuditLog,
     clock: Arc<dyn Clock>,
@@ -105,7 +98,7 @@ impl IdentifyCallers {
         Self { configured, admin: Arc::new(Identity::admin()), keys, people }
     }
 
-    /// Finds the sender of a credential. `None` if it no longer works, or not for its team.
+    /// Finds the sender of a credential. `None` if it is no longer valid, or has no rights in the team that it names.
     pub async fn check(&self, credential: &Credential) -> Result<Option<Checked>, StoreError> {
         match credential {
             Credential::Key { hash, team } => {
@@ -121,7 +114,7 @@ impl IdentifyCallers {
             Credential::Person { id, stamp, team } => {
                 let Some(people) = &self.people else { return Ok(None) };
                 let Some(person) = people.find(*id, *stamp, team.id).await? else { return Ok(None) };
-                // The session has the name that the team had when it began.
+                // Look up the team's current name, because the session has the name from when it began.
                 let own = person.roles().find(|(own, _)| own.id == team.id).map(|(own, _)| own.clone());
                 let team = if own.is_some() { own } else { people.team(team).await };
                 let identity = team.and_then(|team| Identity::of_person(&person, &team));
@@ -159,7 +152,6 @@ impl IdentifyCallers {
 }
 
 impl ManageKeys {
-    /// Manages the keys in `store`.
     pub fn new(store: Arc<dyn KeyStore>, audit: AuditLog, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> Self {
         let unknown_lookups = Semaphore::new(UNKNOWN_LOOKUPS);
         Self { store, known: Cache::new(MAX_CACHED), unknown_lookups, used: Mutex::default(), audit, clock, entropy }

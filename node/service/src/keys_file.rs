@@ -45,7 +45,6 @@ struct Line {
 /// Why the file can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum KeysFileError {
-    /// It can't be read or written.
     #[error("can't use the file {}", .0.display())]
     Io(PathBuf, #[source] io::Error),
     /// The line with this number is invalid, for this reason.
@@ -101,7 +100,8 @@ impl KeysFile {
         loop {
             tokio::time::sleep(READ_EVERY).await;
             let text = tokio::fs::read_to_string(&self.path).await;
-            // A file is used only after it was the same twice, because an editor may just be writing it.
+            // Apply the file only after two reads gave the same text, because an editor may be in the middle of writing
+            // it.
             if text.as_ref().ok() != last.as_ref() {
                 (last, is_applied) = (text.ok(), false);
             } else if !std::mem::replace(&mut is_applied, true) {
@@ -154,7 +154,7 @@ impl Line {
         if hash == ApiKeyHash::of("") {
             return Err("`sha256` is the hash of an empty key; hash the key again".to_owned());
         }
-        // Links need an owner, and owners are in the database.
+        // Keys in a file can't have link scopes: links need an owner, and owners are in the database.
         let scope = |name: &String| name.parse().ok().filter(|scope| matches!(scope, Scope::Ids | Scope::Admin));
         let scopes = self.scopes.iter().map(scope).collect::<Option<Scopes>>().filter(|scopes| !scopes.is_empty());
         let scopes = scopes.ok_or("a key in a file must have the scope `ids` or `admin`, and no other")?;

@@ -17,9 +17,9 @@ use tokio::sync::Semaphore;
 const CACHED_FOR: Duration = Duration::from_secs(1);
 /// The maximum number of cached people.
 const MAX_CACHED: usize = 10_000;
-/// How many sessions are looked up at a time that this node doesn't know to work.
+/// The limit on concurrent database lookups for sessions that the cache doesn't know as valid.
 const UNKNOWN_LOOKUPS: usize = 2;
-/// How long a session waits for the name of its team. That of an admin key must work without the database.
+/// The timeout for looking up a team's name. A session of the admin key must work even without the database.
 const TEAM_ASKED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The people who have used this node lately.
@@ -34,7 +34,6 @@ pub struct KnownPeople {
 }
 
 impl KnownPeople {
-    /// Finds the people in `store`.
     pub fn new(store: Arc<dyn PeopleStore>, sso: SsoPolicy, clock: Arc<dyn Clock>) -> Self {
         Self {
             store,
@@ -53,7 +52,8 @@ impl KnownPeople {
                 && person.rank_in(team).is_some()
                 && (person.is_from_provider() || !self.sso.is_only_way)
         };
-        // Only the store can refuse a session: another node may have begun it a moment ago.
+        // A mismatch in the cache doesn't refuse the session, because another node may have just created it. Ask the
+        // store.
         let _turn = match self.known.get(&id).filter(|(person, _)| fits(person)) {
             Some((person, until)) if self.clock.monotonic() < until => return Ok(Some(person)),
             Some(_) => None,

@@ -37,23 +37,21 @@ pub struct Limit {
     pub limiter: Arc<dyn RateLimiter>,
 }
 
-/// The state of a client's allowance after it took from it.
+/// The result of a rate limit check for one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Allowance {
-    /// The policy.
     pub policy: Policy,
     /// The whole allowance.
     pub rate: Rate,
     /// How many actions the client requested.
     pub wanted: u32,
-    /// How many it got.
+    /// How many actions were granted, and how many are left.
     pub taken: Taken,
 }
 
 /// A client has used up its allowance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Excess {
-    /// The policy.
     pub policy: Policy,
     /// The whole allowance.
     pub rate: Rate,

@@ -45,22 +45,18 @@ use super::targets::TargetPolicy;
 /// Why a link can't be shown or changed.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    /// There is no link with this name.
     #[error("no link has this code or alias")]
     Missing,
-    /// The link was deleted.
     #[error("the link was deleted")]
     Deleted,
-    /// The link belongs to another owner.
     #[error("the link belongs to another owner")]
     Foreign,
-    /// The change disables a link for legal reasons, or enables it again, and the caller isn't an admin.
     #[error("only an admin can disable a link for legal reasons, or enable it again")]
     Blocked,
-    /// The link doesn't have the expected version. These changes were made since, as far as the sender may know.
+    /// The link doesn't have the expected version. Contains the changes since then, if the sender may read them.
     #[error("the link was changed in the meantime")]
     Stale(Vec<Entry>),
-    /// Each attempt at an adjustment came too late.
+    /// Every retry of an adjustment lost the race against a concurrent edit.
     #[error("others keep changing this link; try again in a moment")]
     Contended,
     /// An adjustment would give the link invalid tags, or too many.
@@ -69,28 +65,24 @@ pub enum LinkError {
     /// The link to restore is live.
     #[error("the link isn't in the bin; somebody may have restored it already")]
     NotInBin,
-    /// The link is in the bin, but out of its owner's reach.
+    /// The link is in the bin, but its owner isn't allowed to restore it.
     #[error(
         "only an operator can restore this link, because an operator has removed it or blocked it for legal reasons"
     )]
     Withheld,
-    /// The link to restore leads to a blocked domain.
     #[error("the link can't be restored, because it leads to a site that the operator has blocked")]
     TargetBlocked,
     #[error("the link can't be restored, because its target is now a short URL that leads back to it")]
     WouldLoop,
     #[error("the link would lack its password, which the file doesn't have; put it into a column `password`")]
     NoPassword,
-    /// The link can't be handed over.
     #[error(transparent)]
     HandOver(#[from] HandOverRefusal),
-    /// The change is invalid.
     #[error("the change is invalid")]
     Refused(#[from] CreateError),
     /// The store didn't respond.
     #[error("the link store failed")]
     Store(#[from] StoreError),
-    /// The change couldn't be stored.
     #[error("the change could not be stored")]
     Edit(#[from] BatchError),
 }
@@ -98,11 +90,11 @@ pub enum LinkError {
 /// A request to change a link.
 #[derive(Clone, Debug)]
 pub struct ChangeRequest {
-    /// The values that can be stored as they are.
+    /// The changes that need no preparation, unlike new names and a new password.
     pub change: LinkChange,
     /// The new name.
     pub alias: Option<Alias>,
-    /// Names that lead to the link from now on, besides those that it has.
+    /// Additional names to give the link.
     pub other_names: Vec<Alias>,
     /// The new password.
     pub password: Option<Password>,
@@ -127,12 +119,11 @@ pub struct ManageLinks {
     pub audit: AuditLog,
     /// The history of links, and the bin.
     pub records: Arc<dyn RecordStore>,
-    /// Their clicks.
     pub clicks: Arc<dyn ClickStore>,
     pub clicks_in_transit: Arc<dyn ClicksInTransit>,
     /// The teams to which links can be handed.
     pub teams: Arc<dyn PeopleStore>,
-    /// Lets owners take turns when they list the bin.
+    /// Limits concurrent listings of the bin, fairly among owners.
     pub reads: Arc<LongReads>,
 }
 
@@ -145,7 +136,7 @@ impl ChangeRequest {
         content
     }
 
-    /// The names of the fields that it sets. Their values stay out of the audit log, from which nothing can be erased.
+    /// The names of the fields that this request sets. Their values stay out of the audit log, which can't be erased.
     fn fields(&self) -> Vec<&'static str> {
         // A new password is also in `change`.
         let Self { change, alias, other_names, password: _, expected: _ } = self;
@@ -163,7 +154,7 @@ impl ManageLinks {
         Some(self.get_any(name, caller).await?).filter(|link| link.content.is_some()).ok_or(LinkError::Deleted)
     }
 
-    /// The same, but the link may have been deleted.
+    /// Reads a link that the caller may access, even if it was deleted.
     async fn get_any(&self, name: &str, caller: Caller) -> Result<Link, LinkError> {
         let link = self.resolve.find_latest(name).await?.ok_or(LinkError::Missing)?;
         if !caller.may_touch(link.owner) {
@@ -242,7 +233,7 @@ impl ManageLinks {
         self.remove(name, expected, by, "link.delete", |reclaim_until| Edit::Delete { reclaim_until }).await
     }
 
-    /// Makes the edit that `edit` builds from the time until which the owner can get the link back.
+    /// Deletes a link or moves it to the bin. `edit` builds the edit from the owner's deadline for reclaiming the link.
     async fn remove(
         &self,
         name: &str,

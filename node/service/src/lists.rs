@@ -34,13 +34,12 @@ pub const MAX_TAGS_IN_USE: usize = 1000;
 /// A request for a page of links, newest first.
 #[derive(Clone, Debug)]
 pub struct ListRequest {
-    /// Whose links.
     pub whose: Whose,
     /// Only links with one of these tags, if there are any. Not possible for the links of all owners.
     pub tags: Vec<String>,
     /// Only links on this domain.
     pub domain: OnDomain,
-    /// Only links that contain all words of this text, or that it names.
+    /// Only links that contain all words of this text, or whose name or short URL is this text.
     pub search: Option<String>,
     /// Whether to include deleted links. Only possible for the links of all owners.
     pub deleted: bool,
@@ -53,7 +52,6 @@ pub struct ListRequest {
 /// A page of links, newest first.
 #[derive(Clone, Debug)]
 pub struct ListPage {
-    /// The links.
     pub links: Vec<Link>,
     /// The position from which to continue. `None` at the end.
     pub next: Option<ListPosition>,
@@ -71,9 +69,7 @@ pub struct ClickPage {
 /// Lists links, and keeps the search index up to date.
 #[derive(Debug)]
 pub struct ListLinks {
-    /// The links.
     pub store: Arc<dyn LinkStore>,
-    /// Their search index.
     pub search: Arc<dyn LinkSearch>,
     /// Converts keys to codes.
     pub codec: Arc<KeyCodec>,
@@ -86,9 +82,8 @@ pub struct ListLinks {
 /// Lists links for those who may see them.
 #[derive(Debug)]
 pub struct ReadLists {
-    /// What is listed.
     pub lists: Arc<ListLinks>,
-    /// Lets owners take turns.
+    /// Limits concurrent lists and searches, fairly among owners.
     pub reads: Arc<LongReads>,
 }
 
@@ -170,7 +165,7 @@ impl ListLinks {
         } else {
             self.search(query, typed.trim(), &terms).await?
         };
-        // Their names are listed with the links to which they point.
+        // Leave out pointers: their names are listed with the links to which they point.
         page.links.retain(|link| link.naming.points_to.is_none());
         Ok(page)
     }
@@ -207,12 +202,12 @@ impl ListLinks {
         if rest_at.is_some() && in_url.is_none() {
             return None;
         }
-        // A cached link has an old number of visits.
+        // Read the link from the store, because a cached link has an outdated visit count.
         self.store.find(link.key).await.ok()?
     }
 
-    /// Searches the links that aren't in the index yet. These come first: if a link is indexed in between, it is found
-    /// twice, but never missed.
+    /// Searches the links that aren't in the index yet. Call this before searching the index: a link that is indexed in
+    /// between is then found twice, but never missed.
     async fn find_unindexed(
         &self,
         query: &ListQuery,

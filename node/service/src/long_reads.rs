@@ -1,8 +1,8 @@
 //! Runs the reads that can keep a database connection busy for seconds: lists, searches and statistics.
 //!
-//! **Invariant: they never take the connections that redirects and new links need.** Only a few run at a time, and
-//! owners take turns. A read keeps its turn until the database has answered, even if its client has hung up, because
-//! the database keeps working on it.
+//! **Invariant: these reads never take the connections that redirects and new links need.** Each read needs one of a
+//! few permits, which owners share fairly. A read holds its permit until the database has answered, even if its client
+//! has hung up, because the database keeps working on it.
 
 use std::time::Duration;
 
@@ -14,17 +14,16 @@ use stint_tasks::shares::{Busy, Shares, Sizes};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-/// How long a read waits for its turn. It is a little longer than the databases let a statement run.
+/// How long a read waits for a permit: a little longer than the databases' statement timeout.
 const PATIENCE: Duration = Duration::from_secs(6);
 const WHAT: &str = "lists, searches and statistics";
 
 /// Why links or their statistics weren't read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The sender may not see them.
     #[error(transparent)]
     Denied(#[from] Denied),
-    /// The sender's turn didn't come.
+    /// The read timed out while it waited for a permit.
     #[error(transparent)]
     Busy(#[from] Busy),
     /// The store didn't respond.
@@ -43,15 +42,15 @@ pub struct LongReads {
 }
 
 impl LongReads {
-    /// Lets these reads use a quarter of the database's `connections`, and one owner half of that. There are at least
-    /// two turns, so that one owner never has all.
+    /// Lets long reads use a quarter of the database's `connections`, and one owner half of that quarter. There are at
+    /// least two permits, so that one owner never holds all of them.
     pub fn new(connections: u32) -> Self {
         let total = (connections / 4).max(2);
         let sizes = Sizes { total, owner: total / 2, strangers: total / 2, stranger: total / 2 };
         Self { turns: Shares::new(WHAT, sizes), running: Mutex::default() }
     }
 
-    /// Runs `read` when it is the turn of `owner`.
+    /// Runs `read` once `owner` gets a permit.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         owner: OwnerId,

@@ -1,4 +1,4 @@
-//! Operators register, change and remove further domains. Repeating a request finishes one that was cut off.
+//! Operators register, change and remove further domains. An interrupted request can be completed by repeating it.
 
 mod other_hosts;
 mod preview;
@@ -39,25 +39,23 @@ pub struct ManageShortDomains {
 /// A request to register a domain, or to replace its settings.
 #[derive(Debug)]
 pub struct PutDomain {
-    /// The new settings.
     pub settings: DomainSettings,
-    /// Whether the names that the first domain has now answer on a new host. They do unless this is `Some(false)`.
+    /// Whether the first domain's existing names also work on a new host. `None` means yes, but is refused if the names
+    /// could conflict.
     pub inherits_names: Option<bool>,
-    /// The settings that the sender has seen. If the domain has others, nothing is changed.
+    /// For optimistic locking: the settings that the sender has seen. If the current settings differ, nothing changes.
     pub expected: Option<DomainSettings>,
 }
 
 /// A domain that was registered or changed.
 #[derive(Debug)]
 pub struct SavedDomain {
-    /// The domain.
     pub domain: Arc<ShortDomain>,
-    /// Whether it is new.
+    /// Whether the domain is new.
     pub created: bool,
 }
 
 impl ManageShortDomains {
-    /// Manages the domains on which `create` makes links.
     pub fn new(
         domains: Arc<ShortDomains>,
         targets: Arc<TargetPolicy>,
@@ -82,8 +80,8 @@ impl ManageShortDomains {
         Ok(if scopes.allow(Scope::Admin) { self.domains.all() } else { self.domains.open_to(owner) })
     }
 
-    /// Registers a domain, or replaces its settings. It takes links on all nodes when this returns, and they follow
-    /// later changes within a second.
+    /// Registers a domain, or replaces its settings. When this returns, all nodes accept links on a new domain. Changed
+    /// settings reach other nodes within a second.
     pub async fn put(
         &self,
         by: &Permit<Administer>,
@@ -130,7 +128,7 @@ impl ManageShortDomains {
         }
         if before.is_none() {
             store.add_host(host, None, inherits_names).await?;
-            // Somebody else may have added the host at the same time, in another way.
+            // A concurrent request may have added the host with other options.
             self.domains.read_again().await?;
             let added = self.own(host.as_str()).ok_or(DomainError::Stale)?;
             keep_choice(added.inherits_names, Some(inherits_names))?;
@@ -138,7 +136,7 @@ impl ManageShortDomains {
         let id = match expected.as_ref().zip(before) {
             Some((expected, before)) => {
                 let is_changed = store.change_short_domain(host, expected, settings).await?;
-                // After a double click, the domain has all that the sender wants.
+                // It is no conflict if the domain already has the wanted settings, as after a double click.
                 if !is_changed && self.read(before.id).await?.settings != *settings {
                     return Err(DomainError::Stale);
                 }
@@ -170,7 +168,7 @@ impl ManageShortDomains {
         self.audit.record(by, "short-domain.remove", domain.host.clone(), removing).await
     }
 
-    /// Removes the host with this `number`. Fails with `has_names` if its domain has any.
+    /// Removes the host with this `number`. Fails with the error `has_names` if a link was ever created on its domain.
     async fn remove_host(&self, domain: DomainId, number: DomainId, has_names: DomainError) -> Result<(), DomainError> {
         let store = &self.domains.store;
         if store.domain_has_names(domain).await? {
@@ -228,7 +226,8 @@ impl ManageShortDomains {
         }
     }
 
-    /// Why a domain can't send its visitors to this URL. Of Stint's own, only the first domain's front page is allowed.
+    /// Why a domain can't redirect its visitors to this URL. The only allowed URL on Stint itself is the first domain's
+    /// front page.
     fn objection(&self, host: &DomainName, url: &TargetUrl) -> Option<String> {
         let is_own =
             self.targets.own_host.name_in(url).is_some_and(|(names, name)| names.domain.is_some() || !name.is_empty());
@@ -249,7 +248,7 @@ impl ManageShortDomains {
         self.own(host).ok_or(DomainError::Missing)
     }
 
-    /// The domain whose own host this is.
+    /// The domain whose main host is `host`. Additional hosts don't match.
     fn own(&self, host: &str) -> Option<Arc<ShortDomain>> {
         let host = host_in(host)?;
         self.domains.by_host(&host).filter(|domain| domain.host == host)
@@ -261,7 +260,7 @@ impl ManageShortDomains {
     }
 }
 
-/// What a host inherits can't change, because its URLs would lead to other links.
+/// Refuses to change `inherits_names` of an existing host, because its URLs would then lead to other links.
 fn keep_choice(inherits_names: bool, wanted: Option<bool>) -> Result<bool, DomainError> {
     if wanted.is_none_or(|wanted| wanted == inherits_names) {
         return Ok(inherits_names);
@@ -271,7 +270,7 @@ fn keep_choice(inherits_names: bool, wanted: Option<bool>) -> Result<bool, Domai
     Err(DomainError::Setting("inherits_names", advice.to_owned()))
 }
 
-/// A new host in the audit log.
+/// Describes a new host for the audit log.
 fn describe(host: &DomainName, inherits_names: bool) -> String {
     format!("{}{}", host.as_str(), if inherits_names { "" } else { " (inherits no names)" })
 }

@@ -28,10 +28,8 @@ pub enum NamespaceError {
     /// The sender may not use the namespace.
     #[error(transparent)]
     Foreign(#[from] ForeignNamespace),
-    /// The name is reserved for Stint's own IDs.
     #[error("the namespace `{0}` is reserved for Stint's own IDs")]
     Own(NamespaceName),
-    /// A setting is invalid.
     #[error("a setting is invalid")]
     Setting(#[from] BadSetting),
     /// The highest IDs of a pattern's namespaces can't be used.
@@ -45,7 +43,6 @@ pub enum NamespaceError {
     /// The allocator refused the request, or didn't respond.
     #[error("the request to the allocator failed")]
     Source(#[from] IdError),
-    /// The allocator didn't respond.
     #[error("the allocator didn't respond")]
     Allocator(#[from] CoordinationError),
 }
@@ -59,25 +56,23 @@ pub struct ManageNamespaces {
     clock: Arc<dyn Clock>,
 }
 
-/// A namespace that a request has asked for.
+/// The result of creating a namespace, which may have existed already.
 #[derive(Debug)]
 pub struct Created {
-    /// Its settings.
     pub spec: NamespaceSpec,
-    /// What its IDs look like. `None` if they are plain counters.
+    /// What the namespace's IDs look like. `None` if they are plain counters.
     pub shape: Option<Shape>,
-    /// Whether its IDs rise in the order of the requests.
+    /// Whether IDs rise in the order of the requests.
     pub ordered: bool,
-    /// Whether it didn't exist before.
+    /// False if the namespace existed already.
     pub is_new: bool,
 }
 
 /// Some namespaces, sorted by name.
 #[derive(Debug)]
 pub struct NamespacePage {
-    /// The namespaces.
     pub namespaces: Vec<NamespaceReport>,
-    /// Whether there are more after these.
+    /// Whether another page follows.
     pub more: bool,
 }
 
@@ -179,11 +174,11 @@ impl ManageNamespaces {
 
     /// The first `limit` namespaces that `sender` may use, and whose names come after `after`.
     pub async fn list(&self, sender: &Identity, after: &str, limit: usize) -> Result<NamespacePage, NamespaceError> {
-        // No name is longer, so the rest of the text decides nothing.
+        // No name is longer than `MAX_LEN`, so truncating the cursor doesn't change the result.
         let mut after: String = after.chars().take(NamespaceName::MAX_LEN).collect();
         let (mut namespaces, mut is_first) = (Vec::new(), true);
         while let Some(from) = sender.namespaces.next_possible(&after).filter(|_| namespaces.len() <= limit) {
-            // A pattern such as `*-prod` allows no jumps, and may match few of the names.
+            // A pattern such as `*-prod` has no prefix to skip to, and may match few names. Scan in large pages then.
             let is_scanning = !std::mem::take(&mut is_first) && from.starts_with(&after);
             let count = if is_scanning { SCANNED_AT_ONCE } else { limit + 1 };
             let (status, condition) = self.allocator.status_with(&Listed::Page { from, count }).await?;
@@ -199,8 +194,8 @@ impl ManageNamespaces {
         Ok(NamespacePage { namespaces, more })
     }
 
-    /// What is left of each namespace that `sender` may use at `now_ms`, in Unix milliseconds. Those that are paused
-    /// or nearly used up come first, and then those that end first.
+    /// What is left at `now_ms` (Unix milliseconds) of each namespace that `sender` may use. Paused and nearly used-up
+    /// namespaces come first, and the rest are sorted by how soon they run out.
     pub async fn supplies(&self, sender: &Identity, now_ms: u64) -> Result<Vec<Supply>, NamespaceError> {
         let (status, condition) = self.allocator.status_and_condition().await?;
         let supply = |namespace: NamespaceStatus| {
@@ -209,7 +204,7 @@ impl ManageNamespaces {
         };
         let mut supplies: Vec<_> =
             status.namespaces.into_iter().filter(|it| sender.may_use(it.name.as_str())).map(supply).collect();
-        // They were sorted by name, and those that last equally long stay so.
+        // The sort is stable, so ties stay sorted by name.
         supplies.sort_by_key(|it| (!it.is_paused, !it.is_nearly_used(), it.lasts.unwrap_or(Duration::MAX)));
         Ok(supplies)
     }

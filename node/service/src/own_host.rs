@@ -57,7 +57,8 @@ impl OwnHost {
         Some((further.unwrap_or(NameSet::FIRST), target.path().strip_prefix(prefix)?.strip_prefix('/')?.to_owned()))
     }
 
-    /// The names of the further host at this address. It may also lead to the listener's port, without a proxy.
+    /// The link names that work at `host` and `port`, if that is a further domain. The listener's port counts too,
+    /// because a URL can bypass the proxy.
     fn further(&self, host: &str, port: u16) -> Option<NameSet> {
         let domain = self.domains.by_host(host)?;
         (WEB_PORTS.contains(&port) || domain.settings.port == Some(port) || port == self.listener_port)

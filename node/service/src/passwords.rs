@@ -1,7 +1,7 @@
 //! Hashes and checks the passwords of links and people with Argon2id.
 //!
-//! One hash takes 19 MiB and tens of milliseconds, and anybody can send passwords. So a node computes only one at a
-//! time to check a password, and one for a new password. Senders take turns.
+//! One hash takes 19 MiB and tens of milliseconds, and anybody can send passwords. So only one check and one hash of a
+//! new password run at a time. Waiting senders are served fairly.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,10 +18,10 @@ use stint_tasks::shares::{Busy, Party, Shares, Sizes};
 
 /// How all our hashes begin. These are the defaults of the library, which follow OWASP's advice.
 const PARAMETERS: &str = "$argon2id$v=19$m=19456,t=2,p=1$";
-/// The hash of no password. Checking it takes as long as checking a real one.
+/// A dummy hash that no password matches. Checking against it takes as long as against a real hash.
 pub(crate) const NO_PASSWORD: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-/// How long a password waits for the others.
+/// How long a request waits in the queue for hashing before it is refused.
 const LONGEST_WAIT: Duration = Duration::from_secs(8);
 const WHAT: &str = "requests with a password";
 
@@ -45,7 +45,7 @@ impl Passwords {
         Self { hashing: turns(), checking: turns(), entropy }
     }
 
-    /// Whether a hash could have come from [`Passwords::hash`]. Others could cost any amount of time and memory.
+    /// Whether a hash has the parameters of [`Passwords::hash`]. Other parameters could cost unbounded time and memory.
     pub fn is_own_hash(hash: &str) -> bool {
         hash.starts_with(PARAMETERS) && PasswordHash::new(hash).is_ok()
     }

@@ -1,4 +1,4 @@
-//! Creates, changes and lists patterns such as `tickets.*`, whose namespaces begin at their first use.
+//! Creates, changes and lists patterns such as `tickets.*`, whose namespaces are created at their first use.
 
 mod resume;
 
@@ -19,24 +19,23 @@ const DEFAULT_MAX_NAMESPACES: u32 = 1_000;
 /// A change to a pattern. What is left out stays as it is.
 #[derive(Clone, Debug, Default)]
 pub struct PatternChange {
-    /// How many namespaces it may have.
+    /// How many namespaces the pattern may have.
     pub max_namespaces: Option<u32>,
     /// The lowest ID at which new namespaces begin.
     pub floor: Option<u64>,
-    /// Whether to end the pause: of the namespaces in `highest_ids`, and with `floor` or `complete` of all others.
+    /// Resumes the paused namespaces in `highest_ids`. With `floor` or `complete`, also resumes all the others.
     pub resume: bool,
-    /// The highest ID in use of some of its namespaces. Each continues above its own.
+    /// The highest ID in use, by namespace. Each listed namespace continues above its ID.
     pub highest_ids: BTreeMap<NamespaceName, u64>,
-    /// Whether all namespaces that have issued IDs were named, in this change or in earlier ones.
+    /// Asserts that `highest_ids`, in this change or earlier changes, has listed every namespace that issued IDs.
     pub complete: bool,
 }
 
 /// A pattern with all its settings.
 #[derive(Debug)]
 pub struct PatternReport {
-    /// Its settings and use.
     pub status: PatternStatus,
-    /// Whether its namespaces never skip IDs.
+    /// Whether the pattern's namespaces never skip IDs.
     pub compact: bool,
 }
 
@@ -53,7 +52,6 @@ pub fn prefix_of(pattern: &str) -> Option<NamespaceName> {
 }
 
 impl ManagePatterns {
-    /// Keeps the patterns in `allocator`.
     pub const fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
         Self { allocator, audit }
     }

@@ -1,7 +1,7 @@
 //! People and their teams: signing in, invitations, roles and removal.
 //!
 //! **Invariant: nobody gains a right through another person.** A team admin changes only their own team, and never an
-//! operator. An invitation sets the password of somebody who exists only if its inviter governs all that they can do.
+//! operator. An invitation resets a person's password only if the inviter already has all of that person's rights.
 
 pub mod invitations;
 pub mod leavers;
@@ -39,7 +39,7 @@ pub const MIN_PASSWORD_LENGTH: usize = 12;
 pub(crate) const MAX_INVITATIONS: usize = 100;
 /// A team with this many people can't invite more.
 pub(crate) const MAX_MEMBERS: usize = 1000;
-/// How many addresses and invitations are looked up at a time. Anybody can send any number of them.
+/// The limit on concurrent lookups of addresses and invitations, because they need no authentication.
 const STRANGERS_LOOKUPS: usize = 2;
 
 /// Manages people and teams.
@@ -48,12 +48,12 @@ pub struct ManagePeople {
     store: Arc<dyn PeopleStore>,
     known: Arc<KnownPeople>,
     callers: IdentifyCallers,
-    /// Not those of links, so that their visitors can't keep people from signing in.
+    /// A hashing queue separate from the queue for link passwords, so that visitors of links can't block sign-ins.
     passwords: Passwords,
-    /// Passwords that wait to be checked or hashed.
+    /// Limits how many passwords can wait to be checked or hashed.
     attempts: Shares,
     strangers_lookups: Semaphore,
-    /// Whether anybody was ever seen to have a password.
+    /// Caches that at least one person has a password. It is never reset.
     has_passwords: AtomicBool,
     audit: AuditLog,
     entropy: Arc<dyn Entropy>,
@@ -65,14 +65,13 @@ pub struct ManagePeople {
 pub struct Vouched {
     /// The provider.
     pub issuer: String,
-    /// Who they are there. It never changes, and nobody else gets it.
+    /// The person's ID at the provider. It never changes, and is never reused.
     pub subject: String,
-    /// Their email address. It only names them.
+    /// The email address. It is only displayed, and doesn't identify the person.
     pub address: String,
-    /// Their name.
     pub name: Title,
-    /// Their roles, by the name of the team or its number. A team that doesn't exist is created. Of two roles, the
-    /// higher counts.
+    /// The person's roles, by team name or number. A missing team is created. Of two roles in one team, the higher
+    /// wins.
     pub roles: Vec<(Title, Role)>,
     /// Whether they may do everything.
     pub is_operator: bool,
@@ -83,11 +82,11 @@ pub struct Vouched {
 pub struct SignedIn {
     /// What the session contains.
     pub credential: Credential,
-    /// How long it lasts.
+    /// How long the session lasts.
     pub lifetime: Duration,
 }
 
-/// Why something about people wasn't done. No variant contains a secret.
+/// Why an operation on people or teams failed. No variant contains a secret.
 #[derive(Debug, thiserror::Error)]
 pub enum PeopleError {
     /// The address is unknown, or the password is wrong. Nobody learns which.
@@ -99,13 +98,11 @@ pub enum PeopleError {
     /// A new person has no usable name.
     #[error("enter a name of 1 to 300 characters, without tabs and line breaks")]
     UnfitName,
-    /// An address is invalid.
     #[error(transparent)]
     Address(#[from] InvalidAddress),
     /// The invitation is unknown, used, expired or withdrawn, or its inviter has lost the right to make it.
     #[error("this invitation doesn't work any more; ask for a new one")]
     NoInvitation,
-    /// The team has no such person.
     #[error("this team has no such person; they may have been removed")]
     NoPerson,
     /// There is no such team, or the sender isn't in it.
@@ -114,34 +111,29 @@ pub enum PeopleError {
     /// Single sign-on gives somebody no role.
     #[error("you have no role in any team; ask whoever runs this site")]
     NoRole,
-    /// Somebody from single sign-on was removed.
     #[error("you were removed from this site; ask an admin to let you back in")]
     Removed,
-    /// The sender isn't an operator.
     #[error("only an operator can do this")]
     OperatorsOnly,
-    /// The sender doesn't govern all that the person can do.
+    /// The person has rights outside the teams that the sender administers.
     #[error("this person is in the team already, and has rights outside it, so ask an operator to reset the password")]
     NotGoverned,
-    /// The provider of single sign-on decides this.
+    /// The person comes from single sign-on, so the provider manages this data.
     #[error("names, passwords and roles of people from single sign-on are changed at the provider")]
     FromProvider,
     /// The sender is the last one with this rank, and hasn't confirmed that they give it up.
     #[error("nobody else has your role; give it to somebody first, or confirm that you give it up")]
     Last(Rank),
-    /// The team has too many people or invitations.
     #[error("a team can have {MAX_MEMBERS} people and {MAX_INVITATIONS} open invitations; remove some first")]
     TeamFull,
-    /// A new team can't have this name.
     #[error("this name is taken; choose another one")]
     TeamNameTaken,
-    /// There is no such team.
     #[error("there is no such team; it may have been removed")]
     NoTeam,
     /// A team can't be renamed or removed.
     #[error(transparent)]
     Team(#[from] teams::TeamRefusal),
-    /// What the sender wants to change isn't as they saw it.
+    /// The data has changed since the sender loaded the page.
     #[error("not saved, because this was changed since you opened the page; it now shows the current state")]
     Stale,
     /// The setting `sso.only` is on.

@@ -14,19 +14,16 @@ use super::audit::AuditLog;
 /// Why a pool can't be created, changed or shown.
 #[derive(Debug, thiserror::Error)]
 pub enum PoolError {
-    /// The sender may not use the pool. The names of pools count as those of namespaces.
+    /// The sender may not use the pool. An API key's `namespaces` also apply to the names of pools.
     #[error(transparent)]
     Foreign(#[from] ForeignNamespace),
-    /// The worker IDs are invalid.
     #[error(transparent)]
     Range(#[from] NotAWorkerRange),
-    /// The epoch is invalid.
     #[error(transparent)]
     Epoch(#[from] NotAnEpoch),
     /// An epoch was given for another pool than `snowflake`.
     #[error("only the pool `snowflake` has an epoch; services that use another pool choose their own")]
     NoEpoch,
-    /// The allocators have no pools yet.
     #[error("the allocators run a version without pools; upgrade all of them first")]
     OldAllocators,
     /// The allocators refused, or didn't respond.
@@ -37,7 +34,7 @@ pub enum PoolError {
 /// A pool of worker IDs.
 #[derive(Clone, Debug)]
 pub struct Pool {
-    /// Its worker IDs, and how they are used.
+    /// The pool's worker IDs, and how they are used.
     pub status: PoolStatus,
     /// For the pool `snowflake`, the epoch of the IDs that nodes issue with it.
     pub epoch: Option<Epoch>,
@@ -62,7 +59,6 @@ pub struct ManagePools {
 }
 
 impl ManagePools {
-    /// Manages the pools of `allocator`.
     pub const fn new(allocator: Arc<dyn Allocator>, audit: AuditLog) -> Self {
         Self { allocator, audit }
     }
@@ -75,7 +71,7 @@ impl ManagePools {
         (first, size): (u16, u16),
     ) -> Result<(Pool, bool), PoolError> {
         let range = WorkerRange::new(first, size)?;
-        // Older allocators would only seem to be down.
+        // Fails with a clear error if the allocators don't support pools. The command would make them seem to be down.
         self.list(by).await?;
         let command = Command::for_pool(name.clone(), PoolAction::Create(range));
         let reply = self.submit(by, "pool.create", format!("`{name}`: {range}"), command).await?;
@@ -92,7 +88,7 @@ impl ManagePools {
         let pool = self.get(by, name).await?;
         let before = pool.status.workers;
         let range = WorkerRange::new(first.unwrap_or(before.first()), size.unwrap_or(before.size()))?;
-        // First, because the allocators refuse a later epoch, but no valid range.
+        // Move the epoch first, because only this step can be refused: the allocators accept every valid range.
         if let Some(unix_ms) = epoch_ms {
             pool.epoch.ok_or(PoolError::NoEpoch)?;
             let command = Command::MoveEpoch { epoch: Epoch::new(unix_ms)? };

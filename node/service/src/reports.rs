@@ -29,7 +29,7 @@ pub struct ManageReports {
     links: Arc<dyn LinkStore>,
     resolve: Arc<ResolveLinks>,
     audit: AuditLog,
-    /// Reports need no API key, so they use only one connection to the database.
+    /// Serializes the writes. Anybody can send reports, so they may use only one database connection.
     one_at_a_time: Mutex<()>,
 }
 

@@ -30,11 +30,11 @@ use stint_tasks::batch::{BatchError, Batcher};
 use super::single_flight::{Outcome, SingleFlight};
 use super::tiers::{Tier, Tiers};
 
-/// How often a link is read if it changes at the same time. In practice, changes are much rarer than one per read.
+/// How many times a read is tried while the link changes concurrently. In practice, retries are rare.
 const ATTEMPTS: usize = 8;
-/// For how many codes the key is remembered. They take about 1 MB.
+/// The capacity of the cache from codes to link keys: about 1 MB.
 const POPULAR_CODES: usize = 16_384;
-/// For how many names it is remembered that a host hasn't inherited them. They take at most 5 MB.
+/// The capacity of the negative cache `not_inherited`: at most 5 MB.
 const POPULAR_NAMES: usize = 16_384;
 
 /// What happens when a visitor follows a link.
@@ -51,13 +51,11 @@ pub enum Follow {
     },
     /// There is no link with this name.
     Missing,
-    /// The link is disabled.
     Disabled(Disabled),
     /// The link begins to redirect at this time.
     Scheduled(UnixMs),
     /// The link expired at this time.
     Expired(UnixMs),
-    /// The link was deleted.
     Deleted,
     /// The link has no visits left.
     UsedUp,
@@ -66,23 +64,22 @@ pub enum Follow {
 /// The link that the path of a request names.
 #[derive(Clone, Debug)]
 pub struct Located {
-    /// The link.
     pub link: Arc<Link>,
-    /// Where it was found.
+    /// The cache or database in which the link was found.
     pub tier: Tier,
     /// If the path is longer than the link's name: the position of the slash after the name.
     pub rest_at: Option<usize>,
-    /// Where the name answers that has led to it.
+    /// The [`Place`] of the name that matched. For a further name, this is the pointer's place.
     pub place: Place,
 }
 
-/// The link that has a name.
+/// A link that was found by one of its names.
 struct Named {
     link: Arc<Link>,
     tier: Tier,
-    /// When it got the name.
+    /// When the link got that name.
     since: UnixMs,
-    /// Where the name answers.
+    /// The hosts on which the name works.
     place: Place,
 }
 
@@ -94,7 +91,7 @@ pub struct ResolveLinks {
     pub(crate) codec: Arc<KeyCodec>,
     /// The keys of popular codes. Looking one up is much cheaper than decrypting it again.
     decrypted: Cache<Box<str>, Key>,
-    /// The names that the host with this number hasn't inherited. That never changes.
+    /// A negative cache of (host number, name) for names that the host hasn't inherited. Entries never go stale.
     not_inherited: Cache<(DomainId, Alias), ()>,
     visits: Batcher<Key, VisitOutcome>,
     flights: SingleFlight,
@@ -161,13 +158,13 @@ impl ResolveLinks {
         Ok(self.find_named(&name).await?.map(|named| (named.link, named.tier)))
     }
 
-    /// Reads the link with this code or alias from the primary. While there is none, a replica may return an older
-    /// version.
+    /// Reads the link with this code or alias from the primary. While the primary is down, a replica may return an
+    /// older version.
     pub(crate) async fn find_latest(&self, name: &str) -> Result<Option<Link>, StoreError> {
         self.find_latest_on(None, name).await
     }
 
-    /// The same among the names that were given on this domain.
+    /// Like [`Self::find_latest`], for a name that was created on `domain`.
     pub(super) async fn find_latest_on(
         &self,
         domain: Option<DomainId>,
@@ -250,8 +247,8 @@ impl ResolveLinks {
     /// Reads a link from a replica, unless the replica's version is outdated.
     async fn read_replica(&self, key: Key, as_of: FeedPosition) -> Option<(Arc<Link>, Tier)> {
         let link = Arc::new(self.store.find_on_replica(key).await.ok()??);
-        // If the version passes this check, it includes every change up to `as_of`. Changes that are too recent for the
-        // slowest usable replica are among the floors.
+        // A version that passes this check includes every change up to `as_of`, because the cache keeps a version floor
+        // for every change that a usable replica could still lack.
         if link.version < self.tiers.local().floor(key) {
             return None;
         }
@@ -314,7 +311,7 @@ impl ResolveLinks {
 /// Repeats `attempt` while it returns `None` because its link has changed. See [`ResolveLinks::follow`].
 ///
 /// # Errors
-/// Those of `attempt`, or [`StoreError`] if the link changes every time.
+/// The error of `attempt`, or [`StoreError`] if the link changes every time.
 pub async fn retry_if_changed<T, E, F>(attempt: impl Fn() -> F) -> Result<T, E>
 where
     E: From<StoreError>,

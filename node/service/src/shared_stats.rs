@@ -1,6 +1,6 @@
-//! Shares the statistics of a link or a tag with everybody who knows their address.
+//! Shares the statistics of a link or a tag through a secret URL.
 //!
-//! **Invariant: an address shows only what its team could see itself**, and nothing once it is revoked, or the link is
+//! **Invariant: the URL shows only what its team could see itself**, and nothing once it is revoked, or the link is
 //! deleted or handed over.
 
 use std::sync::Arc;
@@ -27,7 +27,6 @@ const LISTED: u16 = 100;
 /// Shares statistics.
 #[derive(Debug)]
 pub struct ShareStats {
-    /// What is shared.
     pub store: Arc<dyn SharedStatsStore>,
     /// Finds links.
     pub stats: LinkStats,
@@ -37,7 +36,7 @@ pub struct ShareStats {
     pub entropy: Arc<dyn Entropy>,
 }
 
-/// A link or a tag, as people know it.
+/// The link or tag whose statistics are shared, loaded for display.
 #[derive(Clone, Debug)]
 pub enum Shown {
     /// A live link.
@@ -62,7 +61,7 @@ impl ShareStats {
         Ok(self.store.secret_of(&what.checked(by)?).await?)
     }
 
-    /// Shares them, or stops that. Each time that they are shared anew, they get another address.
+    /// Starts or stops sharing statistics. Sharing them again after a stop gives a new URL.
     pub async fn set(&self, by: &Permit<WriteLinks>, what: &Shown, is_shared: bool) -> Result<(), ReadError> {
         let details = match what {
             Shown::Link(link) => self.stats.lists.codec.code(link.key).as_str().to_owned(),
@@ -87,7 +86,8 @@ impl ShareStats {
         Ok((found.into_iter().flatten().collect(), next))
     }
 
-    /// What is shared under this secret, and its clicks. Reading them takes no turn of the team.
+    /// The link or tag that is shared under this secret, and the selection of its clicks. The reads count as anonymous,
+    /// so they use none of the team's read permits.
     pub async fn open(&self, secret: &str) -> Result<Option<(Shown, Selection)>, ReadError> {
         let is_possible = secret.len() == 32 && secret.bytes().all(|digit| digit.is_ascii_hexdigit());
         let Some(what) = (if is_possible { self.store.shared_under(secret).await? } else { None }) else {

@@ -1,9 +1,9 @@
-//! Keeps this node's copy of the short domains up to date, and decides who can give a link a name on which.
+//! Keeps this node's copy of the short domains up to date, and decides who can create names on which domain.
 //!
-//! **Invariant: a domain takes links only when no node acts without knowing of it.** What a node has read from the
-//! primary is a lease. Once that is older than [`LEASE`], the node reads again before it gives a link a name, or says
-//! that a host has no such link. Registering a domain waits until all leases from before have ended. Redirects need no
-//! lease, so they continue without the database.
+//! **Invariant: a domain accepts links only once no node can act on a copy without it.** Each read from the primary
+//! gives the node a lease. After [`LEASE`], the node reads again before it gives a link a name, or says that a host has
+//! no such link. Registering a domain waits until all earlier leases have ended. Redirects need no lease, so they
+//! continue without the database.
 
 mod known;
 
@@ -29,10 +29,10 @@ use super::tiers::Tiers;
 pub(crate) const MAX_DOMAINS: usize = 500;
 /// How many other hosts a domain can have.
 pub(crate) const MAX_OTHER_HOSTS: usize = 10;
-/// For how long a node relies on what it has read. It reads more than twice as often, so requests rarely wait.
+/// How long a node trusts its copy of the domains. It refreshes more than twice per lease, so requests rarely wait.
 const LEASE: Duration = Duration::from_secs(1);
-/// How often requests try to renew it. They all fail together, so a single read that finds the database busy must not
-/// decide that.
+/// How many reads are tried to renew the lease. All waiting requests fail together, so one read that finds the database
+/// busy must not be enough.
 const RENEWALS: usize = 3;
 
 /// Why a domain can't be used or changed.
@@ -47,42 +47,35 @@ pub enum DomainError {
     /// The domain is being registered or removed.
     #[error("`{0}` isn't ready for links; if this lasts, an operator must save the domain again")]
     NotReady(String),
-    /// The domain is closed.
     #[error("`{0}` is closed to new links and names; choose another domain")]
     Closed(String),
-    /// The domain is for other teams.
     #[error("`{0}` is for other teams; choose another domain, or ask an operator")]
     OtherTeams(String),
-    /// The host is that of the public URL.
     #[error("`{0}` is the host of the public URL, so it is a short domain already")]
     Public(String),
-    /// The setting with this name can't have its value.
+    /// An invalid setting: its name, and advice for the operator.
     #[error("{1}")]
     Setting(&'static str, String),
-    /// There are too many domains.
     #[error("there are already {MAX_DOMAINS} further domains, which is the maximum")]
     TooMany,
-    /// The domain has too many other hosts.
     #[error("this domain has {MAX_OTHER_HOSTS} other hosts already, which is the maximum")]
     TooManyHosts,
-    /// The first host belongs to the domain with the second.
     #[error("`{0}` is a host of the short domain `{1}` already")]
     HostTaken(String, String),
-    /// The second host sends its visitors to the first, which is to be added.
     #[error(
         "`{1}` sends some of its visitors to `{0}`, so they could be sent in a circle; first change where it sends them"
     )]
     SendsVisitors(String, String),
-    /// This speaks against a new host that inherits names, and the sender hasn't chosen.
+    /// Inheriting names would cause the described conflict on a new host, and the request doesn't set `inherits_names`.
     #[error(
         "{0}; say whether the host inherits the names of the first domain, with `inherits_names` or --inherits-names: \
          false if it has never served Stint"
     )]
     MustChoose(String),
-    /// The settings aren't those that the sender has seen.
+    /// The settings have changed since the sender read them.
     #[error("this domain was changed in the meantime; look at it, and try again")]
     Stale,
-    /// The name is a word of Stint's own pages, and the sender is no operator, or the domain is the first.
+    /// The name is a reserved word such as `docs`. Only an operator can use those, and only on a further domain.
     #[error("this name is reserved for Stint's own pages; choose another one")]
     Reserved,
     /// A node would ignore the change.
@@ -102,7 +95,7 @@ pub enum DomainError {
     Store(#[from] StoreError),
 }
 
-/// The short domains. It dereferences to those in memory.
+/// Keeps the short domains in sync with the database. It dereferences to the in-memory [`KnownDomains`].
 #[derive(Debug)]
 pub struct ShortDomains {
     known: Arc<KnownDomains>,
@@ -111,7 +104,7 @@ pub struct ShortDomains {
     has_other_nodes: bool,
     /// When the lease ends, in microseconds of the monotonic clock.
     lease_ends: AtomicU64,
-    /// It is locked during a read, so an older result never replaces a newer one.
+    /// Locked during each read of the database, so that an older result never replaces a newer result.
     last_read: Mutex<LastRead>,
     clock: Arc<dyn Clock>,
 }
@@ -136,7 +129,7 @@ impl ShortDomains {
         Self { known, store, has_other_nodes: tiers.has_other_nodes(), lease_ends, last_read, clock }
     }
 
-    /// The domain with a host as users send it. `None` is the first domain, for which the text can also be empty.
+    /// Finds a domain by a host that a user has sent. Returns `None` for the first domain, or for an empty text.
     ///
     /// # Errors
     /// [`DomainError::Unknown`], or [`DomainError::Store`].
@@ -164,10 +157,10 @@ impl ShortDomains {
         Ok(host.map_or(NameSet::FIRST, |host| self.names_of_request(host.as_bytes())))
     }
 
-    /// Checks that a link of `team` can get a new name on a further domain. Operators can use those of all teams.
+    /// Checks that a link of `team` can get a new name on a further domain. Operators can use every team's domains.
     pub(super) async fn admit(&self, id: DomainId, team: OwnerId, is_operator: bool) -> Result<(), DomainError> {
         self.keep_lease().await?;
-        // Its registration may have been confirmed a moment ago.
+        // Another node may have just finished registering the domain.
         if self.by_id(id).is_none_or(|domain| !domain.is_ready) {
             self.read_again().await?;
         }
@@ -183,8 +176,8 @@ impl ShortDomains {
         }
     }
 
-    /// Returns when all nodes look for links below these words on the domain, before they answer with their own pages.
-    /// It waits even if the domain has the words, because another request may have added them a moment ago.
+    /// Allows reserved words as aliases on the domain, and waits until all nodes prefer such links to their own pages.
+    /// It waits even if the domain has the words already, because another request may have just added them.
     pub(super) async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), DomainError> {
         self.refuse_nodes_without(DomainFeature::HostOptions).await?;
         self.store.give_words(domain, words).await?;
@@ -196,13 +189,13 @@ impl ShortDomains {
         if self.store.has_nodes_without(feature).await? { Err(DomainError::OlderNodes) } else { Ok(()) }
     }
 
-    /// Waits until no node acts without a change that was stored. An older node may have started just before that.
-    /// Later ones refuse to start.
+    /// Waits until every node's lease from before a stored change has ended. Also checks again for nodes without
+    /// `feature`: one may have started just before the change, although none can start after it.
     pub(super) async fn reach_all_nodes(&self, feature: DomainFeature) -> Result<(), DomainError> {
         tokio::join!(self.refuse_nodes_without(feature), self.wait_for_other_nodes()).0
     }
 
-    /// The place of a name that is given now.
+    /// The [`Place`] for a name that is created now.
     pub(super) async fn place(&self, domain: Option<DomainId>) -> Result<Place, StoreError> {
         if let Some(domain) = domain {
             return Ok(Place::on(domain));
@@ -217,7 +210,7 @@ impl ShortDomains {
             return Ok(());
         }
         let now = self.clock.monotonic();
-        // Boxed, because this is a part of each request for a new link.
+        // Boxed to keep the future small, because every request for a new link contains it.
         if self.lease_lasts(now) { Ok(()) } else { Box::pin(self.renew(now, now)).await }
     }
 
@@ -241,14 +234,14 @@ impl ShortDomains {
         outcome.map(|()| last.version.clone().unwrap_or_default())
     }
 
-    /// Waits until all leases have ended, and as long again for the links that were named under them to be stored.
+    /// Waits for two lease periods: one for all leases to end, and one for links created under them to be stored.
     pub(super) async fn wait_for_other_nodes(&self) {
         if self.has_other_nodes {
             tokio::time::sleep(2 * LEASE).await;
         }
     }
 
-    /// Gets a lease that lasts beyond `until`. All who wait at the same time share one read, and its failure.
+    /// Gets a lease that lasts beyond `until`. Concurrent callers share one read, and its error if it fails.
     async fn renew(&self, now: Duration, until: Duration) -> Result<(), StoreError> {
         let mut last = self.last_read.lock().await;
         if self.lease_lasts(until) {

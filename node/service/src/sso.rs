@@ -1,7 +1,7 @@
-//! Single sign-on: sends a person to the provider, and decides about them when they come back.
+//! Single sign-on: redirects a person to the provider, and admits or refuses them when they come back.
 //!
-//! A node keeps nothing between these two steps. The provider is asked about a code only if the browser has the state
-//! of its attempt, and by few requests at a time.
+//! A node keeps no state between these two steps. It redeems an authorization code only if the callback's `state`
+//! matches the browser's attempt, and limits the concurrent requests to the provider.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use super::people::{ManagePeople, PeopleError, SignedIn, Vouched};
 
 /// How many sign-ins can wait for the provider at once, and how many of them from one address.
 const TURNS: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };
-/// How long a sign-in waits for its turn.
+/// How long a sign-in waits for a permit to call the provider.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// Strangers can cause refusals, so only this many are logged in a minute.
 const LINES_PER_MINUTE: usize = 60;
-/// The most characters of a text from outside in the log.
+/// Untrusted text is truncated to this many characters in the log.
 const LONGEST_TEXT: usize = 1000;
 
 /// Signs people in through a provider.
@@ -79,7 +79,6 @@ pub enum Refusal {
     /// The rules don't admit the person.
     #[error("{why}")]
     NotAdmitted {
-        /// The reason.
         why: NotAdmitted,
         /// What the provider has said about the person.
         claims: Box<Claims>,
@@ -87,9 +86,8 @@ pub enum Refusal {
     /// The rules admit this account, but somebody has removed the person.
     #[error("the person was removed on the page People")]
     Removed {
-        /// The account.
         account: String,
-        /// How the page "All people" names them, if their own name was erased.
+        /// The person's placeholder on the page "All people", if their name was erased.
         listed_as: Option<Title>,
     },
 }
@@ -128,8 +126,8 @@ impl SingleSignOn {
         Ok((attempt, url.inspect_err(|refusal| self.log(refusal))?))
     }
 
-    /// Finds out who has come back, and signs them in. `attempt` is the one that their browser has kept. Somebody whom
-    /// the rules refuse loses the rights that they had. A refusal has been logged.
+    /// Handles the provider's callback, and signs the person in. `attempt` comes from the browser's cookie. A person
+    /// whom the rules refuse loses the rights that they had. Refusals are logged here.
     ///
     /// # Errors
     /// [`PeopleError`] if the decision can't be stored.
@@ -186,7 +184,7 @@ impl SingleSignOn {
         let shorten = |text: &str| text.chars().take(LONGEST_TEXT).collect::<String>();
         let (reason, account) = (shorten(&refusal.to_string()), refusal.account().map(shorten));
         let claims = if let Refusal::NotAdmitted { claims, .. } = refusal { Some(claims) } else { None };
-        // Most mistakes in the settings show in how the provider writes the groups, or in that it sends none.
+        // Log the groups, because most configuration mistakes show in their spelling or their absence.
         let groups = claims.map(|claims| match claims.groups(&self.admission.groups_claim) {
             Some(groups) => shorten(&format!("{groups:?}")),
             None => format!("there is no claim `{}`", self.admission.groups_claim),

@@ -37,7 +37,7 @@ pub use self::top::{MAX_EXACT, Ranked, Top};
 use super::lists::ListLinks;
 use super::long_reads::{LongReads, ReadError};
 
-/// How many live totals are cached. There are fewer streams than this.
+/// How many live click totals are cached. A node has fewer event streams than this.
 const MAX_LIVE: usize = 2000;
 
 /// What a report should have.
@@ -46,7 +46,7 @@ pub struct ReportRequest {
     /// The days, divided into intervals.
     pub period: Calendar,
     pub depth: Depth,
-    /// The days to compare them with.
+    /// The earlier period to compare with.
     pub before: Option<Calendar>,
     /// How many top links are shown. With 0, neither links nor tags are ranked.
     pub top_links: usize,
@@ -65,12 +65,12 @@ impl ReportRequest {
 #[derive(Debug)]
 pub struct Report {
     pub period: Figures,
-    /// It only has the totals and the campaigns.
+    /// The figures of the comparison period: only totals and campaigns.
     pub before: Option<Figures>,
     pub top: Top,
 }
 
-/// The subjects of a total, whether it is that of the first domain, and the second in which it was read.
+/// The cache key of a live total: its subjects, whether it is limited to the first domain, and the second of the read.
 type LiveKey = (Vec<Subject>, bool, u64);
 
 /// Shows the click statistics of links. Clones share their parts.
@@ -80,13 +80,12 @@ pub struct LinkStats {
     pub(crate) lists: Arc<ListLinks>,
     reads: Arc<LongReads>,
     clock: Arc<dyn Clock>,
-    /// The totals that somebody watches.
+    /// A one-second cache of the click totals that clients watch live.
     live: Arc<Cache<LiveKey, Option<u64>>>,
     waiting: Arc<Waiting>,
 }
 
 impl LinkStats {
-    /// Shows the statistics in `store`.
     pub fn new(
         store: Arc<dyn ClickStore>,
         lists: Arc<ListLinks>,
@@ -105,7 +104,7 @@ impl LinkStats {
         };
         let reading = try_join(self.history(of, period, *depth), read_before);
         let ((clicks, earlier), top) = match &of.source {
-            // The rows of these links are read anyway.
+            // The report reads each link's rows anyway, so rank the links from them without another query.
             Source::Links { links, .. } if request.top_links > 0 && request.top_period.window() == period.window() => {
                 let (clicks, earlier) = reading.await?;
                 let top = Top::of_histories(links, &clicks, &earlier, of.ignores_case);
@@ -162,7 +161,7 @@ impl LinkStats {
         Ok(total)
     }
 
-    /// The total, but read only once a second, however many people watch it. `None` if the store doesn't respond.
+    /// Like [`Self::total`], but cached for a second, however many people watch. `None` if the store doesn't respond.
     pub async fn live_total(&self, of: &Selection) -> Option<u64> {
         let key = (of.subjects(), of.first_domain().is_some(), self.clock.monotonic().as_secs());
         let read = async { Ok::<_, Infallible>(self.total(of).await.ok()) };
@@ -178,7 +177,7 @@ impl LinkStats {
         Ok(total.saturating_sub(days.iter().map(|(_, clicks)| clicks).sum()))
     }
 
-    /// A day before which no clicks of these links are kept. `None` if nobody has ever clicked them.
+    /// A lower bound for the first day with stored clicks of the selection. `None` if it has never had a click.
     pub async fn first_day(&self, of: &Selection) -> Result<Option<Day>, StoreError> {
         let today = Day::of(UnixMs::from_clock(self.clock.unix_ms()));
         let first_of = async |subject| {
@@ -205,7 +204,7 @@ impl LinkStats {
         Ok(days.into_iter().min())
     }
 
-    /// The tag without the spaces around it, unless a stored tag with them has clicks.
+    /// Trims the spaces around `tag`, unless the untrimmed spelling has clicks.
     pub async fn spelling<'a>(&self, by: &Permit<ReadLinks>, whose: Whose, tag: &'a str) -> Result<&'a str, ReadError> {
         let (given, trimmed) = (Selection::tag(by, whose, vec![tag.to_owned()])?, Tag::trim(tag));
         Ok(if tag != trimmed && self.total(&given).await? > 0 { tag } else { trimmed })

@@ -12,11 +12,12 @@ use stint_model::domain::target_url::TargetUrl;
 
 use super::own_host::OwnHost;
 
-/// For how many hosts it is remembered whether they are blocked.
+/// The capacity of the cache of blocklist results by host.
 const REMEMBERED_HOSTS: usize = 8192;
-/// Finding the hosts in more bytes than this can take milliseconds, so the result is remembered.
+/// If a link's targets have more bytes than this, its blocklist result is cached, because parsing can take
+/// milliseconds.
 const LONG_TARGETS: usize = 512;
-/// For how many links with such targets. Each takes about 40 bytes.
+/// The capacity of the cache of blocklist results for links with long targets. An entry takes about 40 bytes.
 const REMEMBERED_LINKS: usize = 65_536;
 
 /// Where links may lead.
@@ -48,9 +49,7 @@ pub enum ListSource {
 /// The domains of one source.
 #[derive(Debug, Default)]
 pub struct DomainList {
-    /// The blocked hosts.
     pub blocked: HostSet,
-    /// The allowed hosts.
     pub allowed: HostSet,
 }
 
@@ -58,9 +57,10 @@ pub struct DomainList {
 struct Snapshot {
     lists: BTreeMap<ListSource, Arc<DomainList>>,
     blocks_any: bool,
-    /// With these results, the number of lists and wildcards doesn't matter for popular hosts.
+    /// Caches whether a host is blocked, so that the number of lists and wildcards doesn't matter for popular hosts.
     is_blocked: Cache<Box<str>, bool>,
-    /// The results for long targets, by their hash. Its key is secret, so nobody can choose targets with the same one.
+    /// Caches whether long targets are blocked, by their hash. The hasher's key is secret, so nobody can craft
+    /// collisions.
     are_blocked: Cache<u64, bool>,
     hasher: RandomState,
 }
@@ -68,7 +68,7 @@ struct Snapshot {
 /// Why a link can't lead to a URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetRefusal {
-    /// The scheme isn't one of these.
+    /// The scheme isn't allowed. Contains the list of allowed schemes.
     #[error("the URL must begin with one of {0}")]
     Scheme(String),
     /// The host is longer than any real one.
@@ -83,7 +83,6 @@ pub enum TargetRefusal {
     /// The host belongs to another shortener.
     #[error("`{0}` is a URL shortener; use the URL of the final target")]
     Shortener(String),
-    /// The host is private.
     #[error("`{0}` is a private address; the operator can allow it with the setting links.allow_private")]
     Private(String),
 }
@@ -178,7 +177,7 @@ impl Snapshot {
     }
 }
 
-/// Limits the work for one host. App URLs can have kilobytes of data where the host would be.
+/// The last [`MAX_HOST_LENGTH`] bytes of a host, to bound the work. App URLs can have kilobytes in place of a host.
 fn tail(host: &str) -> &str {
     host.get(host.len().saturating_sub(MAX_HOST_LENGTH)..).unwrap_or(host)
 }

@@ -26,13 +26,13 @@ use crate::lists::ListLinks;
 /// How often histogram samples are added to their buckets.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
 const IDEMPOTENCY_KEPT: Duration = Duration::from_hours(24);
-/// If a batch has deleted fewer changes, the only old ones left have expired during the run.
+/// The cleanup stops once a batch deletes fewer changes than this. Any old changes left then expired during the run.
 const MANY_CHANGES: u64 = 5000;
 /// How often new links are added to the search index. Until then, each search reads them one by one.
 const INDEX_LINKS_EVERY: Duration = Duration::from_secs(1);
-/// The same after a minute in which there were none.
+/// How often the indexer polls after a minute without new links.
 const INDEX_IDLE_EVERY: Duration = Duration::from_secs(10);
-/// The cost of a batch for the index, in bytes: about 150 ordinary links, or four with long targets.
+/// A small batch size for the search index, in bytes: about 150 ordinary links, or four with long targets.
 const SMALL_INDEX_BATCH: usize = 64 << 10;
 const LARGEST_INDEX_BATCH: usize = 4 << 20;
 /// How often a node looks for changed domains. They must apply within a second.
@@ -78,8 +78,8 @@ impl Cleanup for OldChanges {
     }
 }
 
-/// Adds new and changed links to the search index. A batch that fails is made smaller. If even one link fails, it is
-/// left out until the others are done.
+/// Adds new and changed links to the search index. After a failure, the batch size shrinks. If a batch of a single link
+/// fails, that link is skipped until the others are done.
 pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: CancellationToken) {
     let mut batch_size = BatchSize::new(SMALL_INDEX_BATCH, LARGEST_INDEX_BATCH, lists.search.batch_time());
     batch_size = batch_size.at_least(SMALL_INDEX_BATCH);
@@ -100,8 +100,7 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
                 batch_size.succeeded(cost, started.elapsed());
                 match std::mem::replace(&mut waiting, left) {
                     _ if left == 0 => INDEX_LINKS_EVERY,
-                    // Links arrive faster than they can be indexed, for example during an import. It needs the database
-                    // more.
+                    // The backlog grows, for example during an import. Back off, to leave the database to the writes.
                     before if left > before => 4 * started.elapsed(),
                     _ => Duration::ZERO,
                 }
@@ -110,7 +109,7 @@ pub async fn index_links(lists: Arc<ListLinks>, monitor: TaskMonitor, stop: Canc
                 if !std::mem::replace(&mut is_failing, true) {
                     tracing::warn!(error = %Chain(&error), "can't add new links to the search index; trying again");
                 }
-                // A batch that is smaller than any link has only one.
+                // At this size, the failed batch had a single link, so skip that link.
                 skipped += u32::from(batch_size.size() < LEAST_WEIGHT);
                 batch_size.failed();
                 INDEX_LINKS_EVERY

@@ -67,8 +67,8 @@ impl Tiers {
         Self { local, shared: Some(SharedTier { cache, progress }) }
     }
 
-    /// Keeps the most followed links in the shared cache; never returns. Hits in memory don't reach that cache, so it
-    /// would evict these links first, although they need it 30 s after the database has failed.
+    /// Keeps the most followed links in the shared cache; never returns. L1 hits don't reach the shared cache, so it
+    /// would evict these links first. Nodes need them there when L1 entries expire, 30 s after the database has failed.
     pub async fn keep_popular_links_shared(self, store: Arc<dyn LinkStore>) {
         loop {
             sleep(CHECKED_EVERY).await;
@@ -111,7 +111,8 @@ impl Tiers {
         (link.version >= self.local.floor(key)).then_some(link)
     }
 
-    /// Caches a link that was read from the store or created in it. `as_of` is the position before that.
+    /// Caches a link that was read from the store or created in it. `as_of` is the feed position from before that
+    /// access.
     pub(super) fn remember(&self, link: &Arc<Link>, as_of: FeedPosition) {
         self.local.remember(link);
         if let Some(shared) = self.shared_at(as_of) {
@@ -157,7 +158,7 @@ impl Tiers {
         self.local.link(key).filter(|link| link.version == version && link.content.as_ref().is_some_and(can_reuse))
     }
 
-    /// Remembers that the owner can reuse this link when it shortens the same URL again. One of several nodes doesn't,
+    /// Remembers that the owner can reuse this link when it shortens the same URL again. Does nothing in a fleet,
     /// because another node may change or delete the link at any moment.
     pub(super) fn remember_reusable(&self, link: &Link) {
         if let Some(content) = link.content.as_ref().filter(|_| !self.has_other_nodes()) {

@@ -14,7 +14,7 @@ use super::health::{Component, Condition};
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// How far the node has got. Clones share it.
+/// The progress of reserving IDs at startup, as a health component. Clones share the state.
 #[derive(Clone, Debug)]
 pub struct WarmUp(Arc<Mutex<Condition>>);
 
@@ -27,7 +27,7 @@ impl Default for WarmUp {
 impl WarmUp {
     /// Reserves IDs of the `waiting` namespaces; never returns.
     ///
-    /// A namespace that doesn't exist is only reported, because somebody needs a node that is ready to create it.
+    /// A missing namespace is reported, but doesn't block readiness, because creating the namespace takes a ready node.
     pub async fn run(self, ids: Arc<dyn NamespaceSource>, mut waiting: Vec<NamespaceName>) {
         let (mut pause, mut is_ready) = (FIRST_PAUSE, false);
         while !waiting.is_empty() {

@@ -23,9 +23,8 @@ pub struct LeaseWorkers {
 /// A lease that was granted or renewed.
 #[derive(Clone, Debug)]
 pub struct Leased {
-    /// The pool of its worker ID.
+    /// The pool of the leased worker ID.
     pub pool: NamespaceName,
-    /// The lease.
     pub lease: WorkerLease,
     /// The epoch of the cluster's own Snowflake IDs.
     pub epoch: Epoch,
@@ -44,7 +43,7 @@ pub struct LeaseName {
 /// Why a lease wasn't given, renewed or released.
 #[derive(Debug, thiserror::Error)]
 pub enum LeaseError {
-    /// The sender may not use the pool. The names of pools count as those of namespaces.
+    /// The sender may not use the pool. An API key's `namespaces` also apply to the names of pools.
     #[error(transparent)]
     Foreign(#[from] ForeignNamespace),
     /// The text isn't the name of a lease.
@@ -56,7 +55,6 @@ pub enum LeaseError {
 }
 
 impl LeaseWorkers {
-    /// Gets leases from `allocator`.
     pub const fn new(allocator: Arc<dyn Allocator>, entropy: Arc<dyn Entropy>) -> Self {
         Self { allocator, entropy }
     }
@@ -104,14 +102,14 @@ impl Leased {
         Self { pool, lease, epoch }
     }
 
-    /// The name with which clients renew and release it.
+    /// The name with which clients renew and release the lease.
     pub fn name(&self) -> LeaseName {
         let WorkerLease { worker, lease, holder, .. } = self.lease;
         LeaseName { worker, lease, holder, pool: self.pool.clone() }
     }
 }
 
-/// A lease has ended if a restore has forgotten its pool.
+/// Reports an unknown pool as an ended lease, because a restore of the allocators can have lost the pool.
 fn ended(error: IdError, lease: LeaseId) -> IdError {
     match error {
         IdError::Refused(Refusal::UnknownPool(_)) => IdError::Refused(Refusal::LeaseNotLive(lease)),

@@ -84,7 +84,6 @@ impl Scopes {
         self.0 & (scope.bit() | Scope::Admin.bit()) != 0
     }
 
-    /// Whether the set is empty.
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
@@ -99,7 +98,6 @@ impl Scopes {
         Self(bits & 31)
     }
 
-    /// The scopes in the set.
     pub fn iter(self) -> impl Iterator<Item = Scope> {
         Scope::ALL.into_iter().filter(move |scope| self.0 & scope.bit() != 0)
     }
@@ -149,7 +147,6 @@ impl fmt::Debug for ApiKey {
 pub struct Caller {
     /// The owner whose links the caller creates and sees.
     pub owner: OwnerId,
-    /// What the caller is allowed to do.
     pub scopes: Scopes,
 }
 

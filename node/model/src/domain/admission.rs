@@ -18,24 +18,24 @@ use super::person::{Address, Role};
 pub struct Admission {
     /// People with a verified address in one of these domains are admitted.
     pub domains: Vec<String>,
-    /// So are the members of these groups.
+    /// Members of these groups at the provider are admitted.
     pub groups: Vec<String>,
     /// The name of the claim that lists a person's groups.
     pub groups_claim: String,
-    /// What everybody gets who is admitted.
+    /// The team and role that every admitted person gets.
     pub default_role: Option<(Title, Role)>,
-    /// What the members of groups get in addition.
+    /// The roles that members of certain groups get, in addition to `default_role`.
     pub roles: Vec<GroupRole>,
     /// The groups whose members are operators.
     pub operator_groups: Vec<String>,
 }
 
-/// What the settings of single sign-on mean for passwords and teams. The default is that of a site without it.
+/// How single sign-on affects passwords and teams. The default describes a site without single sign-on.
 #[derive(Clone, Debug, Default)]
 pub struct SsoPolicy {
     /// Whether passwords and invitations are switched off.
     pub is_only_way: bool,
-    /// The teams that the rules name, each by its name or as [`team_number`] reads it.
+    /// The teams that the admission rules mention, by name or by number, such as `#7` (see [`team_number`]).
     pub teams: Vec<Title>,
 }
 
@@ -78,13 +78,13 @@ pub enum NotAdmitted {
     /// No domain and no group matches.
     #[error("the account matches neither sso.domains nor sso.groups")]
     NotListed,
-    /// The roles would be wrong without the groups.
+    /// The provider omitted the groups claim, so the person's roles can't be determined.
     #[error("the provider left out the groups because there are too many")]
     TooManyGroups,
-    /// There would be nothing to see.
+    /// The person would belong to no team, and so could see nothing.
     #[error("the account matches no rule of sso.roles, and sso.default_team is not set")]
     NoTeam,
-    /// The page "People" names everybody by an address. A user name in this form is enough.
+    /// The page "People" needs an email address for everybody. A user name that looks like an address is enough.
     #[error("the provider sent no email address")]
     NoAddress,
 }

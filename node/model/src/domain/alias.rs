@@ -21,11 +21,11 @@ pub const MAX_SEGMENTS: usize = 4;
 pub(crate) const RESERVED_WORDS: [&str; 12] =
     ["api", "docs", "health", "rest", "ui", "static", "admin", "login", "logout", "metrics", "livez", "readyz"];
 
-/// The reserved words that an operator can give out on a further domain, where nothing needs their pages. The database
-/// stores their positions.
+/// The reserved words that an operator can allow as aliases on a further domain, where Stint doesn't need these pages.
+/// The database stores each word's index, so keep the order.
 const OWN_WORDS: [&str; 4] = ["docs", "admin", "health", "login"];
 
-/// Files that browsers and crawlers request by themselves, and one of Stint's own.
+/// File names that can't be aliases: files that browsers and crawlers request unasked, and the OpenAPI document.
 const RESERVED_FILES: [&str; 4] = ["favicon.ico", "robots.txt", "sitemap.xml", "openapi.json"];
 /// Punctuation that often follows a link in a sentence. No alias ends with one of these.
 const PUNCTUATION: &str = ".,;:!?)]}>'\"`*/…”’»。、，！？）」\u{200b}";
@@ -38,23 +38,23 @@ pub struct Alias(Box<str>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WantedAlias(pub Alias);
 
-/// Some of `docs`, `admin`, `health` and `login`, with a bit for each. An operator can give them out on a further domain.
+/// A bit set of the reserved words `docs`, `admin`, `health` and `login`. An operator can allow them as aliases on a
+/// further domain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OwnWords(pub i64);
 
 impl OwnWords {
-    /// The word that is the first segment of this name, in any case. None for other names.
+    /// The set with the word that is the first segment of `name`, ignoring case. Empty for other names.
     pub fn of(name: &str) -> Self {
         let first = first_segment(name);
         Self(OWN_WORDS.iter().position(|word| word.eq_ignore_ascii_case(first)).map_or(0, |at| 1 << at))
     }
 
-    /// Whether there is no word.
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Whether both have a word in common.
+    /// Whether the two sets intersect.
     pub const fn meets(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }
@@ -63,13 +63,10 @@ impl OwnWords {
 /// Why a text can't be an alias.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AliasError {
-    /// The text is empty.
     #[error("give the alias at least one character, or leave it out")]
     Empty,
-    /// The text is longer than [`MAX_ALIAS_LENGTH`].
     #[error("use at most {MAX_ALIAS_LENGTH} characters")]
     TooLong,
-    /// The text contains a character that isn't allowed.
     #[error("use only letters, digits, `_`, `-`, `.` and `/`")]
     BadCharacter,
     /// A slash or dot is in a place where browsers or mail programs would remove it, or there are too many slashes.
@@ -84,7 +81,8 @@ pub enum AliasError {
 pub fn is_reserved(name: &str) -> bool {
     let first = first_segment(name);
     name.starts_with('_')
-        // Browsers request many sizes, such as `apple-touch-icon-120x120.png`. Stored links have other such names.
+        // Browsers request many sizes, such as `apple-touch-icon-120x120.png`. Only `.png` names are reserved, because
+        // existing links have other names with this prefix.
         || first.strip_suffix(".png").is_some_and(|stem| stem.starts_with("apple-touch-icon"))
         || RESERVED_WORDS.iter().chain(&RESERVED_FILES).any(|word| word.eq_ignore_ascii_case(first))
 }
@@ -95,7 +93,7 @@ pub fn is_well_formed(name: &str) -> bool {
     check(name).is_ok()
 }
 
-/// Composes accents with their letters, as they are in aliases.
+/// Normalizes `name` to Unicode NFC, the form in which aliases are stored.
 pub fn compose(name: &str) -> Cow<'_, str> {
     if name.is_ascii() { name.into() } else { name.nfc().collect() }
 }
@@ -107,7 +105,7 @@ pub fn trim_punctuation(name: &str) -> &str {
 
 /// Calls `find` with the bytes of [`Alias::on`], without allocating them. `None` if the name is too long for that.
 pub fn with_name_on<T>(domain: DomainId, name: &str, find: impl FnOnce(&[u8]) -> Option<T>) -> Option<T> {
-    /// Where the name begins: after the longest number and its space.
+    /// The name's offset in the buffer. It leaves room for the longest domain ID and a space.
     const NAME: usize = 11;
     let mut text = [b' '; NAME + MAX_ALIAS_LENGTH];
     text.get_mut(NAME..NAME + name.len())?.copy_from_slice(name.as_bytes());
@@ -147,7 +145,6 @@ impl Alias {
         Self(alias.into())
     }
 
-    /// The alias as given.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -159,19 +156,19 @@ impl Alias {
         Self("look ".chars().chain(skeleton(&self.0)).collect())
     }
 
-    /// The same for all aliases that differ only in case.
+    /// A name that is equal for all aliases that differ only in case: `Sale` gives `case sale`.
     #[must_use]
     pub fn caseless_form(&self) -> Self {
         Self(format!("case {}", self.0.to_lowercase()).into())
     }
 
-    /// The name or form as it is stored for a domain. On a further one, it begins with that domain's number and a
-    /// space, so it can't be requested either.
+    /// The alias as it is stored for `domain`. A further domain adds its ID and a space as a prefix, as in `3 sale`.
+    /// Because of the space, no visitor can request the stored form.
     pub fn on(&self, domain: Option<DomainId>) -> Cow<'_, Self> {
         domain.map_or(Cow::Borrowed(self), |domain| Cow::Owned(Self(format!("{domain} {self}").into())))
     }
 
-    /// Two texts between which only the stored names of this domain are sorted.
+    /// The lower and upper bound for a range scan over the stored names of `domain`.
     pub fn bounds_on(domain: DomainId) -> (String, String) {
         (format!("{domain} "), format!("{domain}!"))
     }

@@ -13,9 +13,8 @@ pub const KEPT_FOR: Duration = Duration::from_hours(30 * 24);
 pub struct Binned {
     /// The content when the link was deleted.
     pub content: LinkContent,
-    /// When that was.
     pub deleted_at: UnixMs,
-    /// The name of the person or API key that deleted it.
+    /// The name of the person or API key that deleted the link.
     pub deleted_by: Option<String>,
 }
 
@@ -25,7 +24,7 @@ impl Binned {
         self.deleted_at.plus(KEPT_FOR)
     }
 
-    /// The time at which the links were deleted whose time in the bin ends `now`.
+    /// The cutoff at `now`: links that were deleted up to the returned time can't be restored any more.
     pub fn expired_up_to(now: UnixMs) -> UnixMs {
         now.minus(KEPT_FOR)
     }

@@ -31,7 +31,7 @@ impl Claims {
         self.verified_address().or_else(|| self.sources.iter().find_map(address))
     }
 
-    /// What the person knows the account by: its email address, or else its user name or its subject.
+    /// The name by which the person knows the account: the email address, or else the user name or the subject.
     pub fn account(&self) -> &str {
         self.address().or_else(|| self.text("preferred_username")).unwrap_or(&self.subject)
     }
@@ -51,7 +51,7 @@ impl Claims {
                 let is_granted = |by: &Value| by.as_object().is_some_and(|by| !by.is_empty());
                 roles.iter().filter(|(_, by)| is_granted(by)).map(|(role, _)| role.as_str()).collect()
             }
-            // Some providers write a list of one without brackets.
+            // Some providers send a single group as a string instead of an array.
             group => group.as_str().into_iter().collect(),
         })
     }
@@ -78,7 +78,7 @@ impl Claims {
     }
 }
 
-/// A claim that is a text which can be shown and stored.
+/// The value of a string claim, trimmed. `None` if it is empty or has control characters.
 fn text<'a>(source: &'a Map<String, Value>, claim: &str) -> Option<&'a str> {
     let text = source.get(claim)?.as_str()?.trim();
     (!text.is_empty() && !text.contains(char::is_control)).then_some(text)

@@ -13,10 +13,8 @@ pub struct DarkColor(pub [u8; 3]);
 /// Why a text isn't a [`DarkColor`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ColorError {
-    /// It isn't a colour.
     #[error("use a colour of six hexadecimal digits, such as 0b6e4f")]
     Malformed,
-    /// It is too close to white.
     #[error("scanners can't read a QR code in such a light colour; use a darker one")]
     TooLight,
 }

@@ -1,4 +1,4 @@
-//! The state of the database, as one node sees it: what works, and what is in the way.
+//! The health of the database as one node sees it: whether the node can read and write, and if not, why.
 
 use super::warning::Warning;
 use std::fmt;
@@ -17,7 +17,7 @@ pub struct Database {
     pub replicas: Vec<Replica>,
     /// `None` if commits wait for no replica.
     pub standbys: Option<Standbys>,
-    /// `None` if the primary doesn't show them.
+    /// The primary's connection limit, and what the nodes need. `None` if the primary doesn't reveal these numbers.
     pub connections: Option<ConnectionBudget>,
     /// Why the primary refuses new connections, although those that are open still work.
     pub new_connections: Option<String>,
@@ -34,15 +34,15 @@ pub struct Database {
 pub struct Replica {
     /// `host:port`.
     pub server: String,
-    /// Whether it answered the last check.
+    /// Whether the server answered the last health check.
     pub is_reachable: bool,
-    /// Whether it said that it accepts writes, as a primary does that comes back after a failover.
+    /// Whether the server reports that it accepts writes, as an old primary does when it returns after a failover.
     pub takes_writes: bool,
-    /// Whether this node has used it as the primary, and hasn't seen it as a replica since.
+    /// Whether this node has used the server as the primary, and hasn't seen it as a replica since.
     pub was_primary: bool,
-    /// Its lag, if it is a replica and the lag is known.
+    /// The replication lag, if the server is a replica and the lag is known.
     pub lag: Option<Duration>,
-    /// Why it isn't read, or `None` if it is.
+    /// Why the node doesn't read from this server. `None` if it does.
     pub exclusion: Option<String>,
 }
 
@@ -54,14 +54,13 @@ pub struct WriteBlocker {
     pub detail: String,
 }
 
-/// The kinds of write_blockers, which each have another cure. If servers give several, the one listed first counts.
+/// Why writes are blocked. Each cause has a different fix. If servers report several, the earliest variant wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
     /// Commits wait for a synchronous replica.
     NoStandby,
-    /// The primary's disk is full.
     DiskFull,
-    /// The primary answers, but has stopped the last new links because they took too long.
+    /// The primary answers, but it cancelled the latest inserts of links because they timed out.
     WritesTimeOut,
     /// The primary works, but the allocators or Redis haven't confirmed that it is the newest one.
     Unconfirmed,
@@ -86,16 +85,16 @@ pub enum Cause {
 /// The synchronous replicas of the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Standbys {
-    /// How many must confirm each commit.
+    /// How many replicas must confirm each commit.
     pub needed: usize,
-    /// How many that may do so are connected to the primary.
+    /// How many replicas that are eligible to confirm commits are connected to the primary.
     pub connected: usize,
 }
 
 /// How many connections the nodes may open to the primary, and how many it allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionBudget {
-    /// The limit of the server without what other roles use, or that of the role or database if it is lower.
+    /// The server's connection limit minus what other roles use, or the role's or database's limit if that is lower.
     pub available: u32,
     pub nodes: u32,
     pub per_node: u32,
@@ -137,14 +136,14 @@ impl Cause {
 }
 
 impl Replica {
-    /// Whether it is further behind the primary than a healthy one. The alert has the same limit.
+    /// Whether the replication lag is too high for a healthy replica. The alert uses the same threshold.
     pub fn is_behind(&self) -> bool {
         self.lag.is_some_and(|lag| lag > Duration::from_secs(10))
     }
 }
 
 impl ConnectionBudget {
-    /// Whether busy nodes would be refused.
+    /// Whether the nodes' pools together can exceed the available connections.
     pub const fn is_short(self) -> bool {
         self.nodes.saturating_mul(self.per_node) > self.available
     }

@@ -12,7 +12,6 @@ impl DomainId {
         if number > 0 { Some(Self(number)) } else { None }
     }
 
-    /// The number.
     pub const fn get(self) -> i32 {
         self.0
     }

@@ -14,7 +14,7 @@ use super::timestamp::UnixMs;
 
 /// How many entries a link keeps.
 pub const MAX_ENTRIES: usize = 50;
-/// How many bytes they can have together, as JSON.
+/// The maximum size of a link's whole history, as JSON.
 pub const MAX_BYTES: usize = 64 << 10;
 /// Longer values are cut, so that an entry fits into [`MAX_BYTES`] even if all fields change.
 const MAX_VALUE_BYTES: usize = 4000;
@@ -29,7 +29,7 @@ pub struct History {
     pub entries: Vec<Entry>,
     /// Whether older entries were dropped.
     pub is_cut: bool,
-    /// The last version of the link that it accounts for.
+    /// The newest version of the link that this history covers.
     version: i64,
 }
 
@@ -49,11 +49,10 @@ pub struct Actor {
 pub struct Entry {
     /// The version that the link had afterwards.
     pub version: i64,
-    /// When it was made, if that is known.
+    /// When the change was made, if known.
     pub at: Option<UnixMs>,
-    /// Who made it, if that is known.
+    /// Who made the change, if known.
     pub by: Option<Actor>,
-    /// What was done.
     pub action: Action,
     /// The fields that got another value.
     pub changes: Vec<FieldChange>,
@@ -63,19 +62,18 @@ pub struct Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
-    /// It was created.
     Created,
     /// Some fields were changed.
     Changed,
-    /// It was moved to the bin.
+    /// The link was moved to the bin.
     Binned,
-    /// It was restored from the bin.
+    /// The link was restored from the bin.
     Restored,
-    /// It was created again after it was deleted.
+    /// The link was created again after it was deleted.
     Reclaimed,
-    /// It got another owner.
+    /// The link got another owner.
     HandedOver,
-    /// A release that keeps no history changed it, once or several times.
+    /// The link was changed, once or several times, by a release of Stint that keeps no history.
     #[serde(other)]
     Unrecorded,
 }
@@ -83,11 +81,10 @@ pub enum Action {
 /// A field that got another value. Names and values are those of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldChange {
-    /// The name of the field.
     pub field: String,
-    /// Its value before. For a password, this is null.
+    /// The value before the change. Null for a password.
     pub old: Value,
-    /// Its value afterwards. For a password, this is `set`, `changed` or `removed`.
+    /// The value after the change. For a password, this is `set`, `changed` or `removed`.
     pub new: Value,
 }
 
@@ -108,7 +105,7 @@ impl History {
         Self { version, ..Self::default() }
     }
 
-    /// Marks the versions up to this one as unrecorded, unless the history accounts for them.
+    /// Adds an `Unrecorded` entry if the link has reached a `version` that the history doesn't cover.
     pub fn catch_up(&mut self, version: i64) {
         if version <= self.version {
             return;

@@ -45,7 +45,7 @@ pub struct HostPattern(String);
 #[error("use a host (example.com), a domain with its subdomains (.example.com), or a pattern (login-*.example)")]
 pub struct BadHostPattern;
 
-/// Many patterns. Only those with a `*` that isn't the whole first label make a lookup slower.
+/// A set of host patterns. Lookups use hash sets, except for patterns like `login-*.example`, which are scanned.
 #[derive(Debug, Default)]
 pub struct HostSet {
     exact: HashSet<Box<str>>,
@@ -56,7 +56,6 @@ pub struct HostSet {
 }
 
 impl HostPattern {
-    /// The pattern as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -87,7 +86,6 @@ impl HostSet {
         Self { exact: HashSet::with_capacity(hosts), ..Self::default() }
     }
 
-    /// Adds a pattern.
     pub fn insert(&mut self, HostPattern(pattern): HostPattern) {
         if let Some(domain) = pattern.strip_prefix('.') {
             self.insert(HostPattern(domain.to_owned()));
@@ -106,7 +104,6 @@ impl HostSet {
         self.exceptions.get_or_insert_default().insert(pattern);
     }
 
-    /// Whether there are no patterns.
     pub fn is_empty(&self) -> bool {
         self.exact.is_empty() && self.parents.is_empty() && self.wildcards.is_empty()
     }
@@ -127,7 +124,7 @@ pub(super) fn is_plain_name(host: &str) -> bool {
         && host.bytes().rev().take_while(|byte| *byte != b'.').last().is_some_and(|first| first.is_ascii_lowercase())
 }
 
-/// A host as lists have it: in lower case, without a final dot, and as an IPv4 address if it is one in IPv6 notation.
+/// Normalizes a host for blocklists and allowlists: lower case, no final dot, and IPv4-mapped addresses as IPv4.
 pub(super) fn canonical(host: &str) -> String {
     let mapped =
         host.strip_prefix('[').and_then(|rest| rest.trim_end_matches(']').parse::<Ipv6Addr>().ok()?.to_ipv4_mapped());
@@ -150,7 +147,7 @@ pub fn is_private(host: &str) -> bool {
         Ok(IpAddr::V6(ip)) => match ip.segments() {
             // Link-local and site-local addresses, and those of a local gateway to IPv4 (NAT64).
             [0xfe80..=0xfeff, ..] | [0x64, 0xff9b, 1, ..] => true,
-            // A gateway passes these on to the IPv4 address at their end.
+            // A NAT64 gateway forwards to the IPv4 address in the last 32 bits.
             [0x64, 0xff9b, .., high, low] => is_local((u32::from(high) << 16 | u32::from(low)).into()),
             _ => ip.is_loopback() || ip.is_unspecified() || ip.is_unique_local(),
         },

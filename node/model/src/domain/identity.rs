@@ -24,37 +24,34 @@ pub struct Identity {
     pub person: Option<PersonId>,
     /// The name of the key or the person.
     pub name: Title,
-    /// How the audit log names a person, because anybody can choose any name.
+    /// A person's email address, for the audit log. `name` isn't enough there, because anybody can choose any name.
     pub account: Option<String>,
     /// The name of the owner in `caller`.
     pub team_name: Title,
-    /// Whether the sender manages the people and API keys of that team. Operators do.
+    /// Whether the sender manages the people and API keys of their current team. True for operators.
     pub manages_team: bool,
-    /// Whether the sender may change that team's links only because they are an operator. The audit log records this.
+    /// Whether the sender may change the current team's links only as an operator. The audit log records this.
     pub is_guest: bool,
     /// The key's owner and scopes, or the person's current team and the scopes of their role.
     pub caller: Caller,
-    /// The namespaces to which it is limited.
+    /// The ID namespaces that the sender may use.
     pub namespaces: Namespaces,
 }
 
 /// What a request has shown to prove who sends it. It can be checked again at any time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credential {
-    /// An API key.
     Key {
-        /// Its hash.
         hash: ApiKeyHash,
         /// The team to which an operator's session has switched.
         team: Option<Team>,
     },
     /// The session of a person.
     Person {
-        /// Who it is.
         id: PersonId,
-        /// Their stamp when the session began.
+        /// The person's [`Stamp`] when the session began. The session ends when the stamp is replaced.
         stamp: Stamp,
-        /// The team for which they work.
+        /// The session's current team.
         team: Team,
     },
 }
@@ -66,7 +63,6 @@ pub struct Namespaces(Option<Vec<WildMatch>>);
 /// Why a key can't be limited to these namespaces.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NamespacesError {
-    /// The list is empty or too long.
     #[error("name 1 to {MAX_PATTERNS} namespaces, or leave `namespaces` out to allow all")]
     Count,
     /// No namespace can match a pattern.
@@ -93,7 +89,7 @@ impl Credential {
         Self::Person { id: person.id, stamp: person.stamp, team }
     }
 
-    /// The same for another team. This checks nothing.
+    /// This credential, switched to `team`. It doesn't check that the sender may act for that team.
     #[must_use]
     pub const fn in_team(&self, team: Team) -> Self {
         match *self {
@@ -124,7 +120,7 @@ impl Identity {
         }
     }
 
-    /// A person who works for this team. `None` if they may not.
+    /// The identity of `person` acting for `team`. `None` if they have no rights in that team.
     pub fn of_person(person: &Person, team: &Team) -> Option<Self> {
         let rank = person.rank_in(team.id).filter(|_| team.id != OwnerId::ANONYMOUS)?;
         Some(Self {
@@ -136,7 +132,7 @@ impl Identity {
         })
     }
 
-    /// The sender of an API key who has switched to this team. `None` if they may not.
+    /// This API key's identity, switched to `team`. `None` unless the sender is an operator.
     pub fn switched_to(&self, team: Team) -> Option<Self> {
         self.is_operator().then(|| Self {
             is_guest: team.id != self.caller.owner,
@@ -202,9 +198,9 @@ impl Namespaces {
         self.0.as_ref().map(|patterns| patterns.iter().map(ToString::to_string).collect())
     }
 
-    /// A text after `after`, such that no name between the two matches. `None` if no later name can match.
+    /// A lower bound for the next name after `after` that can match a pattern. `None` if no later name can match.
     ///
-    /// With it, a list for a key with the pattern `shop.*` jumps over the names from `a` to `shop.`.
+    /// Listing uses it to skip ahead: with the pattern `shop.*`, it jumps from `a` to `shop.`.
     pub fn next_possible(&self, after: &str) -> Option<String> {
         let next = || format!("{after}\0");
         let Some(patterns) = self.patterns() else { return Some(next()) };

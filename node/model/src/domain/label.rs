@@ -32,10 +32,8 @@ pub struct Tags(Box<[Tag]>);
 /// Why a text can't be a title or tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LabelError {
-    /// The text contains only white space.
     #[error("give it at least one visible character, or leave it out")]
     Empty,
-    /// The text is too long.
     #[error("use at most {max} characters")]
     TooLong {
         /// The maximum number of characters.
@@ -44,10 +42,8 @@ pub enum LabelError {
     /// The text contains a control character. Databases refuse NUL, and terminals execute others.
     #[error("leave out control characters (a line break, a tab, \\u0000)")]
     ControlCharacter,
-    /// A tag contains a comma.
     #[error("leave the comma out: it separates tags")]
     Comma,
-    /// There are too many tags.
     #[error("use at most {MAX_TAGS} tags")]
     TooMany,
 }
@@ -55,13 +51,11 @@ pub enum LabelError {
 /// Why a text can't be the notes of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotesError {
-    /// The text contains only white space.
     #[error("give them at least one visible character, or leave them out")]
     Empty,
     /// The text has this many bytes.
     #[error("use at most {MAX_NOTES_BYTES} bytes, not {0}; a letter with an accent or of another script has 2 to 4")]
     TooLong(usize),
-    /// The text contains a control character.
     #[error("leave out control characters, except for line breaks and tabs")]
     ControlCharacter,
 }
@@ -84,7 +78,8 @@ pub fn caseless(text: &str) -> String {
     text.trim().to_lowercase()
 }
 
-/// The chosen tags, and their other spellings among those in use. Each costs a statement, so there are at most 40.
+/// The `chosen` tags, plus the tags of `in_use` that differ from them only in case. At most 40, because each tag costs
+/// an SQL statement.
 pub fn spellings(chosen: &[String], in_use: &[String]) -> Vec<String> {
     let wanted: Vec<String> = chosen.iter().map(|tag| caseless(tag)).collect();
     let others = in_use.iter().filter(|tag| !chosen.contains(tag) && wanted.contains(&caseless(tag)));
@@ -114,7 +109,6 @@ impl Notes {
         text.replace("\r\n", "\n").replace('\r', "\n")
     }
 
-    /// The notes as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -126,7 +120,6 @@ impl Tag {
         text.trim_matches(|c: char| c.is_whitespace() && !c.is_control())
     }
 
-    /// The tag as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -149,13 +142,12 @@ impl Tags {
         Self(tags.into_iter().map(Tag).collect())
     }
 
-    /// Stored tags as they would be parsed.
+    /// The tags without surrounding white space, which stored tags can have. Unchanged if they don't parse.
     #[must_use]
     pub fn trimmed(&self) -> Self {
         Self::parse(&self.iter().collect::<Vec<_>>()).unwrap_or_else(|_| self.clone())
     }
 
-    /// Whether the link has no tags.
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -16,10 +16,11 @@ use super::sparse::{Fields, Sparse};
 use super::target_url::{TargetUrl, UrlHash};
 use super::timestamp::UnixMs;
 
-/// How many other and former names a link can get. Without a limit, this could reserve names beyond any rate limit.
+/// How many additional and former names a link can have. Without a limit, renaming could reserve names beyond any rate
+/// limit.
 pub(crate) const MAX_FORMER_CODES: usize = 10;
-/// How many former names an admin can restore. An export can have more than [`MAX_FORMER_CODES`], for example because
-/// a restored link keeps its generated code as one.
+/// How many former names an admin can restore for a link. An export can have more than [`MAX_FORMER_CODES`], for
+/// example because a restored link keeps its generated code as a former name.
 pub(crate) const MAX_RESTORED_CODES: usize = 100;
 /// The most clicks with which a restored link can start. No real link has as many, and no total can overflow.
 pub const MAX_RESTORED_CLICKS: u64 = 1_000_000_000_000;
@@ -38,17 +39,16 @@ pub struct Link {
     pub key: Key,
     /// The link's name, unless that is the code of its key.
     pub alias: Option<Alias>,
-    /// The link's owner.
     pub owner: OwnerId,
     /// 1 for a new link. Each change adds 1.
     pub version: i64,
-    /// When it was created.
     pub created_at: UnixMs,
     /// The link's content. `None` means that the link was deleted, and only its tombstone remains.
     pub content: Option<LinkContent>,
-    /// What renaming or deleting has left behind.
+    /// Former names, and other data that remains after a rename or deletion.
     pub naming: Sparse<Naming>,
-    /// Where its first name answers. Each further name has a pointer with a place of its own, on the same domain.
+    /// The hosts on which the link's first name works. Each further name has a pointer with its own [`Place`], on the
+    /// same domain.
     pub place: Place,
 }
 
@@ -65,11 +65,11 @@ pub struct Naming {
     pub points_to: Option<Key>,
     /// For a deleted link: until this time, its owner can give it a target again.
     pub reclaim_until: Option<UnixMs>,
-    /// For a deleted link: whether it passed on longer paths.
+    /// For a deleted link: whether it had the option `forward_path`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forwarded_paths: bool,
-    /// When the link got its first name, if its owner has stated an earlier creation time. The oldest name decides
-    /// whose path it is, so an owner's word isn't enough for that.
+    /// When the link really got its first name, if the owner has backdated `created_at`. The oldest name decides who
+    /// owns a path prefix, so a backdated time must not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub named_at: Option<UnixMs>,
 }
@@ -80,17 +80,13 @@ pub struct Naming {
 /// `docs/contributing/add-a-field.md`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkContent {
-    /// The target.
     pub url: TargetUrl,
     /// From this time on, the link doesn't redirect any more.
     pub expires_at: Option<UnixMs>,
-    /// The limit on visits, if there is one.
     pub limit: Option<VisitLimit>,
-    /// The title.
     pub title: Option<Title>,
-    /// What its team has written down about it. Visitors never see this.
+    /// The team's internal notes about the link. Visitors never see them.
     pub notes: Option<Notes>,
-    /// The tags.
     pub tags: Tags,
     /// Why visitors can't follow the link. `None` if they can.
     pub disabled: Option<Disabled>,
@@ -135,7 +131,7 @@ impl Fields for Naming {
 }
 
 impl Link {
-    /// The further domain of its short URL. `None` is the first domain.
+    /// The link's short domain. `None` is the first domain.
     pub const fn domain(&self) -> Option<DomainId> {
         self.place.domain()
     }
@@ -159,8 +155,8 @@ impl Link {
         self.content.as_ref().map_or(RedirectOptions::EMPTY, |content| &content.options)
     }
 
-    /// Whether this link answers for the paths below its names, even if its owner has a link with a shorter name.
-    /// Clients without a key share an owner, so each of their deleted links does.
+    /// Whether this link handles the paths below its names (`a/b/c` for `a/b`), even if its owner also has a link `a`.
+    /// Deleted anonymous links always do, because all clients without an API key share one owner.
     pub fn covers_longer_paths(&self) -> bool {
         match &self.content {
             Some(content) => content.options.forward_path,
@@ -173,7 +169,7 @@ impl Link {
         self.content.as_ref().unwrap_or(LinkContent::blank())
     }
 
-    /// The link for a sender who may not read it: with this content instead of its own, and without its former names.
+    /// A redacted copy for a sender who may not read the link: with `content` instead, and without former names.
     #[must_use]
     pub fn showing_only(&self, content: Option<LinkContent>) -> Self {
         let Self { key, ref alias, owner, version, created_at, content: _, naming: _, place } = *self;
@@ -211,7 +207,7 @@ impl Link {
         LEAST_WEIGHT + texts.chain(rules).sum::<usize>()
     }
 
-    /// The reuse hashes that may have applied to the earlier version `before`, but don't apply to this one.
+    /// The URL hashes by which the earlier version `before` could be found for reuse, but this version can't.
     pub fn lost_hashes(&self, before: &Self) -> Vec<UrlHash> {
         let Some(then) = &before.content else { return Vec::new() };
         let now =
@@ -230,7 +226,7 @@ impl LinkContent {
         Self { url, expires_at: None, limit: None, title: None, notes: None, tags, disabled: None, options }
     }
 
-    /// Nothing at all: even the target is empty.
+    /// Empty content, with an empty target.
     pub fn blank() -> &'static Self {
         static BLANK: LazyLock<LinkContent> = LazyLock::new(|| LinkContent::new(TargetUrl::from_stored("")));
         &BLANK
@@ -249,14 +245,14 @@ impl LinkContent {
         self.is_plain() && title.is_none() && notes.is_none()
     }
 
-    /// The content without its labels, which describe the link to its owner and make no difference to visitors.
+    /// The content without title, notes and tags, which make no difference to visitors.
     #[must_use]
     pub fn without_labels(self) -> Self {
         let Self { url, expires_at, limit, title: _, notes: _, tags: _, disabled, options } = self;
         Self { expires_at, limit, disabled, options, ..Self::new(url) }
     }
 
-    /// Takes the labels that this content lacks from `other`.
+    /// Copies the title, notes and tags from `other` where this content has none.
     pub fn fill_labels(&mut self, other: &Self) {
         let Self { url: _, expires_at: _, limit: _, title, notes, tags, disabled: _, options: _ } = self;
         *title = title.take().or_else(|| other.title.clone());
@@ -266,7 +262,7 @@ impl LinkContent {
         }
     }
 
-    /// The target, and those of the rules.
+    /// The link's main target, followed by the target of each rule.
     pub fn targets(&self) -> impl Iterator<Item = &TargetUrl> {
         std::iter::once(&self.url).chain(self.options.rules.iter().map(|rule| &rule.url))
     }

@@ -5,12 +5,11 @@ use super::short_domain::DomainId;
 /// The domain on which links must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnDomain {
-    /// Any.
     #[default]
     Any,
-    /// That of the public URL.
+    /// The domain of `http.public_url`.
     First,
-    /// This one.
+    /// A domain that an operator has added.
     Further(DomainId),
 }
 

@@ -16,7 +16,7 @@ pub struct Permit<R>(Arc<Identity>, PhantomData<fn() -> R>);
 
 /// Something that a sender may be allowed to do.
 pub trait Right {
-    /// The scope that its API key needs.
+    /// The scope that an API key needs for this right.
     const SCOPE: Scope;
 
     /// Whether the sender has the right.
@@ -45,35 +45,35 @@ pub enum ManageTeam {}
 #[derive(Debug)]
 pub enum Administer {}
 
-/// Whose links are meant.
+/// Selects links by their owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Whose {
-    /// The sender's.
+    /// The sender's links.
     Own,
-    /// The sender's, and those that were made without signing in.
+    /// The sender's links, and links that were made without signing in.
     OwnAndAnonymous,
-    /// Those of this owner.
+    /// The links of this owner.
     Owner(OwnerId),
-    /// Everybody's.
+    /// The links of all owners.
     All,
 }
 
 /// Why a sender may not do something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Denied {
-    /// Its key lacks this scope.
+    /// The sender's API key lacks this scope.
     #[error("the API key lacks the scope `{}`", .0.as_str())]
     Scope(Scope),
-    /// It is a person with a role that is too low.
+    /// The sender is a person whose role is too low.
     #[error("your role in this team doesn't allow this; an admin can change it")]
     Role,
-    /// It has named an owner.
+    /// The sender selected links by owner, but isn't an operator.
     #[error("`owner` needs an API key with the scope `admin`")]
     OtherOwners,
-    /// Its owner has the links of all visitors.
+    /// The sender's key belongs to the owner `anonymous`, which all visitors share.
     #[error("the links of the owner `anonymous` belong to visitors; only an API key with the scope `admin` sees them")]
     Anonymous,
-    /// It has sent a token, and not the key itself.
+    /// The request has a token instead of the API key itself.
     #[error("a token can only create and read links; send the API key itself")]
     Token,
 }
@@ -135,7 +135,7 @@ impl Permit<ReadLinks> {
         }
     }
 
-    /// The same with the anonymous owner, if that is meant too.
+    /// Like [`Self::owner_of`], but adds the anonymous owner for [`Whose::OwnAndAnonymous`].
     pub fn owners_of(&self, whose: Whose) -> Result<Vec<Option<OwnerId>>, Denied> {
         let mut owners = vec![self.owner_of(whose)?];
         owners.extend((whose == Whose::OwnAndAnonymous).then_some(Some(OwnerId::ANONYMOUS)));

@@ -9,23 +9,22 @@ use super::label::Title;
 /// The longest email address, in bytes, as in SMTP.
 pub(crate) const MAX_ADDRESS_LENGTH: usize = 254;
 
-/// Begins the name that a removed team gets, so that its own is free again.
+/// The prefix of the name that a team gets when it is removed. The renaming frees its old name.
 pub const REMOVED_TEAM: &str = "removed team ";
 
 /// The number of a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PersonId(pub i64);
 
-/// A random number that all sessions of a person contain. Replacing it ends them.
+/// A random number that all sessions of a person contain. Replacing the stamp ends these sessions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp(pub i64);
 
 /// An owner of links, other than `anonymous`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Team {
-    /// Its number.
     pub id: OwnerId,
-    /// Its name. An operator can change it.
+    /// An operator can rename the team.
     pub name: Title,
 }
 
@@ -43,7 +42,6 @@ pub enum Role {
 /// A role in one team, or the right to do everything in all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
-    /// Has this role.
     Member(Role),
     /// Has the scope `admin`.
     Operator,
@@ -66,24 +64,22 @@ pub struct InvalidAddress;
 /// A person's place in a team.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
-    /// The team.
     pub team: Team,
-    /// `None` if the person was removed from it, and single sign-on must not add them again.
+    /// `None` if the person was removed from the team, and single sign-on must not add them again.
     pub role: Option<Role>,
 }
 
 /// Somebody who signs in with a password, or through single sign-on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Person {
-    /// Their number.
     pub id: PersonId,
-    /// Their address. Only among people with a password is it unique. It is empty once it was erased.
+    /// The email address, unique only among people with a password. Empty after it was erased.
     pub address: Address,
     /// The name that others see.
     pub name: Title,
     /// The hash of their password. People from single sign-on have none.
     pub password_hash: Option<String>,
-    /// What their sessions must contain.
+    /// A session of this person is valid only if it contains this stamp.
     pub stamp: Stamp,
     /// Whether they may do everything.
     pub is_operator: bool,
@@ -140,7 +136,7 @@ impl Rank {
         }
     }
 
-    /// The scopes that an API key needs to do the same with links.
+    /// The API key scopes that give the same rights on links as this rank.
     pub fn scopes(self) -> Scopes {
         match self {
             Self::Member(Role::Viewer) => Scopes::only(Scope::LinksRead),
@@ -164,7 +160,6 @@ impl Address {
         Self(address.into())
     }
 
-    /// The address as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -175,7 +170,8 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
         let address = text.trim().to_lowercase();
-        // Invisible characters would make two addresses look the same. The others appear in lists of addresses.
+        // Invisible characters would make two addresses look the same. The refused punctuation delimits addresses in
+        // lists.
         let is_allowed = |c: char| c.is_alphanumeric() || (c.is_ascii_graphic() && !"@,;<>()".contains(c));
         let is_part = |part: &str| !part.is_empty() && part.chars().all(is_allowed);
         let is_valid = address.split_once('@').is_some_and(|(name, domain)| is_part(name) && is_part(domain));
@@ -195,7 +191,8 @@ impl Person {
         self.password_hash.is_none()
     }
 
-    /// Their address. Somebody with a password can have the same one as somebody from single sign-on, so it says which.
+    /// The person's address, marked with "(single sign-on)" where that applies. A password account and a single sign-on
+    /// account can have the same address.
     pub fn account(&self) -> String {
         if self.is_from_provider() { format!("{} (single sign-on)", self.label()) } else { self.address.to_string() }
     }
@@ -210,7 +207,7 @@ impl Person {
         format!("Removed person {}", self.id.0)
     }
 
-    /// Their address, or what is left to know them by.
+    /// The person's address, or their placeholder name if the address was erased.
     pub fn label(&self) -> &str {
         if self.is_erased() { self.name.as_str() } else { self.address.as_str() }
     }

@@ -21,12 +21,10 @@ pub enum Policy {
     Follow,
 }
 
-/// An allowance: `count` actions at once. Used ones come back gradually, `count` in each period.
+/// A token bucket: it allows a burst of `count` actions, and refills gradually with `count` in each `period`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rate {
-    /// The number of actions.
     pub count: NonZeroU32,
-    /// The period.
     pub period: Duration,
 }
 
@@ -43,7 +41,6 @@ pub enum Client {
 }
 
 impl Policy {
-    /// All policies.
     pub const ALL: [Self; 4] = [Self::Create, Self::Anonymous, Self::Guess, Self::Follow];
 
     /// The policy's name in settings, headers and metrics.
@@ -58,7 +55,7 @@ impl Policy {
 }
 
 impl Rate {
-    /// The time until one used action comes back. It is never zero.
+    /// The time in which the bucket refills by one action. Never zero.
     pub fn interval(self) -> Duration {
         (self.period / self.count.get()).max(Duration::from_nanos(1))
     }

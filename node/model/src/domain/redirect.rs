@@ -43,7 +43,6 @@ pub struct RedirectOptions {
 /// Another target for visitors who meet all conditions. An empty list is no condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// The target.
     pub url: TargetUrl,
     /// Operating systems or kinds of devices, such as `ios` or `tablet`.
     pub devices: Vec<String>,
@@ -53,7 +52,7 @@ pub struct Rule {
     pub countries: Vec<String>,
     /// When the rule begins to apply.
     pub from: Option<UnixMs>,
-    /// When it no longer applies.
+    /// When the rule stops applying.
     pub until: Option<UnixMs>,
 }
 
@@ -110,14 +109,14 @@ fn is_language(wanted: &str, tag: &[&str]) -> bool {
         })
 }
 
-/// Adds a path and parameters (`name=value`) of a request to a target. `path` is empty or begins with a slash.
+/// Appends a request's path and parameters (`name=value`) to a target. `path` is empty or begins with a slash.
 ///
-/// Visitors can't replace the target's own parameters. `None` if the path could lead above the target's own.
+/// Visitors can't replace the target's own parameters. `None` if `path` has a `..` segment.
 pub fn forward<'a>(target: &TargetUrl, path: &str, parameters: impl Iterator<Item = &'a str>) -> Option<TargetUrl> {
     if percent_decode_str(path).decode_utf8_lossy().split(['/', '\\', ';']).any(|segment| segment == "..") {
         return None;
     }
-    // Each app has its own syntax.
+    // URLs of apps have their own syntax, so nothing is appended to them.
     if !target.is_web() {
         return Some(target.clone());
     }

@@ -11,10 +11,10 @@ use super::target_url::readable;
 const SHORTEST_PART: usize = 3;
 /// How many bytes of a target are searched. Longer ones contain data, which would make the index large and slow.
 const SEARCHED_BYTES: usize = 8192;
-/// A text with more words is searched as it is, because a database goes through each link once for each word.
+/// A query with more words is searched as one phrase, because the database scans each link once for each word.
 const MAX_WORDS: usize = 16;
-/// How many bytes of each end of a long word a database compares. Its time grows with the lengths of both the word and
-/// the text.
+/// How many bytes at each end of a long search word the database compares. Matching gets slower with the length of both
+/// the word and the text.
 const WORD_END: usize = 256;
 
 /// Words that must all be in a link's text, in any order.
@@ -65,7 +65,7 @@ impl Words {
         self.0.iter().all(|word| text.contains(word))
     }
 
-    /// The same words with only the two ends of each very long one. They are in every text that has the whole words.
+    /// Replaces each very long word with its prefix and suffix. Every text that matched before still matches.
     #[must_use]
     pub fn shortened(&self) -> Self {
         let ends = |word: &String| match word.len() {
@@ -83,13 +83,13 @@ impl Words {
         self.all().filter(|word| !is_short(word))
     }
 
-    /// A part that every text with these words has. It has no space, which may stand for another character.
+    /// A substring that every matching text contains, as a cheap prefilter. It has no space, because normalization
+    /// turns other characters into spaces.
     pub fn clue(&self) -> &str {
         let longest = self.all().flat_map(str::split_whitespace).max_by_key(|part| part.len()).unwrap_or_default();
         &longest[..longest.floor_char_boundary(WORD_END)]
     }
 
-    /// All words.
     pub fn all(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(String::as_str)
     }

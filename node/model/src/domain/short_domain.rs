@@ -23,9 +23,9 @@ use super::hosts::{MAX_HOST_LENGTH, canonical};
 use super::label::Title;
 use super::target_url::{TargetUrl, UrlHash};
 
-/// Where the name of a link or pointer answers. It never changes.
+/// Determines the hosts on which the name of a link or pointer works. It never changes.
 ///
-/// A positive number is that of a further domain. `-N` is the first domain at a time when `N` was the newest number.
+/// A positive number is the ID of a further domain. `-N` means the first domain, while the highest domain ID was `N`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Place(i32);
 
@@ -41,55 +41,54 @@ pub struct BadDomainName;
 /// A further domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShortDomain {
-    /// Its number.
     pub id: DomainId,
-    /// Its host, in lower case and Punycode.
+    /// The host, in lower case and Punycode.
     pub host: String,
-    /// What its short URLs begin with, in ASCII and without a final slash.
+    /// The base of the domain's short URLs, in ASCII and without a final slash.
     pub url: String,
-    /// The same as people read it.
+    /// `url` with Punycode decoded, for display.
     pub readable_url: String,
-    /// Whether all nodes know of it. Until then, and while it is being removed, it takes no links.
+    /// Whether all nodes know the domain. Until then, and during its removal, no links can be created on it.
     pub is_ready: bool,
-    /// What the operator has chosen.
     pub settings: DomainSettings,
-    /// The logo on its visitors' pages.
+    /// The logo on the pages that visitors of this domain see.
     pub logo: Option<Logo>,
-    /// Whether the older names of the first domain answer on its host. It never changes.
+    /// Whether the first domain's names from before this domain was registered also work on its host. Never changes.
     pub inherits_names: bool,
-    /// The further hosts on which its links answer, sorted.
+    /// Additional hosts that serve this domain's links, sorted.
     pub other_hosts: Vec<OtherHost>,
-    /// The words of Stint's own pages with which its names can begin.
+    /// The reserved words, such as `docs`, that an operator has allowed as aliases on this domain.
     pub given_words: OwnWords,
 }
 
 /// A further host of a domain, such as `www.go.example.com`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherHost {
-    /// It is numbered like a domain, so that a [`Place`] says whether a name is older. It has no names of its own.
+    /// A number from the sequence of domain IDs, so that a [`Place`] shows whether a name is older than this host. No
+    /// names are stored under this number.
     pub number: DomainId,
     /// The host, in lower case and Punycode.
     pub host: String,
-    /// Whether the older names of the first domain answer on it. It never changes.
+    /// Whether the first domain's names from before this host was added also work on it. Never changes.
     pub inherits_names: bool,
-    /// Whether all nodes know of it. Until then, the links of its domain don't answer on it.
+    /// Whether all nodes know this host. Until then, it doesn't serve its domain's links.
     pub is_ready: bool,
 }
 
 /// What an operator chooses for a further domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DomainSettings {
-    /// Whether its short URLs begin with `http://` instead of `https://`.
+    /// Whether the domain's short URLs begin with `http://` instead of `https://`.
     pub is_http: bool,
-    /// The port in its short URLs.
+    /// The port in the domain's short URLs.
     pub port: Option<u16>,
-    /// The name on its visitors' pages, instead of its host.
+    /// The site name that visitors see on pages, instead of the host.
     pub name: Option<Title>,
-    /// The teams that can create links on it. `None` stands for all, also future ones.
+    /// The teams that can create links on the domain. `None` means all teams, including future ones.
     pub teams: Option<Vec<OwnerId>>,
-    /// Whether it takes no new links.
+    /// Whether new links on the domain are refused.
     pub is_closed: bool,
-    /// Where visitors of its front page are sent.
+    /// Where visitors of the domain's front page are redirected.
     pub home_url: Option<TargetUrl>,
     /// Where visitors of unknown codes are sent.
     pub unknown_url: Option<TargetUrl>,
@@ -113,7 +112,7 @@ impl Place {
         Self(number.unwrap_or(0))
     }
 
-    /// The stored number. There is none before the first registration, as in the rows of earlier releases.
+    /// The value for the database. `None` if no domain had been registered yet, as in the rows of earlier releases.
     pub const fn to_stored(self) -> Option<i32> {
         if self.0 == 0 { None } else { Some(self.0) }
     }
@@ -128,17 +127,17 @@ impl Place {
         DomainId::new(self.0.saturating_abs())
     }
 
-    /// Whether the name is among these.
+    /// Whether a name with this place belongs to the set `names`.
     pub fn is_in(self, names: NameSet) -> bool {
         self.domain() == names.domain || (self.domain().is_none() && self.depends_on() < names.older_than)
     }
 }
 
 impl UrlHash {
-    /// The hash for the links of one domain. On the first domain, it stays as it is.
+    /// Mixes the domain's ID into the hash, so that links are reused per domain. No change for the first domain.
     #[must_use]
     pub fn on(mut self, domain: Option<DomainId>) -> Self {
-        // Postgres keeps only the first half.
+        // Change the first bytes, because Postgres stores only the first half of the hash.
         for (byte, of_domain) in self.0.iter_mut().zip(domain.map_or(0, DomainId::get).to_be_bytes()) {
             *byte ^= of_domain;
         }
@@ -147,7 +146,6 @@ impl UrlHash {
 }
 
 impl DomainName {
-    /// The name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -176,7 +174,7 @@ pub fn host_in(text: &str) -> Option<String> {
 }
 
 impl OtherHost {
-    /// The host as people read it.
+    /// The host with Punycode decoded.
     pub fn readable_host(&self) -> String {
         idna::domain_to_unicode(&self.host).0
     }
@@ -193,12 +191,12 @@ impl ShortDomain {
         Self { id, host, url, readable_url, is_ready, settings, logo, inherits_names: true, other_hosts, given_words }
     }
 
-    /// The names that answer on its own host.
+    /// The link names that work on the domain's main host.
     pub fn names(&self) -> NameSet {
         NameSet { domain: Some(self.id), older_than: self.inherits_names.then_some(self.id) }
     }
 
-    /// The names that answer on one of its other hosts.
+    /// The link names that work on `other`, an additional host of this domain.
     pub fn names_on(&self, other: &OtherHost) -> NameSet {
         let domain = Some(if other.is_ready { self.id } else { other.number });
         NameSet { domain, older_than: other.inherits_names.then_some(other.number) }
@@ -209,22 +207,22 @@ impl ShortDomain {
         self.other_hosts.iter().find(|other| other.host == host)
     }
 
-    /// Its host as people read it.
+    /// The host with Punycode decoded.
     pub fn readable_host(&self) -> String {
         idna::domain_to_unicode(&self.host).0
     }
 
-    /// The name on its visitors' pages.
+    /// The site name that visitors see: the configured name, or else the host.
     pub fn name(&self) -> String {
         self.settings.name.as_ref().map_or_else(|| self.readable_host(), ToString::to_string)
     }
 
-    /// Whether anybody can create links on it.
+    /// Whether the domain accepts new links.
     pub const fn takes_links(&self) -> bool {
         self.is_ready && !self.settings.is_closed
     }
 
-    /// Whether it is meant for this team. Visitors without a key are no team.
+    /// Whether `team` may use this domain. Always false for the anonymous owner.
     pub fn is_for(&self, team: OwnerId) -> bool {
         team != OwnerId::ANONYMOUS && self.settings.teams.as_ref().is_none_or(|teams| teams.contains(&team))
     }

@@ -29,7 +29,7 @@ const MAX_READABLE_HOST: usize = 1024;
 const WEB_SCHEMES: [&str; 3] = ["http", "https", "ftp"];
 /// The beginning of a URL for an Android app.
 const INTENT: &str = "intent:";
-/// The parameter of such a URL with a page for visitors who don't have the app.
+/// The parameter of an `intent:` URL that names a web page for visitors who don't have the app.
 const FALLBACK: &str = "S.browser_fallback_url=";
 /// Schemes that run code or read files in the visitor's browser. No setting allows them.
 pub(crate) const UNSAFE_SCHEMES: [&str; 5] = ["javascript", "vbscript", "data", "blob", "file"];
@@ -48,13 +48,11 @@ pub struct UrlHash(pub [u8; 16]);
 /// Why a text can't be a target.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetUrlError {
-    /// The text is empty.
     #[error("give the URL that the link should lead to")]
     Empty,
-    /// The text is longer than [`MAX_TARGET_LENGTH`].
     #[error("the URL has {length} bytes; use at most {MAX_TARGET_LENGTH}")]
     TooLong {
-        /// Its length in bytes, after encoding.
+        /// The URL's length in bytes, after encoding.
         length: usize,
     },
     /// The text contains a control character. A line break would split the response's header.
@@ -72,16 +70,12 @@ pub enum TargetUrlError {
     /// A URL for an Android app has an unusual form.
     #[error("write the URL as intent://host/path#Intent;scheme=https;…;end, with at most one web page as its fallback")]
     Intent,
-    /// There is no host.
     #[error("the URL has no host; write it as https://host/path")]
     NoHost,
-    /// The host is invalid.
     #[error("the host is invalid: {0}")]
     BadHost(url::ParseError),
-    /// The host contains a character that isn't allowed there.
     #[error("the host contains the character `{0}`, which isn't allowed in a host")]
     BadHostCharacter(char),
-    /// The port is invalid.
     #[error("the port must be a number up to 65535, not `{0}`")]
     BadPort(String),
 }
@@ -99,7 +93,7 @@ impl TargetUrl {
 
     /// The query, without its question mark. Empty if there is none.
     pub fn query(&self) -> &str {
-        // Every redirect asks, and this is quicker if there is none.
+        // A fast path for targets without a query, because every redirect calls this.
         if self.0.as_bytes().contains(&b'?') { around_query(&self.0).1 } else { "" }
     }
 
@@ -136,7 +130,7 @@ impl TargetUrl {
         })
     }
 
-    /// Redirects need the host, so this doesn't parse the whole URL.
+    /// The canonical host. Redirects call this, so it avoids parsing the whole URL.
     fn host(&self) -> Option<Cow<'_, str>> {
         if let Some(host) = self.plain_https_host() {
             return Some(host.into());
@@ -235,7 +229,7 @@ fn is_web(scheme: &str) -> bool {
     WEB_SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(scheme))
 }
 
-/// In other forms, Android could find a host that lists of domains don't see.
+/// Whether an `intent:` URL has the usual form. In other forms, Android could open a host that blocklists miss.
 fn is_usual_intent(url: &TargetUrl) -> bool {
     let has_valid_host = |url: &str| Parts::split(url).is_some_and(|parts| parts.check().is_ok());
     let is_page =

@@ -1,4 +1,4 @@
-//! The one way from a name to a time zone.
+//! Looks up time zones by name. All lookups go through this module.
 //!
 //! The system's zones come first, because its updates bring new rules. The zones that are built into Stint fill the
 //! gaps: Debian 13 lacks older names such as `Asia/Calcutta`, which browsers still send.
@@ -12,7 +12,6 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 static DATABASES: LazyLock<[TimeZoneDatabase; 2]> =
     LazyLock::new(|| [jiff::tz::db().clone(), TimeZoneDatabase::bundled()]);
 
-/// No time zone has the name.
 #[derive(Debug, thiserror::Error)]
 #[error("this is not the name of a time zone, such as Europe/Berlin or UTC")]
 pub struct UnknownTimeZone;

@@ -21,10 +21,8 @@ pub struct UnixMs(i64);
 /// Why a text or number isn't a valid time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TimestampError {
-    /// The text isn't in the format of RFC 3339.
     #[error("use RFC 3339 with a time zone, such as 2030-01-31T12:00:00Z")]
     Malformed,
-    /// The time is before 1970 or after 9999.
     #[error("use a time between the years 1970 and 9999")]
     OutOfRange,
 }
@@ -46,7 +44,7 @@ impl UnixMs {
         i64::try_from(unix_ms).map_or(Self::MAX, |ms| Self(ms.min(Self::MAX.0)))
     }
 
-    /// So much earlier, but not before 1970.
+    /// Subtracts `time`, saturating at the start of 1970.
     #[must_use]
     pub fn minus(self, time: Duration) -> Self {
         Self::from_clock(self.get().unsigned_abs().saturating_sub(time.as_millis().try_into().unwrap_or(u64::MAX)))

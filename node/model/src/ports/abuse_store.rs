@@ -11,16 +11,15 @@ use crate::domain::timestamp::UnixMs;
 /// A blocked or allowed domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DomainEntry {
-    /// The hosts to which it applies.
+    /// The hosts to which the entry applies.
     pub pattern: HostPattern,
-    /// Whether they are allowed. Otherwise they are blocked.
+    /// True for an allowlist entry, false for a blocklist entry.
     pub is_allowed: bool,
 }
 
 /// All reports of one link for one reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The link's key.
     pub link: Key,
     /// The reason, such as `phishing`.
     pub reason: String,
@@ -28,7 +27,7 @@ pub struct Report {
     pub comment: Option<Title>,
     /// How many reports there are.
     pub count: i64,
-    /// The time of the latest one.
+    /// The time of the latest report.
     pub reported_at: UnixMs,
 }
 

@@ -8,11 +8,11 @@ use crate::domain::timestamp::UnixMs;
 /// An administrative change that somebody has requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditEvent {
-    /// When it was requested.
+    /// When the change was requested.
     pub at: UnixMs,
-    /// The name of the API key that requested it, or the address of the person.
+    /// The name of the API key that requested the change, or the address of the person.
     pub key_name: String,
-    /// The number of that key, if it is in the database.
+    /// The ID of the requesting API key, if the key is in the database.
     pub key_id: Option<i64>,
     /// The kind of change, such as `key.revoke`.
     pub action: String,
@@ -23,9 +23,8 @@ pub struct AuditEvent {
 /// An entry of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditEntry {
-    /// Its number. Later entries have higher ones.
+    /// Later entries have higher IDs.
     pub id: i64,
-    /// The change.
     pub event: AuditEvent,
     /// Whether the change succeeded. `None` while it is in progress, or if it was interrupted.
     pub succeeded: Option<bool>,

@@ -56,7 +56,7 @@ pub trait ChangeFeed: Send + Sync + std::fmt::Debug + 'static {
     /// number.
     async fn read(&self, after: i64, missing: &[i64], limit: usize) -> Result<ChangePage, StoreError>;
 
-    /// Deletes some of the changes that are older than an hour, the lowest numbers first. Returns how many; 0 means
-    /// that none are left. The newest of them is kept, so that its number still shows where the record begins.
+    /// Deletes a batch of changes that are older than an hour, the lowest numbers first. Returns how many; 0 means that
+    /// none are left. The newest old change is kept, so that its number still shows where the record begins.
     async fn forget_old_changes(&self) -> Result<u64, StoreError>;
 }

@@ -47,7 +47,7 @@ pub struct Batch {
     pub cost: usize,
 }
 
-/// The two ends of a queue that isn't empty.
+/// The oldest and the newest batch of a click queue that isn't empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backlog {
     /// When the oldest batch arrived.
@@ -60,7 +60,7 @@ pub struct Backlog {
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionTime {
     pub usual: Duration,
-    /// If that saves dividing a partition. At least 1.5 times the usual time.
+    /// The limit if a longer transaction avoids splitting a partition. At least 1.5 times `usual`.
     pub longest: Duration,
 }
 
@@ -78,8 +78,8 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// `None` if the queue is empty.
     async fn backlog(&self) -> Result<Option<Backlog>, StoreError>;
 
-    /// Makes `process` the one that counts, for this time from now. Returns false if it is another process's turn. Turns
-    /// only save work: the counts are right without them.
+    /// Acquires or renews the lease for counting clicks, for `time` from now. Returns false if another process holds
+    /// it. The lease only avoids duplicate work: the counts are right without it.
     async fn acquire_lease(&self, process: u128, time: Duration) -> Result<bool, StoreError>;
 
     /// The oldest batches of each owner.
@@ -91,7 +91,8 @@ pub trait ClickQueue: Send + Sync + std::fmt::Debug + 'static {
     /// How long [`ClickQueue::count_batches`] may take without holding up other work.
     fn transaction_time(&self) -> TransactionTime;
 
-    /// Deletes the newest batches of each owner whose batches cost more than this together. Returns their clicks.
+    /// Deletes the newest batches of each owner whose batches together cost more than `max_cost`. Returns the number of
+    /// dropped clicks.
     async fn drop_excess(&self, max_cost: u32) -> Result<u64, StoreError>;
 }
 

@@ -64,7 +64,7 @@ pub struct Reset {
     pub link: Key,
     pub owner: OwnerId,
     pub domain: Option<DomainId>,
-    /// The hand-overs in the link's history, each with the version that it made.
+    /// The link's changes of owner, as (the link's version afterwards, time).
     pub hand_overs: Vec<(i64, UnixMs)>,
     pub at: UnixMs,
 }
@@ -79,7 +79,7 @@ pub struct Sweep {
     pub positions: HashMap<&'static str, Option<String>>,
 }
 
-/// Tells the counting of clicks whether they need sums for each short domain.
+/// Tells the click counter whether it must keep sums for each short domain.
 pub trait KnowsDomains: Send + Sync + std::fmt::Debug + 'static {
     /// Whether there is a domain besides the first. The answer comes from memory.
     fn has_further(&self) -> bool;

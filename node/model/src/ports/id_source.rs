@@ -45,7 +45,6 @@ impl IdRun {
         Some(Self { first: spec.id(counters.start())?, count: counters.len(), step: spec.stride })
     }
 
-    /// The first ID.
     pub const fn first(self) -> u64 {
         self.first
     }
@@ -65,7 +64,6 @@ impl IdRun {
         self.first.saturating_add(self.count.saturating_mul(self.step))
     }
 
-    /// Iterates over the IDs.
     pub fn ids(self) -> impl Iterator<Item = u64> {
         (0..self.count).map(move |n| self.first + n * self.step)
     }
@@ -96,7 +94,7 @@ pub trait KeySource: Send + Sync + std::fmt::Debug + 'static {
     async fn next_key(&self) -> Result<Key, IdError>;
 }
 
-/// The namespaces that clients create, and their IDs. A namespace of a pattern begins when its IDs are first needed.
+/// The namespaces that clients create, and their IDs. A namespace that matches a pattern is created at its first use.
 #[async_trait]
 pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` IDs, in as few runs as the reserved blocks allow.
@@ -105,7 +103,7 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// Returns exactly `count` consecutive IDs. `None` if the namespace has a stride or is scrambled.
     async fn issue_consecutive(&self, namespace: &NamespaceName, count: u64) -> Result<Option<IdRun>, IdError>;
 
-    /// Returns one ID if this node has reserved it. Otherwise, it has no effect.
+    /// Issues one of this node's reserved IDs without waiting. If there is none, returns `None` and has no effect.
     fn issue_reserved(&self, namespace: &NamespaceName) -> Option<u64>;
 
     /// Starts to reserve IDs of a namespace. Returns whether this node has all that it can get for now.
@@ -114,10 +112,10 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// [`IdError`] if the namespace doesn't exist, or if the allocators don't respond.
     async fn warm_up(&self, namespace: &NamespaceName) -> Result<bool, IdError>;
 
-    /// Like [`Self::warm_up`], but a namespace of a pattern doesn't begin.
+    /// Like [`Self::warm_up`], but doesn't create a namespace that matches a pattern.
     ///
     /// # Errors
-    /// [`IdError`] if the namespace neither exists nor could begin, or if the allocators don't respond.
+    /// [`IdError`] if the namespace neither exists nor could be created, or if the allocators don't respond.
     async fn prepare(&self, namespace: &NamespaceName) -> Result<(), IdError>;
 
     /// The shape of a namespace whose IDs are about to be issued. `None` if they are plain counters.
@@ -129,7 +127,7 @@ pub trait NamespaceSource: Send + Sync + std::fmt::Debug + 'static {
     /// The stride of a namespace, if this node has used it and knows that it is ordered.
     fn stride_if_ordered(&self, namespace: &NamespaceName) -> Option<u64>;
 
-    /// The name in metrics of a namespace that has issued IDs: its own, or the prefix of its pattern.
+    /// The metrics label for a namespace that has issued IDs: its name, or the prefix of its pattern.
     fn label(&self, namespace: &NamespaceName) -> NamespaceName;
 
     /// Creates a namespace. A scrambled one gets a random key. The returned flag tells whether it is new.
@@ -159,28 +157,22 @@ pub trait SnowflakeSource: Send + Sync + std::fmt::Debug + 'static {
 /// Why no ID is available.
 #[derive(Debug, thiserror::Error)]
 pub enum IdError {
-    /// No block arrived in time.
     #[error("no reserved IDs are left, and no new block arrived within {waited:?}")]
     Stalled {
         /// How long the request waited.
         waited: Duration,
     },
-    /// The allocator refused the request.
     #[error("the allocator refused the request")]
     Refused(#[source] Refusal),
-    /// The source has no IDs left.
     #[error("the ID source has no IDs left")]
     Exhausted,
-    /// The allocator didn't respond.
     #[error("the allocator didn't respond")]
     Allocator(#[from] CoordinationError),
     /// The database couldn't confirm the block.
     #[error("the block could not be recorded in the database")]
     Fence(#[source] StoreError),
-    /// Another source took over the lane while this one was running.
     #[error("another ID source has taken over this lane of the database")]
     LaneTaken,
-    /// No Snowflake ID can be created at the moment.
     #[error("no Snowflake ID can be created at the moment")]
     Snowflake(#[from] SnowflakeError),
 }
@@ -191,31 +183,29 @@ pub enum SnowflakeError {
     /// The wall clock is behind the last ID.
     #[error("this node's clock went back by {by:?}; it creates no IDs until the clock has caught up")]
     ClockWentBack {
-        /// How far it is behind the last ID.
+        /// How far the clock is behind the last ID's timestamp.
         by: Duration,
     },
-    /// All IDs of this millisecond are used, and the clock doesn't move on.
     #[error("all IDs of this millisecond are used, and this node's clock has stopped")]
     ClockStopped,
     /// The lease's window hasn't begun.
     #[error("the worker lease begins in {wait:?} by this node's clock; if this lasts, see `stint cluster status`")]
     TooEarly {
-        /// The time until it begins.
+        /// The time until the lease begins.
         wait: Duration,
     },
     /// The wall clock is after the end of the lease's window, although the lease hasn't ended.
     #[error("this node's clock is {by:?} past the end of its worker lease: it is ahead of the allocator's clock")]
     TooLate {
-        /// How far it is after the end.
+        /// How far the clock is past the end of the lease.
         by: Duration,
     },
     /// An ID was created, but can't be used.
     #[error("an ID was created but discarded, because it failed the check `{what}`")]
     Discarded {
-        /// What is wrong with it.
+        /// The name of the failed check.
         what: &'static str,
     },
-    /// No worker ID has been leased yet.
     #[error("no worker ID is leased yet, because the allocator hasn't responded")]
     NotLeased,
     /// The lease has ended or was lost.
@@ -224,10 +214,9 @@ pub enum SnowflakeError {
     /// Every worker ID of the pool `snowflake` is leased, or blocked by a released lease.
     #[error("every worker ID is leased or blocked; none is free before {}", UnixMs::from_clock(*.free_at_ms))]
     NoWorkerFree {
-        /// When one may become free, by the allocator's clock, in Unix milliseconds.
+        /// When a worker ID may become free, by the allocator's clock, in Unix milliseconds.
         free_at_ms: u64,
     },
-    /// The node is stopping.
     #[error("this node is stopping")]
     Stopping,
 }
@@ -243,7 +232,7 @@ pub async fn submit(allocator: &dyn Allocator, command: Command) -> Result<Reply
     }
 }
 
-/// Sets the allocators' time back to their clocks. Returns by how many milliseconds.
+/// Resets the allocators' replicated time to their wall clocks. Returns by how many milliseconds it went back.
 ///
 /// # Errors
 /// As [`submit`].

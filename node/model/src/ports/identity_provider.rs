@@ -10,7 +10,7 @@ use crate::domain::claims::Claims;
 /// The secrets of one sign-in. Only the browser in which it began keeps them, so nobody else can finish it.
 #[derive(Serialize, Deserialize)]
 pub struct Attempt {
-    /// Comes back with the browser.
+    /// OAuth's `state` parameter, which the provider's redirect brings back.
     pub state: String,
     /// Comes back in the ID token.
     pub nonce: String,
@@ -18,24 +18,24 @@ pub struct Attempt {
     pub verifier: String,
 }
 
-/// What the provider gives for a code.
+/// What the provider returns in exchange for an authorization code.
 pub struct Proof {
     /// The claims of the ID token.
     pub claims: Claims,
-    /// With this, the provider tells more about the person.
+    /// The token for the provider's userinfo endpoint.
     pub access_token: String,
 }
 
 /// Why the provider hasn't said who somebody is. The texts are for the log, and contain no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProviderError {
-    /// It can't be reached, or has a failure of its own.
+    /// The provider can't be reached, or has an internal error.
     #[error("the provider is unavailable: {0}")]
     Unavailable(String),
-    /// It doesn't accept the code, which is usually old or used.
+    /// The provider refuses the authorization code, usually because it has expired or was used.
     #[error("the provider refused the code: {0}")]
     Code(String),
-    /// Its answer fails a check, or doesn't fit the settings.
+    /// The provider's answer fails a check, or doesn't fit the settings.
     #[error("the provider's answer is not accepted: {0}")]
     Answer(String),
 }

@@ -12,59 +12,46 @@ use crate::domain::timestamp::UnixMs;
 /// A stored API key, without the secret.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyRecord {
-    /// Its number.
     pub id: i64,
-    /// The key's name for people.
+    /// The key's display name.
     pub name: Title,
-    /// The owner.
     pub owner: OwnerId,
-    /// The owner's name.
     pub owner_name: Title,
-    /// What the key allows.
     pub scopes: Scopes,
-    /// The namespaces to which it is limited.
+    /// The ID namespaces that the key may use.
     pub namespaces: Namespaces,
-    /// When it was created.
     pub created_at: UnixMs,
-    /// When it was revoked, if it was.
     pub revoked_at: Option<UnixMs>,
-    /// From this time on, it doesn't work any more.
     pub expires_at: Option<UnixMs>,
-    /// When it was last used, to the minute.
+    /// When the key was last used, to the minute.
     pub last_used_at: Option<UnixMs>,
-    /// `None` if no person made it, or if their account is gone.
+    /// The person who created the key. `None` if no person did, or if their account is gone.
     pub made_by: Option<PersonId>,
 }
 
 /// A new API key to store.
 #[derive(Clone, Debug)]
 pub struct NewKey {
-    /// The key's name for people.
+    /// The key's display name.
     pub name: Title,
     /// The owner's name. If there is no such owner, a new one is created.
     pub owner_name: Title,
-    /// The owner's number, if it is known. It then counts instead of the name, which may have changed.
+    /// The owner's ID, if known. It takes precedence over `owner_name`, which may have changed.
     pub owner: Option<OwnerId>,
-    /// Who makes it.
     pub maker: Maker,
-    /// What the key allows.
     pub scopes: Scopes,
-    /// The namespaces to which it is limited.
+    /// The ID namespaces that the key may use.
     pub namespaces: Namespaces,
-    /// From this time on, it doesn't work any more.
     pub expires_at: Option<UnixMs>,
-    /// The key's hash.
     pub hash: ApiKeyHash,
-    /// When it was created.
     pub created_at: UnixMs,
 }
 
 /// Who makes an API key, and so sees its secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maker {
-    /// This person.
     Person(PersonId),
-    /// Somebody with the key that has this number. The new key counts as made by whoever made that one.
+    /// The holder of the API key with this ID. The new key inherits that key's `made_by`.
     Key(i64),
     /// Somebody with the admin key, or a key from a file.
     Unknown,

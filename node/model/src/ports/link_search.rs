@@ -12,8 +12,8 @@ use crate::domain::link::Link;
 use crate::domain::on_domain::OnDomain;
 use crate::domain::search_text::Words;
 
-/// A page of links ends with the one with which it reaches this [weight](Link::weight). It has room for 1,000 links
-/// with targets of 1.7 kB.
+/// The size limit of a page of links: the page ends once their total [weight](Link::weight) reaches it. That is enough
+/// for 1,000 links with targets of 1.7 kB.
 pub const PAGE_BYTES: usize = 2 << 20;
 
 /// Returns the text by which a link can be found, or `None` if it was deleted.
@@ -22,11 +22,11 @@ pub type TextOf = dyn Fn(&Link) -> Option<String> + Send + Sync;
 /// Receives links one at a time.
 pub type EachLink<'a> = dyn Fn(Link) + Send + Sync + 'a;
 
-/// What a search needs of the links that aren't indexed. A store may leave out those that certainly don't match.
+/// A prefilter for links that aren't indexed yet. The store may use it to skip links that can't match the search.
 pub struct Clues<'a> {
-    /// One of these is in the text of each match. See [`Words::clue`].
+    /// The text of every matching link contains one of these substrings. See [`Words::clue`].
     pub parts: [&'a str; 2],
-    /// Whether the code of this key contains one of them.
+    /// Whether the generated code of a link key contains one of `parts`.
     pub are_in_code: &'a (dyn Fn(Key) -> bool + Sync),
 }
 
@@ -39,16 +39,16 @@ impl std::fmt::Debug for Clues<'_> {
 /// Which links to index next.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexBatch {
-    /// The batch ends with the link with which it reaches this cost: the bytes of its links and their texts.
+    /// The batch size, in bytes of links and their search texts. The batch ends once it reaches this size.
     pub cost: usize,
     /// How many entries at the beginning of the queue are left out, because they can't be indexed at the moment.
     pub skipped: u32,
 }
 
-/// What a batch has done.
+/// The result of indexing one batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Indexed {
-    /// Its cost. 0 if there was nothing to do.
+    /// The bytes of links and search texts that were processed. 0 if there was nothing to do.
     pub cost: usize,
     /// Roughly how many entries are still waiting.
     pub waiting: u64,
@@ -59,7 +59,7 @@ pub struct Indexed {
 pub struct ClickPosition {
     /// How often the last link of the previous page was followed.
     pub clicks: i64,
-    /// The key of that link.
+    /// The key of the previous page's last link.
     pub key: Key,
 }
 
@@ -80,10 +80,10 @@ pub trait LinkSearch: Send + Sync + std::fmt::Debug + 'static {
         each: &EachLink<'_>,
     ) -> Result<Option<i64>, StoreError>;
 
-    /// Adds some of these links to the index.
+    /// Adds a batch of waiting links to the search index.
     async fn index_links(&self, text_of: &TextOf, batch: IndexBatch) -> Result<Indexed, StoreError>;
 
-    /// How long one such batch should take.
+    /// How long one call of [`Self::index_links`] should take.
     fn batch_time(&self) -> Duration;
 
     /// How many live links the owner has, or `most` if it has more.
@@ -107,7 +107,7 @@ pub fn is_full_page<'a>(links: impl ExactSizeIterator<Item = &'a Link>, limit: u
     links.len() >= limit || links.map(Link::weight).sum::<usize>() >= PAGE_BYTES
 }
 
-/// Makes one page out of the links of several: the newest first, and each once.
+/// Merges the links of several pages into one page: newest first, without duplicates.
 pub fn keep_newest(links: &mut Vec<Link>, limit: usize) {
     links.sort_unstable_by_key(|link| Reverse((link.created_at, link.key)));
     links.dedup_by_key(|link| link.key);

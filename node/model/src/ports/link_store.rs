@@ -47,7 +47,6 @@ pub enum StoreError {
     /// The store contains an invalid value.
     #[error("the link store contains an invalid value: {what}")]
     Corrupt {
-        /// Which value.
         what: &'static str,
     },
 }
@@ -76,34 +75,35 @@ impl StoreError {
 /// A new link to store.
 #[derive(Clone, Debug)]
 pub struct NewLink {
-    /// Its key. If the alias is a valid code on the first domain, this is the alias's key. Otherwise it was issued for
-    /// this link.
+    /// The link key. If the alias is a valid code on the first domain, this is that code's key. Otherwise it was issued
+    /// for this link.
     pub key: Key,
     /// The alias, unless it has determined the key.
     pub alias: Option<Alias>,
-    /// Where its name answers. The store qualifies all names and forms with this domain.
+    /// The hosts on which the link's name works. The store prefixes all names and alias forms with this domain.
     pub place: Place,
-    /// What the store needs to know about codes. Only set on a further domain.
+    /// Lets the store detect collisions between codes and aliases. Only set on a further domain.
     pub codes: Option<Box<Codes>>,
-    /// The forms that its alias shares with similar ones.
+    /// Normalized forms of the alias (caseless, look-alike), by which the store detects similar aliases.
     pub forms: Vec<AliasForm>,
-    /// The names above its alias, which must not belong to another owner.
+    /// The alias's path prefixes, such as `shop` for `shop/login`. They must not belong to another owner.
     pub parents: Vec<Parent>,
-    /// Its former names, or the link to which it points.
+    /// The link's former names or, for a pointer, the link to which it points.
     pub naming: Sparse<Naming>,
-    /// The pointers for its former names, which all differ. If one can't be created, the link isn't either.
+    /// The pointers for the link's former names, without duplicates. If a pointer can't be created, neither is the
+    /// link.
     pub pointers: Vec<Self>,
     /// A random number for links with an alias. If it is unknown whether a commit succeeded, it shows whether the
     /// stored link comes from this request. Links with a generated code don't need it, because their key was issued
     /// only once.
     pub nonce: Option<i32>,
-    /// The owner.
     pub owner: OwnerId,
     /// The content. It is `None` for a pointer, and if a deleted link is restored so that its name stays reserved.
     pub content: Option<LinkContent>,
     /// When the link was created. For restored links, this is in the past.
     pub created_at: UnixMs,
-    /// The clicks with which its total starts. They belong to no day, and count only if this link is created.
+    /// The initial click total of a restored link. These clicks belong to no day, and count only if the link is
+    /// created.
     pub clicks: u64,
     /// When the request to create it was made.
     pub requested_at: UnixMs,
@@ -114,23 +114,24 @@ pub struct NewLink {
     pub idempotency: Option<Idempotency>,
 }
 
-/// On a further domain, no key reserves a name. So codes and aliases could meet, unless the store checks these.
+/// What the store checks so that a generated code and an alias can't collide on a further domain. There, unlike on the
+/// first domain, an alias doesn't occupy the link key of the same code.
 #[derive(Clone, Debug)]
 pub struct Codes {
     /// The code of the new link's key, which is stored as one of its names.
     pub own: Alias,
-    /// The key whose code is the alias. An older link of the first domain may have it.
+    /// If the alias is a valid code: that code's key. An older link of the first domain may have this key.
     pub key_of_alias: Option<Key>,
     /// The names that answer on the domain.
     pub names: NameSet,
 }
 
-/// A form that similar aliases share, such as [`Alias::caseless_form`]. It leads to the first link that had it.
+/// A normalized form that similar aliases share, such as [`Alias::caseless_form`]. The store maps each form to the
+/// first link that had it.
 #[derive(Clone, Debug)]
 pub struct AliasForm {
-    /// The form.
     pub name: Alias,
-    /// With whom the new link can share the form.
+    /// Which other links may have the same form.
     pub sharing: Sharing,
     /// Whether the form is stored for the new link. Otherwise, it is only checked.
     pub is_stored: bool,
@@ -147,7 +148,7 @@ pub enum Sharing {
     Nobody,
 }
 
-/// Where the link `shop`, or a similar one, is found for a new alias `shop/login`.
+/// How to look up a path prefix of a new alias: for `shop/login`, the link `shop` or a link with a similar name.
 #[derive(Clone, Debug)]
 pub enum Parent {
     /// The key of a valid code.
@@ -157,15 +158,15 @@ pub enum Parent {
 }
 
 impl NewLink {
-    /// The hash under which the link can be reused, if it can. A link with tags has one even without `reuse`, because a
-    /// later request may ask for it.
+    /// The URL hash by which later requests can find and reuse the link, if it is reusable. A link with tags gets a
+    /// hash even without `reuse`, because a later request may ask for reuse.
     pub fn reusable_hash(&self) -> Option<UrlHash> {
         let content = self.content.as_ref()?;
         let is_reusable = self.reuse || (!content.tags.is_empty() && self.nonce.is_none() && content.is_plain());
         is_reusable.then(|| content.url.hash(&content.tags).on(self.place.domain()))
     }
 
-    /// The names with which its own can conflict.
+    /// The set of existing names with which this link's names can conflict.
     pub fn neighbours(&self) -> NameSet {
         self.codes.as_ref().map_or(NameSet::FIRST, |codes| codes.names)
     }
@@ -175,7 +176,7 @@ impl NewLink {
         std::iter::once(self).chain(&self.pointers)
     }
 
-    /// The link that is created from this.
+    /// The first version of the link, as it will be stored.
     pub fn link(&self) -> Link {
         let (alias, created_at, content) = (self.alias.clone(), self.created_at, self.content.clone());
         Link {
@@ -203,7 +204,6 @@ pub struct Idempotency {
 /// The result for one link of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CreateOutcome {
-    /// The link was created.
     Created(Link),
     /// The owner already had a link with the same target.
     Reused(Link),
@@ -211,7 +211,7 @@ pub enum CreateOutcome {
     Replayed {
         /// The link in its current state.
         link: Link,
-        /// Whether that request created the link. Otherwise, it reused one.
+        /// Whether the earlier request created the link, instead of reusing an existing link.
         created: bool,
     },
     /// The same idempotency key was used before, for another request.
@@ -219,7 +219,6 @@ pub enum CreateOutcome {
     /// The key is taken. Either a custom alias has the generated code, or another link has the code that was requested
     /// as an alias.
     KeyTaken,
-    /// The alias is taken.
     AliasTaken,
     /// Another link has a similar alias.
     SimilarAliasTaken,
@@ -256,7 +255,7 @@ pub enum VisitOutcome {
 pub struct ListPosition {
     /// When the last link of the previous page was created.
     pub created_at: UnixMs,
-    /// The key of that link.
+    /// The key of the previous page's last link.
     pub key: Key,
 }
 
@@ -335,7 +334,7 @@ pub struct LaneMark {
 /// Stores the records that prevent a database from being used with the wrong source of IDs or the wrong code key.
 #[async_trait]
 pub trait FenceStore: Send + Sync + std::fmt::Debug + 'static {
-    /// Records `fingerprint` as that of the database's code key, unless there already is one. Returns the recorded one.
+    /// Stores `fingerprint` as the code key's fingerprint, unless the database has one. Returns the stored fingerprint.
     async fn claim_code_key(&self, fingerprint: &str) -> Result<String, StoreError>;
 
     /// The lane's source and mark, if the lane has a source.

@@ -14,18 +14,15 @@ use crate::domain::timestamp::UnixMs;
 /// A person to store.
 #[derive(Clone, Copy, Debug)]
 pub struct NewPerson<'a> {
-    /// Their address.
     pub address: &'a Address,
-    /// Their name.
     pub name: &'a Title,
-    /// What their sessions must contain.
+    /// A session of this person is valid only if it contains this stamp.
     pub stamp: Stamp,
 }
 
 /// Who has made an invitation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Inviter {
-    /// This person.
     Person(PersonId),
     /// Somebody who had signed in with this API key.
     Key(ApiKeyHash),
@@ -34,17 +31,15 @@ pub enum Inviter {
 /// An invitation, without its secret. A team has at most one for each address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invitation {
-    /// The SHA-256 of the secret in its link.
+    /// The SHA-256 of the secret in the invitation's URL.
     pub hash: [u8; 32],
     /// The team that invites.
     pub team: Team,
     /// Who is invited.
     pub address: Address,
-    /// What they become. `None` if they only choose a new password.
+    /// The rank that the invited person gets. `None` for a password reset.
     pub rank: Option<Rank>,
-    /// Who has made it.
     pub inviter: Inviter,
-    /// From this time on, it doesn't work any more.
     pub expires_at: UnixMs,
 }
 
@@ -59,7 +54,7 @@ pub enum Holding {
     Links,
     /// Links in the bin.
     Bin,
-    /// A short domain that names the team.
+    /// A short domain whose list of allowed teams includes the team.
     Domain,
 }
 
@@ -75,14 +70,14 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// The owner with this name. If there is none, a new one is created.
     async fn put_team(&self, name: &Title) -> Result<Team, StoreError>;
 
-    /// Renames a team. Returns false, and changes nothing, if it no longer has its name, or the new one is taken.
+    /// Renames a team. Returns false, and changes nothing, if it was renamed in the meantime or `name` is taken.
     async fn rename_team(&self, team: &Team, name: &Title) -> Result<bool, StoreError>;
 
     /// What keeps a team from being removed at this time.
     async fn holdings(&self, team: OwnerId, now: UnixMs) -> Result<Vec<Holding>, StoreError>;
 
-    /// Removes a team with its invitations and shares. Its name is free again, but never its number. Returns false, and
-    /// changes nothing, if it has [`PeopleStore::holdings`].
+    /// Removes a team with its invitations and shared statistics. Its name can be used again, but its ID can't. Returns
+    /// false, and changes nothing, if the team has [`PeopleStore::holdings`].
     async fn remove_team(&self, team: OwnerId, now: UnixMs) -> Result<bool, StoreError>;
 
     /// Whether anybody has a password.
@@ -115,32 +110,33 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
         subject: &str,
     ) -> Result<Option<PersonId>, StoreError>;
 
-    /// Changes a person's name.
     async fn rename_person(&self, id: PersonId, name: &Title) -> Result<(), StoreError>;
 
     /// Deletes the links that reset a person's password, and replaces the password and the stamp. Returns false, and
     /// keeps the password, if the stamp or the operator flag is no longer that of `person`.
     async fn set_password(&self, person: &Person, password_hash: &str, stamp: Stamp) -> Result<bool, StoreError>;
 
-    /// Makes a person an operator, or ends that.
+    /// Grants or revokes a person's operator rights.
     async fn set_operator(&self, id: PersonId, is_operator: bool) -> Result<(), StoreError>;
 
     /// Gives a person a role in a team, unless they are marked as removed from it. `None` takes the role away.
     async fn set_role(&self, id: PersonId, team: OwnerId, role: Option<Role>) -> Result<(), StoreError>;
 
-    /// Takes all roles from a person, and replaces their stamp. Marks of removals stay.
+    /// Takes all roles from a person, and replaces their stamp to end their sessions. Where the person is marked as
+    /// removed, that mark stays.
     async fn end_rights(&self, id: PersonId, stamp: Stamp) -> Result<(), StoreError>;
 
     /// Removes a person from a team, and replaces their stamp. With `None`, removes them from all, and erases their
     /// name and address. Somebody from single sign-on is marked as removed.
     async fn remove_person(&self, person: &Person, team: Option<OwnerId>, stamp: Stamp) -> Result<(), StoreError>;
 
-    /// Takes away the mark of [`PeopleStore::remove_person`]. The person has no role there until they sign in again.
+    /// Clears the "removed" mark that [`PeopleStore::remove_person`] set. The person gets their role back only at their
+    /// next sign-in.
     async fn let_back_in(&self, id: PersonId, team: Option<OwnerId>) -> Result<(), StoreError>;
 
-    /// Deletes the invitations that a person may no longer make, and the person if nothing is left to know about them.
-    /// Somebody whom the provider gives no role is kept for their keys and shares, since nobody has decided about
-    /// these.
+    /// Deletes the invitations that a person may no longer make, and the person too if no rights or "removed" marks
+    /// remain. A person who got no role from single sign-on is kept while they have API keys or shared statistics,
+    /// because no admin has reviewed those yet.
     async fn tidy_person(&self, id: PersonId) -> Result<(), StoreError>;
 
     /// Stores an invitation in place of the team's earlier one for its address. Deletes all that have expired by `now`.
@@ -169,7 +165,7 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// The colour that a team has chosen for its QR codes.
     async fn team_color(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError>;
 
-    /// Changes that colour.
+    /// Sets the colour of a team's QR codes.
     async fn set_team_color(&self, team: OwnerId, color: DarkColor) -> Result<(), StoreError>;
 
     /// The domain that the team's forms for new links preselect. `None` is the first domain.

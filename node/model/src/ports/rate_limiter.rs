@@ -23,7 +23,7 @@ pub trait RateLimiter: Send + Sync + std::fmt::Debug + 'static {
     /// Takes `wanted` actions from the client's allowance, or as many as are left.
     async fn take(&self, client: Client, wanted: u32) -> Taken;
 
-    /// Charges the client for an action that already happened. If its allowance is used up, none is granted, and the
-    /// debt is taken from what comes back later. The debt is never more than the whole allowance.
+    /// Charges the client for an action that already happened. If the allowance is used up, nothing is granted, and the
+    /// client goes into debt, which later refills pay off. The debt is never more than the whole allowance.
     async fn charge(&self, client: Client) -> Taken;
 }

@@ -10,14 +10,14 @@ use crate::domain::bin::Binned;
 use crate::domain::history::Actor;
 use crate::domain::timestamp::UnixMs;
 
-/// A request for one page of the bin, with the link that was deleted last first.
+/// A request for one page of the bin, most recently deleted first.
 #[derive(Clone, Copy, Debug)]
 pub struct BinQuery {
     /// The links' owner. `None` selects all links.
     pub owner: Option<OwnerId>,
     /// Whether anonymous links count as the owner's too.
     pub with_anonymous: bool,
-    /// Only links after this position, whose time is that of the deletion.
+    /// Only links after this position. Here, its `created_at` holds the time of deletion.
     pub after: Option<ListPosition>,
     /// The current time. Links whose time in the bin is over are left out.
     pub now: UnixMs,

@@ -31,7 +31,7 @@ impl RetentionClock {
         Self { node, database: None }
     }
 
-    /// The time with which to date new data.
+    /// The timestamp for new data: the database's time if it is known, and otherwise the node's.
     pub fn stamp(&self) -> UnixMs {
         let of_database = self.database.as_ref().and_then(|database| database.database_ms());
         UnixMs::from_clock(of_database.unwrap_or_else(|| self.node.unix_ms()))

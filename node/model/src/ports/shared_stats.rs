@@ -13,9 +13,8 @@ use crate::domain::timestamp::UnixMs;
 /// Statistics that can be shared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shareable {
-    /// The team that shares them. They can be seen only while the link is this team's.
+    /// The team that shares the statistics. They are visible only while this team owns the link.
     pub owner: OwnerId,
-    /// What they are about.
     pub about: About,
 }
 
@@ -29,7 +28,7 @@ pub enum About {
 }
 
 impl Shareable {
-    /// The number under which they are stored.
+    /// The subject under which the shared statistics are stored.
     pub fn subject(&self) -> Subject {
         match &self.about {
             About::Link(key) => Subject::link(*key),
@@ -53,10 +52,10 @@ pub trait SharedStatsStore: Send + Sync + std::fmt::Debug + 'static {
         limit: usize,
     ) -> Result<Vec<Shareable>, StoreError>;
 
-    /// Makes their address stop working.
+    /// Invalidates the public URL of shared statistics.
     async fn stop_sharing(&self, what: &Shareable) -> Result<(), StoreError>;
 
-    /// The secret under which they are shared.
+    /// The secret in the public URL of these statistics. `None` if they aren't shared.
     async fn secret_of(&self, what: &Shareable) -> Result<Option<String>, StoreError>;
 
     /// What is shared under this secret.

@@ -17,12 +17,12 @@ pub struct Registered {
     pub version: String,
 }
 
-/// What a node must know of, so that it answers correctly.
+/// A feature of short domains that every node must support before it is used. Older releases would answer wrongly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DomainFeature {
     /// Further domains.
     Domains,
-    /// Other hosts, hosts that inherit no names, [`OwnWords`] as names, and the path in the URL for unknown codes.
+    /// Additional hosts, hosts that inherit no names, [`OwnWords`] as aliases, and `{path}` in `unknown_url`.
     HostOptions,
 }
 
@@ -47,9 +47,9 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
         settings: &DomainSettings,
     ) -> Result<bool, StoreError>;
 
-    /// Registers a host as not ready and closed: as another host of the domain that it `serves`, or else as a domain.
-    /// Does nothing if the host is registered, or if that domain isn't ready. From then on, nodes that don't know what it
-    /// uses refuse to start.
+    /// Registers a host as not ready and closed: as an additional host of the domain `serves`, or else as a new domain.
+    /// Does nothing if the host is registered, or if `serves` isn't ready. From then on, nodes of releases without the
+    /// needed [`DomainFeature`] refuse to start.
     async fn add_host(
         &self,
         host: &DomainName,
@@ -57,7 +57,7 @@ pub trait ShortDomainStore: Send + Sync + std::fmt::Debug + 'static {
         inherits_names: bool,
     ) -> Result<(), StoreError>;
 
-    /// Adds to [`ShortDomain::given_words`]. From then on, nodes that don't know these refuse to start.
+    /// Adds to [`ShortDomain::given_words`]. From then on, nodes of releases without this feature refuse to start.
     async fn give_words(&self, domain: DomainId, words: OwnWords) -> Result<(), StoreError>;
 
     /// Sets whether the domain or other host with this number is ready.

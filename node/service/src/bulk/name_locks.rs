@@ -1,5 +1,5 @@
-//! Lets the rows of a bulk request that want the same name take turns, so that the first one gets it. Otherwise, they
-//! could be in two batches that the database commits in either order.
+//! Serializes the rows of a bulk request that want the same name, so that the first row gets it. Otherwise, they could
+//! be in two batches that the database commits in either order.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use futures_util::future::join_all;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-/// After at least so many more names, those that no row waits for are forgotten.
+/// Unused locks are pruned after at least this many new names.
 const REMEMBERED: usize = 4096;
 
 #[derive(Default)]
@@ -16,7 +16,7 @@ pub(super) struct NameLocks(parking_lot::Mutex<Names>);
 #[derive(Default)]
 struct Names {
     locks: HashMap<String, Weak<Mutex<()>>>,
-    /// How many were left when names were last forgotten.
+    /// The size of `locks` after the last pruning.
     kept: usize,
 }
 
@@ -27,7 +27,7 @@ impl NameLocks {
     pub(super) async fn take(&self, names: Vec<&str>) -> Vec<OwnedMutexGuard<()>> {
         let names: BTreeSet<String> = names.into_iter().map(str::to_lowercase).collect();
         let locks: Vec<_> = names.into_iter().map(|name| self.0.lock().lock_of(name).lock_owned()).collect();
-        // Without its budget, Tokio would make some rows yield before they have queued, and later ones could pass.
+        // Tokio's cooperative budget would make some rows yield before they have queued, and later rows could overtake.
         tokio::task::unconstrained(join_all(locks)).await
     }
 }

@@ -30,11 +30,11 @@ const MAX_CLOCK_OFFSET_MS: u64 = 5000;
 pub enum Finding {
     /// According to the allocators' audit, IDs may have been granted twice.
     GrantedTwice,
-    /// A node with these settings exits, and its message.
+    /// A node with these settings would exit with this message.
     CannotStart(String),
     /// Links can't be created or changed.
     Database(WriteBlocker),
-    /// The allocators don't accept the node, and their message.
+    /// The allocators reject the node with this message.
     Rejected(String),
     /// The allocators grant no IDs, because a majority of them is missing.
     NoNewIds {
@@ -46,11 +46,11 @@ pub enum Finding {
     OwnAllocatorStopped(String),
     /// The node can't renew the lease of its Snowflake worker ID.
     LeaseEnds,
-    /// Namespaces have granted their whole quota or range: the first, its bound, and how many others there are.
+    /// Namespaces have granted their whole quota or range: `first` has reached `bound`, and `more` others are used up.
     UsedUp { first: NamespaceName, bound: Bound, more: usize },
     /// Periodic namespaces have no IDs left in the current period: the first, and how many others there are.
     PeriodFull { first: NamespaceName, more: usize },
-    /// The pattern with this prefix begins no further namespace.
+    /// The pattern with this prefix can't create any more namespaces.
     PatternFull(NamespaceName),
     /// This server accepts writes, but another one is the primary.
     SecondPrimary(String),
@@ -60,32 +60,30 @@ pub enum Finding {
     NoLinkKeys,
     /// This node has few IDs of a namespace, although the allocators work.
     FewIds {
-        /// The namespace.
         namespace: NamespaceName,
         /// How long the IDs last.
         lasts: Duration,
     },
     /// Some allocators don't answer.
     AllocatorsDown {
-        /// Their names.
         names: Vec<String>,
-        /// How many more can fail before nodes get no more IDs.
+        /// How many more allocators can fail before nodes get no more IDs.
         spare: usize,
         /// How long this node can create links without new IDs.
         links_last: Option<Duration>,
     },
     /// Some allocators are far behind the leader.
     AllocatorsBehind(Vec<String>),
-    /// The new namespaces of the pattern with this prefix grant no IDs until an operator names its floor.
+    /// The new namespaces of the pattern with this prefix grant no IDs until an operator sets its floor.
     PatternPaused(NamespaceName),
-    /// Namespaces grant no IDs until an operator names their floor.
+    /// Namespaces grant no IDs until an operator sets their floor.
     Paused {
-        /// The first of them, by name.
+        /// The first paused namespace, by name.
         first: NamespaceName,
-        /// How many others there are.
+        /// How many other namespaces are paused.
         more: usize,
     },
-    /// The allocators' time is this far ahead of their clocks.
+    /// The allocators' replicated time is this far ahead of their wall clocks.
     TimeAhead(Duration),
     /// The clock of this allocator differs from those of the majority.
     WrongClock(String),
@@ -122,16 +120,14 @@ pub enum Finding {
 /// The setting that keeps a namespace from granting more IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bound {
-    /// Its quota.
     Quota,
-    /// Its `max`.
     Max,
-    /// Its number of digits, which can't be changed.
+    /// The namespace's number of digits, which can't be changed.
     Digits,
 }
 
 impl Finding {
-    /// Whether users notice it, even if no use fails completely.
+    /// Whether users notice this problem, even if redirects, new links and IDs all still work in part.
     pub const fn is_urgent(&self) -> bool {
         matches!(
             self,
@@ -159,7 +155,8 @@ impl Finding {
 }
 
 impl ReservedIds {
-    /// Whether they will run out soon. Small blocks last only for seconds, which is fine while new ones arrive.
+    /// Whether the reserved IDs will run out soon. Small blocks last only seconds, which is fine while new blocks
+    /// arrive.
     pub fn are_few(&self) -> bool {
         self.is_starved && self.lasts < MIN_HEADROOM
     }
@@ -201,7 +198,8 @@ impl Overview {
         findings
     }
 
-    /// The prefixes of the paused patterns. A closed pattern begins no namespace, so nobody notices its pause.
+    /// The prefixes of the paused patterns. Patterns with `max_namespaces` 0 are left out: they create no namespaces,
+    /// so their pause has no effect.
     pub(super) fn paused_patterns(&self) -> impl Iterator<Item = &NamespaceName> {
         self.condition.patterns.iter().filter(|it| it.paused && it.max_namespaces > 0).map(|it| &it.prefix)
     }
@@ -315,7 +313,7 @@ impl Overview {
     }
 }
 
-/// Groups the work whose errors end with the same cause, so that one outage is one finding.
+/// Groups failing requests or tasks by the root cause in their last error, so that one outage is one finding.
 fn by_cause(failing: Vec<Failing>) -> Vec<Vec<Failing>> {
     let mut groups: Vec<Vec<Failing>> = Vec::new();
     for work in failing {
@@ -328,13 +326,13 @@ fn by_cause(failing: Vec<Failing>) -> Vec<Vec<Failing>> {
     groups
 }
 
-/// What is wrong with the database besides its write_blocker.
+/// The findings about the database, other than [`Database::write_blocker`].
 fn weak_spots(database: &Database) -> Vec<Finding> {
     let mut findings = Vec::from_iter(database.new_connections.clone().map(Finding::CannotStart));
     for replica in &database.replicas {
         let server = replica.server.clone();
         match replica.exclusion.clone() {
-            // Without a primary, any of these servers may be the missing one. The write_blocker has their errors.
+            // Without a primary, any of these servers may be the missing primary. `write_blocker` reports their errors.
             Some(_) if database.primary.is_none() => {}
             Some(_) if replica.takes_writes => findings.push(Finding::SecondPrimary(server)),
             Some(error) if replica.was_primary => findings.push(Finding::FormerPrimary { server, error }),

@@ -13,7 +13,7 @@ pub enum Use {
     Ids,
 }
 
-/// Whether a use works.
+/// Whether a feature ([`Use`]) is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Works {
     Yes,
@@ -34,7 +34,7 @@ impl Use {
 }
 
 impl Overview {
-    /// The uses that this node offers.
+    /// The features that this node offers, and whether each works.
     pub fn uses(&self) -> Vec<(Use, Works)> {
         let links = self.database.iter().flat_map(|database| {
             let can_create = database.write_blocker.is_none() && self.has_link_keys();
@@ -47,7 +47,7 @@ impl Overview {
         .collect()
     }
 
-    /// Corrects what the state of the servers promises by what happens to requests.
+    /// Downgrades `works` to `Partly` if real requests keep failing although the servers look healthy.
     fn in_practice(&self, usage: Use, works: Works) -> Works {
         let purpose = match usage {
             Use::Redirects => Purpose::Redirects,
@@ -58,8 +58,8 @@ impl Overview {
         if works == Works::Yes && keeps_failing { Works::Partly("requests keep failing") } else { works }
     }
 
-    /// Whether a use fails completely. Many shorteners are never asked for IDs, so IDs count there only once a service
-    /// has drawn some.
+    /// Whether redirects, new links or IDs fail completely. Many shorteners are never asked for IDs, so on a shortener,
+    /// IDs count only once a client has requested some.
     pub fn is_down(&self) -> bool {
         let serves_ids = self.database.is_none() || self.namespaces().next().is_some();
         let fails = |(usage, works)| works == Works::No && (usage != Use::Ids || serves_ids);
@@ -101,7 +101,7 @@ impl Overview {
     }
 }
 
-/// Without any server, a node still redirects what it has cached. That is too little to count.
+/// Whether redirects work. Without a readable database the answer is no, although cached links still redirect.
 const fn redirects(database: &Database) -> Works {
     match database.write_blocker {
         _ if !database.can_read => Works::No,

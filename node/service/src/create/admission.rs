@@ -9,7 +9,8 @@ use super::{Author, CreateError, CreateLinks, CreateRequest};
 use crate::short_domains::DomainError;
 
 impl CreateRequest {
-    /// The names that were chosen for the link. If it has more than these, it is refused anyway.
+    /// All names that the request asks for. Former names beyond the limit are left out, because such a request is
+    /// refused anyway.
     pub(crate) fn names(&self) -> Vec<&Alias> {
         let former = self.restored.iter().flat_map(|restored| restored.former_codes.iter().flatten());
         self.alias.iter().chain(&self.other_names).chain(former.take(max_former_codes(true))).collect()
@@ -98,7 +99,7 @@ impl CreateLinks {
     }
 }
 
-/// The words of Stint's own pages among the names. Only an operator can give them out, and only on a further domain.
+/// The reserved words, such as `docs`, among `names`. Only an operator can use them, and only on a further domain.
 fn own_words(domain: Option<DomainId>, is_admin: bool, names: &[&Alias]) -> Result<OwnWords, CreateError> {
     let words = OwnWords(names.iter().fold(0, |words, name| words | OwnWords::of(name.as_str()).0));
     if !(words.is_empty() || (is_admin && domain.is_some())) {

@@ -50,16 +50,16 @@ impl Author {
         self.is_admin
     }
 
-    /// Whether the author can give a link a history: a creation time, clicks and further names. These are the authors
-    /// who could also rename it.
+    /// Whether the author may set a link's creation time, clicks and former names. This takes the same right as
+    /// renaming.
     pub const fn may_restore(self) -> bool {
         self.may_write
     }
 }
 
 impl CreateLinks {
-    /// How many single requests can wait for the store. One more is refused. Bulk requests limit their rows, and wait
-    /// instead.
+    /// The limits on how many single requests can wait for the store; further requests are refused. Bulk requests limit
+    /// their own concurrency, and wait instead.
     pub fn shares() -> Shares {
         Shares::new("new links", Sizes { total: 4096, owner: 2048, strangers: 1024, stranger: 1024 })
     }
@@ -90,7 +90,8 @@ impl CreateLinks {
         }
     }
 
-    /// The link with the content of the request. Only its visits, and a target that visitors can see, are its own.
+    /// Redacts an existing link for an author who may not read it: the content is echoed from the request. Only the
+    /// visit count, and a target that visitors can see, come from the stored link.
     fn as_sent(&self, link: &Link, sent: CreateRequest) -> Arc<Link> {
         let CreateRequest {
             owner: _,

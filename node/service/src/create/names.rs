@@ -43,8 +43,8 @@ impl CreateLinks {
         Ok(created)
     }
 
-    /// Creates a restored link together with all its former names, because an edit for each would make an import several
-    /// times slower. `None` if it has none, or if anything is in the way. Nothing was created then.
+    /// Creates a restored link together with all its former names, because an edit for each name would make an import
+    /// several times slower. Returns `None`, and creates nothing, if there are no former names or anything conflicts.
     async fn insert_with_former_names(
         &self,
         new: &NewLink,
@@ -106,7 +106,8 @@ impl CreateLinks {
         }
     }
 
-    /// All names of a link have one target. So a request that has found it by a second `name` must list the first too.
+    /// Checks that a request that found `link` by an additional `name` also lists its shown name, or all names with
+    /// `confirms_each_name`. All names share one target, so the request would change them all.
     pub(crate) fn check_names_are_listed(
         &self,
         link: &Link,
@@ -173,7 +174,7 @@ impl CreateLinks {
         Ok(is_public.then_some(CreatedLink { link, created: false }))
     }
 
-    /// What the store must check for the names of a new link: their forms, and the names above them.
+    /// What the store must check for a new link's names: their normalized forms and their path prefixes.
     pub(super) fn claims(
         &self,
         domain: Option<DomainId>,
@@ -189,8 +190,8 @@ impl CreateLinks {
             return (forms, Vec::new());
         }
         let mut parents = self.parents(domain, alias);
-        // Only an admin may claim that a code was generated, so it is checked like an alias. Its caseless form isn't
-        // stored: that would be a working name even if the link gets another code.
+        // Only an admin is trusted that a code was generated, so this code is checked like an alias. Its caseless form
+        // isn't stored, because the form would work as a name even if the link gets another code.
         if let Some(code) = &restored.drawn_code {
             forms.extend(self.forms(code, false));
             parents.extend(self.parents(domain, code));
@@ -212,8 +213,8 @@ impl CreateLinks {
         forms
     }
 
-    /// For `shop/login`: `shop`, and the forms that it shares with similar names. On a further domain, a valid code
-    /// can be an alias there, or the key of an older link.
+    /// The path prefixes to check. For `shop/login`: `shop`, and its look-alike and caseless forms. On a further
+    /// domain, a prefix that is a valid code is looked up both as an alias and as the key of an older link.
     fn parents(&self, domain: Option<DomainId>, alias: &Alias) -> Vec<Parent> {
         let name = alias.as_str();
         let above = name.match_indices('/').map(|(slash, _)| Alias::from_stored(name[..slash].to_owned()));

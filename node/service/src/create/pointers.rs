@@ -16,7 +16,7 @@ use stint_model::ports::link_store::{CreateOutcome, Edit, EditRefusal, Editor, L
 use super::{CreateError, CreateLinks, CreateRequest, CreatedLink, NO_FREE_KEY, Restored, TRIES};
 
 impl CreateError {
-    /// Marks the refusal of a name as that of one of the link's other names.
+    /// Wraps an error about a name in `OtherName`, to show that it concerns an additional name and not the alias.
     fn of_other_name(self) -> Self {
         match self {
             Self::AliasTaken(_) | Self::SimilarAlias(_) | Self::BelowOtherLink(_) | Self::TooManyNames(_) => {
@@ -28,7 +28,7 @@ impl CreateError {
 }
 
 impl CreateLinks {
-    /// Gives a link that isn't stored yet the other names of its request.
+    /// Adds the request's `other_names`, with their pointers, to a link that isn't stored yet.
     pub(super) async fn with_other_names(
         &self,
         mut new: NewLink,
@@ -47,7 +47,7 @@ impl CreateLinks {
         Ok(new)
     }
 
-    /// Gives a link that a request has reused or reclaimed those of its other names that it lacks.
+    /// Adds any of the request's `other_names` that a reused or reclaimed link doesn't have yet.
     pub(super) async fn add_missing_names(
         &self,
         existing: CreatedLink,
@@ -62,7 +62,7 @@ impl CreateLinks {
         Ok(CreatedLink { link: named.ok_or(CreateError::DeletedSince)?, created: *created })
     }
 
-    /// Renames a link or gives it other names, and makes the change together with that. `None` if it was deleted.
+    /// Renames a link or adds names, and applies `change` in the same transaction. `None` if the link was deleted.
     pub(crate) async fn name(
         &self,
         by: Editor,
@@ -109,7 +109,7 @@ impl CreateLinks {
         Ok(edited)
     }
 
-    /// Those of the names that the link doesn't list, each once.
+    /// The `names` that the link doesn't have yet, without duplicates.
     fn unlisted(&self, link: &Link, names: &[Alias]) -> Vec<Rename> {
         let (names, code) = (names.iter().collect::<IndexSet<_>>(), self.code(link.key));
         let names = names.into_iter().map(|name| Rename { to: name.clone(), code: code.clone() });
@@ -184,7 +184,8 @@ impl CreateLinks {
         Ok(pointer)
     }
 
-    /// Gives a link that the store has refused another key, if that helps. Otherwise, this returns why it was refused.
+    /// Prepares a retry with another key if the store refused the link because its key was taken. Any other refusal is
+    /// returned as an error.
     pub(super) async fn replace_key(
         &self,
         new: &mut NewLink,
@@ -217,7 +218,7 @@ impl CreateLinks {
         }
     }
 
-    /// The alias that was requested. If it is a valid code, the link has only its key.
+    /// The requested alias. An alias that is a valid code is stored only as the key, so it is computed from the key.
     fn chosen_name(&self, new: &NewLink) -> Alias {
         new.alias.clone().unwrap_or_else(|| self.code(new.key))
     }

@@ -1,4 +1,5 @@
-//! What only restored links and further names need: keys that no export has, and teams by their names.
+//! Support for restored links and additional names: link keys that can't collide with generated codes, and a lookup of
+//! teams by name.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,11 +13,12 @@ use stint_model::ports::entropy::Entropy;
 use stint_model::ports::link_store::StoreError;
 use stint_model::ports::people_store::PeopleStore;
 
-/// Keys for names that don't determine their own key.
+/// Link keys for additional and restored names that aren't valid codes.
 ///
 /// **Invariant: such a name never takes a generated code.** A new deployment with the old code key generates the old
 /// codes again, and a later row of an export may own each of them. So these keys come from the lane that no source of
-/// IDs uses. Each process begins at a random one of its 2·10^17 keys, and the store refuses a key that is taken.
+/// IDs uses. Each process starts at a random position among the lane's 2·10^17 keys, and the store refuses a key that
+/// is taken.
 #[derive(Debug)]
 pub struct SpareKeys(AtomicU64);
 
@@ -33,12 +35,12 @@ impl SpareKeys {
     }
 }
 
-/// Finds teams by their names, with one read a second for all rows of an import.
+/// Looks up teams by name, and caches each for a second, so that the rows of an import share one read.
 #[derive(Debug)]
 pub struct TeamsByName {
     store: Arc<dyn PeopleStore>,
     found: Cache<(String, u64), OwnerId>,
-    /// The rows of one request can name a thousand teams at once. They must not take all connections.
+    /// Serializes the lookups. One request can name a thousand teams, and must not take all database connections.
     one_at_a_time: tokio::sync::Mutex<()>,
 }
 

@@ -1,11 +1,11 @@
-//! The lines of Adblock lists. Only rules about opening a whole site count. Most others name a harmless host: to hide a
-//! part of its pages, or to block one of its paths, or its scripts on other sites.
+//! Parses the lines of Adblock lists. Only rules that block a whole site count. Most other rules name a harmless host,
+//! to hide a part of its pages, or to block one of its paths, or its scripts on other sites.
 
 use stint_model::domain::hosts::HostPattern;
 
 /// The options with which a rule still applies to everybody who opens the site.
 const WHOLE_SITE: [&str; 5] = ["all", "doc", "document", "important", CANCELS];
-/// The option that switches off the same rule without it.
+/// The option that disables another rule: `||a.example^$badfilter` cancels `||a.example^`.
 const CANCELS: &str = "badfilter";
 
 /// A line of an Adblock list.
@@ -13,9 +13,9 @@ pub(super) enum Rule {
     Comment,
     /// These hosts are listed.
     Site(HostPattern),
-    /// These hosts aren't, whatever the other lines say.
+    /// These hosts are excluded from the list, whatever the other lines say.
     Exception(HostPattern),
-    /// A rule about less than a site.
+    /// A rule that affects only a part of a site. It is ignored.
     Other,
 }
 
@@ -42,7 +42,8 @@ pub(super) fn rule(line: &str, is_in_list: bool) -> Option<Rule> {
     } else if word.starts_with('#') {
         None
     } else {
-        // In a list, `.ad.` or `*.gif` is a part of a URL. As a pattern, it would match whole domains.
+        // In an Adblock list, `.ad.` or `*.gif` matches a part of a URL. As a host pattern, it would match whole
+        // domains.
         let is_host = || is_name(word) && word.contains('.') && !word.contains(['*', '#', '/', '$', '^']);
         (is_cosmetic(word) || (is_in_list && !is_host())).then_some(Rule::Other)
     }

@@ -30,10 +30,9 @@ pub enum TeamKeyError {
     /// The sender may not give these scopes.
     #[error("only an operator can make a key for IDs or for everything")]
     Scopes,
-    /// The team has too many keys.
     #[error("a team can have {MAX_TEAM_KEYS} working keys; revoke some first")]
     TooMany,
-    /// The key isn't as the sender saw it.
+    /// The key's [`version`] has changed since the sender loaded the page.
     #[error("this key was rotated since you opened this page; its successor is in the list of API keys")]
     Stale,
     /// The store didn't respond.
@@ -47,7 +46,8 @@ pub fn may_give(by: &Identity, scopes: Scopes) -> bool {
     by.is_operator() || scopes.iter().all(is_for_links)
 }
 
-/// Changes when a key is rotated, unless it ends within a day anyway. A form sends it back.
+/// A version that forms send back, to detect a concurrent rotation. It is the key's expiry, which a rotation changes
+/// unless the key expires within a day anyway.
 pub fn version(key: &KeyRecord) -> i64 {
     key.expires_at.map_or(0, UnixMs::get)
 }
@@ -60,7 +60,7 @@ impl ManageKeys {
         Ok(keys)
     }
 
-    /// The newest working keys that a person has made, and that the sender may manage. For an operator, those of all
+    /// The newest working keys that a person has made, and that the sender may manage. Operators get the keys of all
     /// teams.
     pub(crate) async fn made_by(
         &self,
@@ -87,7 +87,7 @@ impl ManageKeys {
         Ok(keys.iter().map(|key| key.id).collect())
     }
 
-    /// One of [`ManageKeys::of_team`].
+    /// Finds a working key of the sender's team that the sender may manage.
     pub async fn find_in_team(&self, by: &Permit<ManageTeam>, id: i64) -> Result<KeyRecord, TeamKeyError> {
         let works = |key: &KeyRecord| key.revoked_at.is_none() && key.expires_at.is_none_or(|end| self.now() < end);
         let key = self.find_by_id(id).await?.filter(works);

@@ -25,8 +25,8 @@ use tokio::sync::Mutex;
 use super::{CACHED_FOR, IdentifyCallers, MAX_CACHED, ManageKeys};
 use crate::create::Author;
 
-/// A timed signature doesn't say whose it is, so it is compared with the tokens of this many keys: those for links that
-/// were used last. This limits what a stranger's request costs.
+/// A timed signature doesn't identify its key, so it is tried against this many of the most recently used keys with
+/// link scopes. This limits the cost of an unauthenticated request.
 const MAX_SIGNING_KEYS: usize = 1000;
 /// How far the time of a signature may be from now, as in YOURLS. WordPress plugins send their local time.
 const SIGNATURE_LIFE_S: u64 = 12 * 3600;
@@ -35,7 +35,7 @@ const ADMIN_NUMBER: u32 = 0;
 /// The scopes that a token keeps.
 const FOR_LINKS: [Scope; 3] = [Scope::LinksRead, Scope::LinksWrite, Scope::LinksShorten];
 
-/// The tokens of some keys, and the hashes of these keys.
+/// Pairs of (token, API key hash), against which timed signatures are checked.
 type Signers = Arc<[(String, ApiKeyHash)]>;
 
 /// Derives tokens from API keys, and finds out who sends one.
@@ -43,7 +43,7 @@ pub struct Tokens {
     secret: hmac::Key,
     callers: IdentifyCallers,
     keys: Arc<ManageKeys>,
-    /// The keys of valid tokens, by the token's hash.
+    /// A cache from the hash of a valid token to the hash of its API key.
     known: Cache<ApiKeyHash, ApiKeyHash>,
     /// The keys whose timed signatures are checked, and until when this list is used.
     signers: Mutex<(Signers, Duration)>,
@@ -69,10 +69,10 @@ pub struct TimedSignature<'a> {
 /// Why a token or key isn't accepted. No variant contains what was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
-    /// It belongs to no key that works.
+    /// The token or key is unknown, expired or revoked.
     #[error("the API key or token is unknown, expired or revoked; check it, or ask for a new one")]
     Unknown,
-    /// It is an API key that can do too much to be in a URL.
+    /// An API key was sent in a URL, and has more rights than are safe there.
     #[error(
         "this API key can do more than create and read links, so it must not be in a URL; send its token, which \
          `stint keys token` prints, and rotate the key"
@@ -111,7 +111,7 @@ impl Tokens {
         let number = number.filter(|_| !for_links(identity.caller.scopes).is_empty()).ok_or(TokenError::NoToken)?;
         let (signers, until) = &mut *self.signers.lock().await;
         if signers.iter().all(|(_, signer)| *signer != key) {
-            // The signatures of a new key work on this node at once.
+            // Expire the cached list, so that the signatures of a new key work on this node at once.
             *until = Duration::ZERO;
         }
         Ok(self.derive(number, key))
@@ -139,7 +139,7 @@ impl Tokens {
 
     /// Finds the sender of a timed signature.
     pub async fn signed(&self, TimedSignature { timestamp, hash }: TimedSignature<'_>) -> Result<Holder, TokenError> {
-        // Some clients send a fraction of a second. The limit on the length is one on the work for each key.
+        // Some clients send a fraction of a second. The length is limited because the text is hashed for each key.
         let seconds = timestamp.split('.').next().filter(|_| timestamp.len() <= 20).and_then(|text| text.parse().ok());
         if seconds.is_none_or(|seconds| (self.keys.now().get() / 1000).abs_diff(seconds) >= SIGNATURE_LIFE_S) {
             return Err(TokenError::Outdated);
@@ -154,7 +154,7 @@ impl Tokens {
     fn derive(&self, number: u32, key: ApiKeyHash) -> String {
         let tag = hmac::sign(&self.secret, &key.0);
         let (digits, variant) = (hex::encode(tag), 8 | (tag.as_ref()[31] & 3));
-        // 90 bits of the HMAC. The others are the version and the variant of a random UUID.
+        // The token has 90 bits of the HMAC. The `4` and `variant` make it a valid version 4 UUID.
         format!("{number:08x}-{}-4{}-{variant:x}{}-{}", &digits[..4], &digits[4..7], &digits[7..10], &digits[10..22])
     }
 
@@ -179,7 +179,7 @@ impl Tokens {
         Ok(key.inspect(|key| self.known.insert(hash, *key)))
     }
 
-    /// The list is read at most once a second, however many requests need it.
+    /// The tokens against which timed signatures are checked. The list is cached for a second.
     async fn signers(&self) -> Result<Signers, StoreError> {
         let (signers, until) = &mut *self.signers.lock().await;
         if self.keys.clock.monotonic() >= *until {

@@ -14,18 +14,18 @@ const ATTEMPTS: usize = 16;
 
 #[derive(Clone, Debug)]
 pub enum Adjustment {
-    /// These spellings replace those that differ only in case.
+    /// Adds tags. Each replaces an existing tag that differs only in case.
     AddTags(Vec<String>),
-    /// Case doesn't matter.
+    /// Removes tags, ignoring case.
     RemoveTags(Vec<String>),
     Enable,
-    /// A link that is disabled already keeps its reason, unless this has one.
+    /// A link that is disabled already keeps its reason, unless the new value has a reason or is a legal block.
     Disable(Disabled),
 }
 
 impl ManageLinks {
-    /// Adjusts the link with this code or alias. With a `version`, the link must still have it. A link that is as
-    /// wanted keeps its version.
+    /// Adjusts the link with this code or alias. If `version` is set, the link must still have that version. An
+    /// adjustment that changes nothing creates no new version.
     pub async fn adjust(
         &self,
         name: &str,

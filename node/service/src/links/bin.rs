@@ -20,7 +20,7 @@ use crate::long_reads::ReadError;
 
 /// How many links of a page are read at a time.
 const READ_TOGETHER: usize = 50;
-/// How many links the search for a loop follows.
+/// How many links the check for a redirect loop follows.
 const MAX_FOLLOWED: usize = 100;
 
 impl ManageLinks {
@@ -38,7 +38,7 @@ impl ManageLinks {
         Ok(self.records_of(&link).await?.binned.map(|binned| (link, binned)))
     }
 
-    /// A page of the bin, with the link that was deleted last first.
+    /// A page of the bin, most recently deleted first.
     pub async fn list_bin(
         &self,
         by: &Permit<ReadLinks>,
@@ -122,7 +122,7 @@ impl ManageLinks {
         self.create.retention.agreed().unwrap_or_else(|| self.now())
     }
 
-    /// The records of a link, without content that only waits to be erased.
+    /// A link's history and bin entry. An expired bin entry is left out, even if it hasn't been erased yet.
     pub(super) async fn records_of(&self, link: &Link) -> Result<Records, StoreError> {
         let Records { history, binned } = self.records.find_records(link.key).await?;
         let binned = binned.filter(|binned| link.content.is_none() && self.agreed_time() < binned.kept_until());

@@ -16,15 +16,14 @@ use stint_model::ports::link_store::{Edit, Expected, StoreError};
 
 use super::{LinkError, ManageLinks};
 
-/// How many names below one name are checked.
+/// The most names with one path prefix, such as `team/…`, that a hand-over checks.
 const MAX_BELOW: usize = 1000;
-/// How many of their links are read at a time.
+/// How many neighbouring links are read concurrently.
 const READ_TOGETHER: usize = 50;
 
 /// Why a link can't be handed over.
 #[derive(Debug, thiserror::Error)]
 pub enum HandOverRefusal {
-    /// No team has the name.
     #[error("no team has this name; capital and small letters matter")]
     UnknownTeam,
     /// Some paths could lead to another link afterwards, or to none.
@@ -38,18 +37,17 @@ pub enum HandOverRefusal {
         /// The name of the link that passes on longer paths.
         forwarding: Alias,
     },
-    /// There are too many names to check.
     #[error(
         "more than {MAX_BELOW} names begin with `{0}/`, which is too many to check that a hand-over changes none of \
          their paths"
     )]
     TooManyBelow(Alias),
-    /// What was checked is no longer true.
+    /// The link changed between the checks and the hand-over.
     #[error("the link was changed at the same moment; look at it, and try again")]
     Changed,
 }
 
-/// Another link with a name above or below one of the link's.
+/// A link whose name is a path prefix of the handed-over link's name (`is_above`), or the other way round.
 struct Neighbour {
     link: Link,
     is_above: bool,
@@ -63,8 +61,8 @@ impl ManageLinks {
         Ok(all.filter(|(owner, _)| by.caller.may_touch(*owner)).collect())
     }
 
-    /// Makes the team with this name the owner of a link. Its clicks and history go with it. What it has added to the
-    /// sums of the old team stays there.
+    /// Hands a link to the team with this name. The link keeps its clicks and history, and its past clicks stay in the
+    /// old team's totals.
     ///
     /// # Errors
     /// [`LinkError`]. Nothing was changed, unless the store failed.
@@ -126,7 +124,8 @@ impl ManageLinks {
                     let mut all = [upper, lower].into_iter().chain(neighbours.iter().map(|other| &other.link));
                     all.find(|link| link.options().forward_path)
                 } else {
-                    // The upper link gets the paths that the lower one leaves, but only if both have the same owner.
+                    // `team` gets the paths that `team/wiki` doesn't handle, but only if both links have the same
+                    // owner.
                     (upper.options().forward_path && !lower.covers_longer_paths()).then_some(upper)
                 };
                 if let Some(forwarding) = forwarding {
@@ -138,7 +137,7 @@ impl ManageLinks {
         Ok(())
     }
 
-    /// The other links that can match a path together with this name, as far as they can make a difference.
+    /// The other links whose names can match the same path as `name`, where that can affect a hand-over.
     async fn neighbours(&self, link: &Link, name: &Alias) -> Result<Vec<Neighbour>, LinkError> {
         let mut keys = Vec::new();
         for above in self.stored_names(link, &self.names_above(name)) {
@@ -168,8 +167,8 @@ impl ManageLinks {
         above.chain(self.resolve.ignore_case.then(|| name.clone())).collect()
     }
 
-    /// These names and their forms as they are stored for each domain whose names can meet those of the link. A further
-    /// domain also has the older names of the first.
+    /// The stored spellings of `names`, and of their caseless forms, for each domain that can share a host with the
+    /// link. A further domain can inherit the older names of the first domain.
     fn stored_names(&self, link: &Link, names: &[Alias]) -> Vec<Alias> {
         let further = self.domains.all().into_iter().filter(|domain| link.place.is_in(domain.names()));
         let domains: Vec<_> = further.map(|domain| Some(domain.id)).chain([None]).collect();
@@ -181,7 +180,7 @@ impl ManageLinks {
         stored
     }
 
-    /// The link to which the name with this key leads, unless that is `link`, or the name answers only elsewhere.
+    /// Resolves the link or pointer with this key. `None` if it leads to `link` itself, or shares no host with `link`.
     async fn neighbour(&self, link: &Link, key: Key, is_above: bool) -> Result<Option<Neighbour>, StoreError> {
         let answers_beside = |one: &Link, other: &Link| one.place.is_in(self.domains.names_on(other.domain()));
         let meets = |row: &Link| answers_beside(row, link) || answers_beside(link, row);

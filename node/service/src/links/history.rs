@@ -36,8 +36,8 @@ impl ManageLinks {
         })
     }
 
-    /// Records that a person has just created this link. That takes a commit of its own, so programs, which create
-    /// thousands, go without. The link exists either way, so a failure is only logged.
+    /// Records that a person has just created this link. This costs an extra commit, so it is skipped for API keys,
+    /// which create thousands of links. The link exists either way, so a failure is only logged.
     pub async fn note_creator(&self, link: &Link, by: &Identity) {
         if by.person.is_some()
             && let Err(error) = self.records.note_creator(link.key, by.into()).await

@@ -10,15 +10,15 @@ use tokio::time::Instant;
 
 use super::{LinkError, ManageLinks};
 
-/// How long a reset corrects the sums itself, before it leaves the rest to the node that counts.
+/// How long a reset spends subtracting the link's clicks from the totals. The background click counter does the rest.
 const SUBTRACTING_FOR: Duration = Duration::from_secs(2);
 const BATCHES_AT_ONCE: usize = 4;
 
 impl ManageLinks {
-    /// Deletes the link's clicks, and takes them out of the sums of its teams, its domain and all links. The stored sums
-    /// of tags stay, because nobody knows which tags the link had at each click. Its visits stay too.
+    /// Deletes the link's clicks, and subtracts them from the sums of its teams, its domain and all links. The stored
+    /// sums of tags stay, because nobody knows which tags the link had at each click. The visit count stays too.
     ///
-    /// Clicks that wait to be counted are discarded. If this is cut off, the counting of clicks completes it.
+    /// Queued clicks are discarded. If this call is interrupted, the background click counter finishes the subtraction.
     pub async fn reset_statistics(&self, name: &str, by: &Permit<WriteLinks>) -> Result<(), LinkError> {
         let link = self.get_live(name, by.caller).await?;
         let details = self.codec.code(link.key).as_str().to_owned();

@@ -18,12 +18,13 @@ use crate::create::{Author, CreateError, CreateRequest};
 pub struct RowMode {
     /// The fields that an existing link takes from the row.
     pub update: Option<FieldSet>,
-    /// The row's link has a password that the row lacks. So the row may only update a link with a password.
+    /// The row says that its link has a password, but doesn't contain it. So the row may only update a link that has a
+    /// password.
     pub needs_password: bool,
     pub is_dry_run: bool,
 }
 
-/// Some of [`FieldSet::NAMES`]. It is small, because a bulk request keeps one for each row.
+/// A bit set of [`FieldSet::NAMES`]. It is small, because a bulk request keeps a set for each row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FieldSet(u32);
 
@@ -237,8 +238,8 @@ impl ManageLinks {
         Ok(())
     }
 
-    /// Returns whether the link lacked one of the row's names. This is a separate edit, so that a taken name doesn't
-    /// keep the target from being corrected.
+    /// Adds the row's names that the link lacks, and returns whether there were any. This is a separate edit, so that a
+    /// taken name doesn't keep the target from being corrected.
     async fn add_names(&self, Match { link, row, mode, by, .. }: &Match<'_>) -> Result<bool, LinkError> {
         let code = self.code(link.key);
         let is_new =

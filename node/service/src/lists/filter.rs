@@ -1,4 +1,5 @@
-//! Lists the links of several owners and tags together. The store lists those of one, so their pages are merged.
+//! Lists the links of several owners and tags together. The store lists one owner and tag at a time, so this module
+//! merges the pages.
 
 use std::cmp::Reverse;
 
@@ -12,18 +13,18 @@ use stint_model::ports::link_store::{ListPosition, ListQuery, StoreError};
 
 use super::{ClickPage, ListLinks, ListPage, MAX_TAGS_IN_USE};
 
-/// Links that a sender may see.
+/// Selects links by owner, domain and tag, within what the sender may see.
 #[derive(Clone, Debug)]
 pub(crate) struct LinkFilter {
     /// `None` stands for all owners.
     pub(crate) owners: Vec<Option<OwnerId>>,
     pub(crate) domain: OnDomain,
-    /// If there are any, a link has one of them.
+    /// A link must have one of these tags. Empty means no filter.
     pub(crate) tags: Vec<String>,
 }
 
 impl LinkFilter {
-    /// These links, if the sender may see them.
+    /// Creates a filter, if the sender may see the links of `whose`.
     pub(crate) fn new(
         by: &Permit<ReadLinks>,
         whose: Whose,
@@ -33,7 +34,7 @@ impl LinkFilter {
         Ok(Self { owners: by.owners_of(whose)?, domain, tags })
     }
 
-    /// Whether this is one of them, and live.
+    /// Whether `link` matches the filter and isn't deleted.
     pub(crate) fn includes(&self, link: &Link) -> bool {
         let Some(content) = &link.content else { return false };
         let is_wanted = |tag: &str| self.tags.iter().any(|wanted| wanted == tag);
@@ -42,7 +43,8 @@ impl LinkFilter {
             && (self.tags.is_empty() || content.tags.iter().any(is_wanted))
     }
 
-    /// Background work that ran during a hand-over may have put the link into an index with its old owner.
+    /// Whether the filter includes the link's current owner. An index can still list the link under its old owner, if
+    /// background work ran during a hand-over.
     fn has_owner_of(&self, link: &Link) -> bool {
         self.owners.iter().any(|owner| owner.is_none_or(|owner| owner == link.owner))
     }
@@ -115,7 +117,7 @@ impl ListLinks {
     }
 }
 
-/// One page from the pages of two lists. It ends where the first of them ends.
+/// Merges the pages of two lists. The result ends at the newer of their end positions, so that no link is skipped.
 fn merge(one: ListPage, other: ListPage, limit: usize) -> ListPage {
     let end = one.next.into_iter().chain(other.next).max_by_key(|end| (end.created_at, end.key));
     let mut links = one.links;

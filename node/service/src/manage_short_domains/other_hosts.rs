@@ -8,7 +8,7 @@ use super::{ManageShortDomains, SavedDomain, describe, keep_choice};
 use crate::short_domains::{DomainError, MAX_OTHER_HOSTS};
 
 impl ManageShortDomains {
-    /// Lets the links of the domain at `of` answer on another host too. Other nodes follow within a second.
+    /// Adds `host` as an additional host of the domain whose main host is `of`. Other nodes follow within a second.
     pub async fn add_other_host(
         &self,
         by: &Permit<Administer>,
@@ -42,7 +42,7 @@ impl ManageShortDomains {
         Ok(SavedDomain { domain: changed, created: before.is_none() })
     }
 
-    /// Removes another host of a domain on which no link was ever created. It then serves the first domain again.
+    /// Removes an additional host of a domain that never had a link. The host then serves the first domain again.
     pub async fn remove_other_host(
         &self,
         by: &Permit<Administer>,
@@ -55,7 +55,7 @@ impl ManageShortDomains {
         self.audit.record(by, "short-domain.remove-host", format!("{}: {}", domain.host, other.host), removing).await
     }
 
-    /// Checks that a host can become a domain, or another host `of` this one.
+    /// Checks that `host` can become a new domain, or an additional host of the domain `of`.
     pub(super) fn check_new_host(&self, host: &DomainName, of: Option<&ShortDomain>) -> Result<(), DomainError> {
         self.refuse_public(host)?;
         if let Some(domain) = self.domains.by_host(host.as_str()) {

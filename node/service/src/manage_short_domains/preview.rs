@@ -1,4 +1,4 @@
-//! Shows what would get in the way of a new host, before it is added. It reads one page of each list, so its cost
+//! Shows the conflicts that adding a host would cause. It reads only one page of each list of links, so its cost
 //! doesn't grow with the number of links.
 
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::short_domains::DomainError;
 
 /// How many names an operator can have checked at once, and how many links of each list are checked.
 pub const MAX_CHECKED_NAMES: usize = 1000;
-/// The longest of these names or short URLs, in bytes.
+/// The longest name or short URL that an operator can send for checking, in bytes.
 const MAX_NAME_BYTES: usize = 1024 + MAX_HOST_LENGTH;
 /// How many paths are looked up at a time.
 const READ_TOGETHER: usize = 8;
@@ -27,14 +27,14 @@ const READ_TOGETHER: usize = 8;
 /// What adding a host would do.
 #[derive(Debug)]
 pub struct HostPreview {
-    /// The newest links of the first domain, whose names the host would inherit, even if they are deleted. Names
-    /// that look chosen come first.
+    /// The newest links of the first domain, whose names the host would inherit, including deleted links. Names that
+    /// look like custom aliases come before generated codes.
     pub inherited: Vec<Link>,
-    /// Whether the first domain has more links than these.
+    /// Whether the first domain has more links than `inherited` lists.
     pub inherits_more: bool,
     /// The links whose target is on the host. Those that would lead to themselves come first.
     pub leading_there: Vec<LeadingLink>,
-    /// The names that the operator has sent, or that the host's domain has, and that an inherited name would take.
+    /// The names that an inherited name would shadow, among the operator's list and the names of the host's domain.
     pub taken: Vec<TakenName>,
     /// Whether all links to the host, and all links of its domain, were checked.
     pub is_complete: bool,
@@ -43,18 +43,16 @@ pub struct HostPreview {
 /// A link whose target is on the new host.
 #[derive(Debug)]
 pub struct LeadingLink {
-    /// The link.
     pub link: Link,
-    /// The link that would answer for its target, if the host inherits names.
+    /// The link to which `link`'s target would resolve, if the host inherits names.
     pub then: Option<Arc<Link>>,
 }
 
-/// A name that wouldn't be the domain's own on the new host, if that inherits names.
+/// A name that a link of the first domain would shadow on the new host, if the host inherits names.
 #[derive(Debug)]
 pub struct TakenName {
-    /// The name.
     pub name: String,
-    /// The link of the first domain that takes it.
+    /// The link of the first domain that shadows the name.
     pub by: Arc<Link>,
 }
 
@@ -70,14 +68,14 @@ pub enum PreviewError {
 }
 
 impl LeadingLink {
-    /// Whether it would lead to itself.
+    /// Whether the link would redirect to itself.
     pub fn loops(&self) -> bool {
         self.then.as_ref().is_some_and(|then| then.key == self.link.key)
     }
 }
 
 impl ManageShortDomains {
-    /// What adding `host` would do: as a domain, or as another host `of` the domain with that host. `names` are names or
+    /// Previews adding `host` as a new domain, or as an additional host of the domain at `of`. `names` are names or
     /// short URLs that the host has had elsewhere. Nothing is changed.
     pub async fn preview(
         &self,
@@ -105,8 +103,8 @@ impl ManageShortDomains {
         Ok(HostPreview { inherited, inherits_more: next.is_some(), leading_there, taken, is_complete })
     }
 
-    /// Whether a new host, which may be another one `of` a domain, inherits names. If the operator hasn't said, it does,
-    /// unless such a name could be in the way.
+    /// Decides whether a new host inherits the first domain's names. The default is yes, but if an inherited name could
+    /// conflict, the operator must choose.
     pub(super) async fn choose(
         &self,
         by: &Permit<Administer>,
@@ -122,7 +120,7 @@ impl ManageShortDomains {
         conflict.map_or(Ok(true), |conflict| Err(DomainError::MustChoose(conflict)))
     }
 
-    /// What speaks against a host that inherits names, in words.
+    /// Describes the first conflict that would arise if `host` inherited the first domain's names.
     async fn first_conflict(
         &self,
         by: &Permit<Administer>,
@@ -152,7 +150,7 @@ impl ManageShortDomains {
         Ok((!is_complete).then(|| "there are too many links to check all for conflicts".to_owned()))
     }
 
-    /// The links whose target is on the host, and whether these are all.
+    /// The links whose target is on the host, and whether the list is complete.
     async fn leading_to(
         &self,
         by: &Permit<Administer>,
@@ -169,7 +167,7 @@ impl ManageShortDomains {
         Ok((leading, next.is_none()))
     }
 
-    /// The names of the newest links on a domain, and whether it has no more.
+    /// The names of the newest links on a domain, and whether the list is complete.
     async fn names_of(
         &self,
         by: &Permit<Administer>,

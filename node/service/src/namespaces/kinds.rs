@@ -84,7 +84,7 @@ impl NamespaceSettings {
 }
 
 impl NamespaceChange {
-    /// Checks that a namespace with this shape and this `stored` floor can be changed so at `now_ms`.
+    /// Checks that this change is valid at `now_ms` for a namespace with this shape and the current floor `stored`.
     pub(super) fn check_for(&self, shape: &Shape, stored: u64, now_ms: u64) -> Result<(), BadSetting> {
         refuse(&[("max", self.max.is_some())], DIGITS_DECIDE)?;
         let periodic = match shape {
@@ -92,7 +92,7 @@ impl NamespaceChange {
             Shape::Scrambled { digits } => return self.check_step(*digits, stored),
         };
         refuse(&[("max_block", self.max_block.is_some())], RESERVES_NONE)?;
-        // A floor in a later period would stop the namespace until then, and one in an earlier period says nothing.
+        // A floor in a later period would stop the namespace until then. A floor in an earlier period has no effect.
         let Range { start, end } = current_ids(periodic, now_ms).ok_or(BadSetting::TimeZone)?;
         match self.floor {
             Some(floor) if !(start..=end).contains(&floor) => {
@@ -102,8 +102,8 @@ impl NamespaceChange {
         }
     }
 
-    /// An ID that is mistaken for a counter, or the counter of a number that was never issued, would use up a large part
-    /// of a scrambled namespace for good.
+    /// Refuses to raise the floor of a scrambled namespace by more than a tenth of its IDs. An ID mistaken for a
+    /// counter, or the counter of a number that was never issued, would use up a large part of the namespace for good.
     fn check_step(&self, digits: u8, stored: u64) -> Result<(), BadSetting> {
         let highest = stored + scramble::ids(digits).map_or(0, |ids| (ids.end - ids.start) / 10);
         if self.floor > Some(highest) { Err(BadSetting::FloorOfCounters { highest }) } else { Ok(()) }
@@ -114,12 +114,13 @@ fn current_ids(periodic: &Periodic, now_ms: u64) -> Option<Range<u64>> {
     Some(periodic.ids(period_at(periodic, now_ms)?.number))
 }
 
-/// What nodes can still receive of a namespace.
+/// The IDs of a namespace that haven't been granted to nodes yet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rest {
-    /// The lowest such ID, or the namespace's limit if there is none. For a scrambled namespace, it is a counter.
+    /// The lowest ID that can still be granted, or the namespace's limit if none is left. For a scrambled namespace,
+    /// this is a counter.
     pub floor: u64,
-    /// How many there are, within the quota. For a periodic namespace, only the current period counts.
+    /// How many IDs can still be granted within the quota. For a periodic namespace, only the current period counts.
     pub left: u64,
     /// How much is used, from 0 to 1.
     pub used_ratio: f64,

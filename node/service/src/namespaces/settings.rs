@@ -31,7 +31,7 @@ pub struct NamespaceSettings {
     pub stride: Option<u64>,
     /// Which of the interleaved sequences this namespace has. The default is 0.
     pub offset: Option<u64>,
-    /// What remains of each ID when it is divided by the stride. It replaces the offset.
+    /// The value of `id % stride` for all IDs. An alternative to `offset`.
     pub remainder: Option<u64>,
     /// The most IDs that a node reserves at once.
     pub max_block: Option<u64>,
@@ -45,7 +45,7 @@ pub struct NamespaceSettings {
     pub ordered: bool,
     /// Whether the namespace is ordered and never skips IDs.
     pub compact: bool,
-    /// Whether the creator knows that it issued no IDs before a restore, so that it needs no pause.
+    /// The creator asserts that the namespace issued no IDs before a restore, so it needn't start paused.
     pub never_existed: bool,
 }
 
@@ -58,7 +58,7 @@ pub struct NamespaceChange {
     pub max_block: Option<u64>,
     /// The new highest ID.
     pub max: Option<u64>,
-    /// The lowest ID that nodes receive from now on. One below the current floor changes nothing.
+    /// The lowest ID that nodes receive from now on. A value below the current floor changes nothing.
     pub floor: Option<u64>,
     /// Whether `floor` is above all IDs that were issued, so that a pause can end.
     pub resume: bool,
@@ -88,13 +88,11 @@ pub enum BadSetting {
     /// The offset isn't below the stride.
     #[error("use an offset from 0 to {}: it must be below the stride", stride - 1)]
     Offset {
-        /// The stride.
         stride: u64,
     },
     /// The remainder isn't below the stride, or comes with an offset.
     #[error("use a remainder from 0 to {}, which is below the `stride`, and leave `offset` out", stride - 1)]
     Remainder {
-        /// The stride.
         stride: u64,
     },
     /// The block size is 0, or larger than the default.
@@ -108,7 +106,7 @@ pub enum BadSetting {
         /// One past the last possible ID.
         limit: u64,
     },
-    /// A pause is to end without a floor.
+    /// `resume` was set without a `floor`.
     #[error("also name a `floor` above the highest ID in your tables")]
     Resume,
     /// The quota is 0.
@@ -131,17 +129,13 @@ pub enum BadSetting {
     /// The setting makes no sense for this kind of namespace.
     #[error("leave `{field}` out, because {why}")]
     NotForKind {
-        /// The setting.
         field: &'static str,
-        /// The reason.
         why: &'static str,
     },
     /// The digits are missing, too few or too many.
     #[error("use {least} to {most} digits")]
     Digits {
-        /// The fewest possible.
         least: u8,
-        /// The most possible.
         most: u8,
     },
     /// A periodic namespace has no period.
@@ -155,7 +149,7 @@ pub enum BadSetting {
     FloorOfPeriod {
         /// The lowest possible floor.
         first: u64,
-        /// The highest one, which leaves no number in this period.
+        /// The highest possible floor, which leaves no ID in this period.
         last: u64,
     },
     /// The floor would take more than a tenth of a scrambled namespace at once.
@@ -165,7 +159,7 @@ pub enum BadSetting {
          to {highest}"
     )]
     FloorOfCounters {
-        /// The highest floor for this step.
+        /// The highest floor that one change may set.
         highest: u64,
     },
     /// The text is no pattern.
@@ -224,7 +218,7 @@ impl NamespaceChange {
         let floor = match self.floor {
             None if self.resume => return Err(BadSetting::Resume),
             None => None,
-            // Otherwise a namespace that is used up would stay paused.
+            // Accept the limit itself as a floor, because a used-up namespace could otherwise never be resumed.
             Some(id) if self.resume && id == limit => Some(spec.counter_limit()),
             Some(id) => Some(spec.counter_from(id).ok_or(BadSetting::Floor { limit })?),
         };

@@ -15,25 +15,24 @@ const DAY_MS: u128 = 24 * 3_600_000;
 /// What is left of a namespace.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Supply {
-    /// Its name.
     pub name: NamespaceName,
-    /// What its IDs look like. `None` if they are plain counters.
+    /// What the namespace's IDs look like. `None` if they are plain counters.
     pub shape: Option<Shape>,
-    /// The prefix of the pattern that covers it.
+    /// The prefix of the pattern that the namespace belongs to.
     pub pattern: Option<NamespaceName>,
     /// How many IDs nodes can receive in total. `None` means no limit.
     pub quota: Option<u64>,
-    /// How much of its range or quota is used, in percent.
+    /// How much of the namespace's range or quota is used, in percent.
     pub used_percent: f64,
-    /// Whether it grants no IDs until an operator names its floor.
+    /// Whether the namespace grants no IDs until an operator sets its floor.
     pub is_paused: bool,
-    /// How many more nodes can receive. For a periodic namespace, only the current period counts.
+    /// How many IDs can still be granted. For a periodic namespace, only the current period counts.
     pub left: u64,
-    /// Whether none is left only because the current period is full.
+    /// Whether the namespace is out of IDs only until the next period begins.
     pub is_period_full: bool,
-    /// How many are issued on a day. `None` if the last day gives no measure of that.
+    /// The estimated IDs per day. `None` if the last day has no grants to estimate from.
     pub per_day: Option<u64>,
-    /// How long the rest lasts at this rate.
+    /// How long the remaining IDs last at the rate `per_day`.
     pub lasts: Option<Duration>,
 }
 

@@ -59,11 +59,11 @@ impl ManagePatterns {
                 format!("`{name}` has no ID {highest}: its IDs end below {}", spec.limit),
             ));
         }
-        // The stored floor is higher if the last IDs never reached the table.
+        // The stored floor can be higher, if the last issued IDs never reached the client's table.
         Ok((name.clone(), spec.counter_from(highest + 1).unwrap_or_else(|| spec.counter_limit()).max(lowest)))
     }
 
-    /// Returns the pattern, which has more namespaces if the restore had lost some.
+    /// Resumes each namespace at its floor, and recreates any that a restore has lost. Returns the updated pattern.
     pub(super) async fn resume_each(
         &self,
         by: &Permit<Administer>,
@@ -81,7 +81,8 @@ impl ManagePatterns {
         submit(&*self.allocator, Command::Resume { namespace: name.clone(), floor: *floor }).await.map(drop)
     }
 
-    /// A list that lacks a namespace in use may come from the wrong table or column. Trusting it would repeat IDs.
+    /// Checks that the operator's list of highest IDs has covered every namespace in use. An incomplete list may come
+    /// from the wrong table or column, and trusting it would repeat IDs.
     pub(super) async fn check_complete(&self, pattern: &PatternStatus) -> Result<(), NamespaceError> {
         let (status, condition) = self.allocator.status_with(&Listed::Refusing).await?;
         let missing: Vec<_> = status

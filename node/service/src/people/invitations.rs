@@ -1,7 +1,7 @@
-//! Invitations: links that work once, with which somebody joins a team or chooses a new password.
+//! Invitations: single-use URLs with which somebody joins a team or chooses a new password.
 //!
-//! Whoever makes an invitation sees its link, and could use it themselves. So it never gives more than its inviter may
-//! give at the moment when it is used, and joining needs the password of somebody who already has one.
+//! The inviter sees the URL, and could use it themselves. So an invitation never grants more than its inviter may grant
+//! at the time of use, and a person who already has a password must enter it to join.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -29,10 +29,9 @@ const LIFETIME: Duration = Duration::from_hours(7 * 24);
 /// The secret in the link of an invitation: 128 random bits. It is shown only once.
 pub struct Secret(String);
 
-/// An invitation that works.
+/// A valid invitation, and what accepting it takes.
 #[derive(Clone, Debug)]
 pub struct Offer {
-    /// The invitation.
     pub invitation: Invitation,
     /// What the invited person must do.
     pub step: Step,
@@ -41,21 +40,21 @@ pub struct Offer {
 /// What somebody must do to accept an invitation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// They are new, and choose a name and a password.
+    /// A new person chooses a name and a password.
     Register(Rank),
-    /// They have a password, and enter it.
+    /// An existing person enters their password to join the team.
     Join(Rank, Person),
-    /// They choose a new password.
+    /// An existing person chooses a new password.
     Reset(Person),
 }
 
-/// What an inviter may give away.
+/// The rights that an inviter may grant.
 #[derive(Debug, Default)]
 pub(super) struct Authority {
     is_operator: bool,
-    /// Whether a provider gives them these rights, and so can end them unnoticed.
+    /// Whether the inviter's rights come from single sign-on, where they can be revoked without Stint noticing.
     is_from_provider: bool,
-    /// The teams of which they are an admin.
+    /// The teams of which the inviter is an admin.
     teams: Vec<OwnerId>,
 }
 
@@ -73,7 +72,7 @@ impl fmt::Debug for Secret {
 }
 
 impl Authority {
-    /// Whether the inviter would gain nothing by signing in as this person.
+    /// Whether the inviter has all rights of `person`, and so would gain nothing by signing in as them.
     pub(super) fn governs(&self, person: &Person) -> bool {
         self.is_operator || (!person.is_operator && person.roles().all(|(team, _)| self.teams.contains(&team.id)))
     }
@@ -84,10 +83,11 @@ impl Authority {
 }
 
 impl ManagePeople {
-    /// Invites somebody to the sender's team, in place of an earlier invitation. For somebody who is in the team, it
-    /// only resets the password. `credential` and `session_end` are those of `by`.
+    /// Invites somebody to the sender's team, replacing an earlier invitation. For a member of the team, the invitation
+    /// only resets the password. `credential` and `session_end` describe the sender's session.
     ///
-    /// The provider of single sign-on vouches for somebody only until their session ends. So do their invitations.
+    /// If the sender uses single sign-on, the invitation expires with that session, because the provider vouches for
+    /// the sender only until then.
     pub async fn invite(
         &self,
         by: &Permit<ManageTeam>,
@@ -199,7 +199,7 @@ impl ManagePeople {
             }
             Step::Register(_) | Step::Reset(_) => self.hash_password(party, password).await?,
         };
-        // The password may have waited for seconds, in which rights can have changed.
+        // Check again: hashing may have queued for seconds, and rights can have changed in that time.
         if self.offer(secret).await?.step != step {
             return Err(PeopleError::NoInvitation);
         }
@@ -214,7 +214,7 @@ impl ManagePeople {
         Ok(SignedIn { credential: Credential::Person { id, stamp, team: invitation.team }, lifetime: SESSION_LIFETIME })
     }
 
-    /// The invitation is used up first: if a later step fails, it has given nothing twice.
+    /// Applies an accepted invitation. It is deleted first, so that it can't be used twice even if a later step fails.
     async fn carry_out(
         &self,
         invitation: &Invitation,
@@ -237,7 +237,7 @@ impl ManagePeople {
         };
         let role = match (rank, step) {
             (Rank::Member(role), _) => role,
-            // An operator begins in this team. Their role there counts only once they are no operator any more.
+            // An operator needs a team to start in. The role there only matters if they lose their operator rights.
             (Rank::Operator, Step::Join(_, person)) => person.role_in(invitation.team.id).unwrap_or(Role::Viewer),
             (Rank::Operator, _) => Role::Viewer,
         };

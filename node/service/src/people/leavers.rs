@@ -1,9 +1,9 @@
-//! Everything that gives somebody access: their accounts, and the API keys, invitations and shares that they have made.
-//! One request ends the chosen ones.
+//! Offboarding: lists a person's accounts, and the API keys, invitations and shared statistics that they have made. One
+//! request revokes the chosen items.
 //!
-//! **Invariant: the sender sees and ends only what they could end elsewhere too.** For a team admin, that is what
-//! belongs to their team. The one exception: the `admin` keys of a person end with their last role, because with such a
-//! key they could undo their removal.
+//! **Invariant: the sender sees and revokes only what they could revoke elsewhere too.** For a team admin, that is what
+//! belongs to their team. The one exception: a person's `admin` keys are revoked with their last role, because the
+//! person could use them to undo the removal.
 
 use std::collections::HashSet;
 
@@ -19,57 +19,54 @@ use super::{ManagePeople, PeopleError};
 use crate::keys::ManageKeys;
 use crate::shared_stats::{ShareStats, Shown};
 
-/// How many keys, invitations and shares of one account are listed, each. Ending these shows the next ones.
+/// The most keys, invitations and shared statistics (each) that are listed for one account. More appear once the listed
+/// items are revoked.
 pub const MAX_LISTED: usize = 200;
 
-/// Finds and ends the access of a person.
+/// Finds and revokes the access of a person who leaves.
 #[derive(Clone, Copy, Debug)]
 pub struct Leavers<'a> {
-    /// Their accounts and invitations.
     pub people: &'a ManagePeople,
-    /// Their keys.
     pub keys: &'a ManageKeys,
-    /// Their shares.
     pub shares: &'a ShareStats,
 }
 
 /// Something that gives access besides a person's own account.
 #[derive(Clone, Debug)]
 pub enum Access {
-    /// Another account with the same address. It may be somebody else's. Ending it removes it from all teams.
+    /// Another account with the same address, possibly somebody else's. Revoking removes the account from all teams.
     Account(Person),
-    /// An API key that one of the accounts has made.
+    /// An API key that one of the person's accounts has made.
     Key(KeyRecord),
-    /// An open invitation that one of them has made.
+    /// An open invitation that one of the person's accounts has made.
     Invitation(Invitation),
-    /// Statistics that one of them has shared.
+    /// Statistics that one of the person's accounts has shared.
     Share(Shareable, Shown),
 }
 
 /// A person, and what else gives them access.
 #[derive(Clone, Debug)]
 pub struct Footprint {
-    /// The person.
     pub member: Member,
-    /// Their other access.
+    /// The person's other accounts, API keys, invitations and shared statistics.
     pub access: Vec<Access>,
     /// Whether there may be more than is listed.
     pub is_cut: bool,
 }
 
-/// What a request has done.
+/// The result of revoking a person's access.
 #[derive(Clone, Debug)]
 pub struct Ended {
-    /// The person as they were, and the access that wasn't chosen.
+    /// The person before the removal, and the access that remains.
     pub left: Footprint,
-    /// How many of the chosen things were ended.
+    /// How many of the chosen items were revoked.
     pub count: usize,
     /// How many keys with the scope `admin` were revoked besides.
     pub admin_keys: usize,
 }
 
 impl Access {
-    /// How a form chooses it.
+    /// The value that identifies this item in a form, such as `key-7`.
     pub fn id(&self) -> String {
         match self {
             Self::Account(person) => format!("account-{}", person.id.0),
@@ -102,11 +99,11 @@ impl Leavers<'_> {
         Ok(footprint)
     }
 
-    /// Ends the access with the `chosen` IDs, and then removes the person if there is a `removal`.
+    /// Revokes the access with the `chosen` IDs, and then removes the person if there is a `removal`.
     ///
     /// # Errors
-    /// [`PeopleError`]. Nothing was ended, unless the store failed. The person is removed last, so that their page
-    /// still has what is left then.
+    /// [`PeopleError`]. Nothing was revoked, unless the store failed. The person is removed last, so that after a
+    /// failure their page still lists the remaining access.
     pub async fn end(
         &self,
         by: &Permit<ManageTeam>,
@@ -126,13 +123,13 @@ impl Leavers<'_> {
                 self.people.member(by, other.id).await?.check_removal(by, Removal::Everywhere, intent)?;
             }
         }
-        // The accounts are first in the list, and must outlast what they have made.
+        // Accounts come first in the list, but must be removed after their keys, invitations and shared statistics.
         let (accounts, made) = ending.split_at(ending.partition_point(|access| matches!(access, Access::Account(_))));
         for access in made.iter().rev() {
             self.end_one(by, access).await?;
         }
         if left.is_cut {
-            // What didn't fit into the list is left too.
+            // The list was truncated, so read it again to report all remaining access.
             left = self.footprint(by, id).await?;
             left.access.retain(|access| !chosen.contains(&access.id()));
         }
@@ -178,7 +175,7 @@ impl Leavers<'_> {
             Access::Account(person) => self.people.remove(by, person, Removal::Everywhere).await?,
             Access::Key(key) => drop(self.keys.revoke_as(by, key.id).await?),
             Access::Invitation(invitation) => match self.people.withdraw_as(by, invitation).await {
-                // It was used or withdrawn a moment ago, which must not stop the rest.
+                // The invitation was just used or withdrawn. Continue with the other items.
                 Err(PeopleError::NoInvitation) => {}
                 withdrawn => withdrawn?,
             },

@@ -9,17 +9,16 @@ use super::{ManagePeople, PeopleError};
 /// A person whom the sender may see, and what the sender can do about them.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Who it is.
     pub person: Person,
-    /// Whether they are one of [`ManagePeople::members`]. Only an operator sees others.
+    /// Whether [`ManagePeople::members`] lists the person. Only an operator can see unlisted people.
     pub is_listed: bool,
-    /// What they may do in the sender's team.
+    /// The person's rank in the sender's team.
     pub rank: Option<Rank>,
     /// Whether the sender may change or remove them.
     pub may_change: bool,
     /// Whether the sender may reset their password.
     pub may_reset: bool,
-    /// Set if they are the sender, and nobody else has this rank.
+    /// Set if the person is the sender, and is the last operator or the team's last admin.
     pub last: Option<Rank>,
 }
 
@@ -35,14 +34,14 @@ pub enum Removal {
 /// What the sender knew when they asked for a change.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Intent<'a> {
-    /// The [`Member::version`] that they saw.
+    /// The [`Member::version`] that the sender saw.
     pub seen: Option<&'a str>,
-    /// Whether they have confirmed that they give up a rank that nobody else has.
+    /// Whether the sender has confirmed stepping down as the last operator or team admin.
     pub is_confirmed: bool,
 }
 
 impl Member {
-    /// Changes with their rank. A form sends it back.
+    /// A version that forms send back, to detect a concurrent change of the person's rank.
     pub fn version(&self) -> &'static str {
         self.rank.map_or("none", Rank::as_str)
     }
@@ -56,7 +55,8 @@ impl Member {
         }
     }
 
-    /// The same for a change in the sender's team, which depends on what the person is there.
+    /// Like [`Self::check`], but also requires that the person is in the sender's team, with the rank that the sender
+    /// saw.
     fn check_in_team(&self, rank: Option<Rank>, intent: Intent<'_>) -> Result<(), PeopleError> {
         if intent.seen.is_some_and(|seen| seen != self.version()) {
             return Err(PeopleError::Stale);
@@ -89,7 +89,7 @@ impl ManagePeople {
         self.store.list_people(by.caller.owner, by.is_operator()).await
     }
 
-    /// One of [`ManagePeople::members`], or for an operator anybody.
+    /// Finds a member of the sender's team. An operator can find any person.
     pub async fn member(&self, by: &Permit<ManageTeam>, id: PersonId) -> Result<Member, PeopleError> {
         let (team, mut others) = (by.caller.owner, self.members(by).await?);
         let place = others.iter().position(|it| it.id == id);
@@ -111,8 +111,8 @@ impl ManagePeople {
         Ok(Member { is_listed: place.is_some(), rank: person.rank_in(team), person, may_change, may_reset, last })
     }
 
-    /// Changes what somebody may do in the sender's team. Making them an operator leaves their roles as they are, so
-    /// these are what remains when another role ends their operator rights.
+    /// Changes a person's rank in the sender's team. Making them an operator keeps their team roles. Giving an operator
+    /// another role removes their operator rights, and the kept roles apply again.
     pub async fn set_rank(
         &self,
         by: &Permit<ManageTeam>,
@@ -133,7 +133,7 @@ impl ManagePeople {
             let Rank::Member(role) = rank else { return self.store.set_operator(id, true).await };
             self.store.set_role(id, team, Some(role)).await?;
             if person.is_operator {
-                // An unused invitation must not make them one again.
+                // An unused invitation must not make the person an operator again.
                 self.store.withdraw_invitations(&person.address, None).await?;
                 self.store.set_operator(id, false).await?;
             }
@@ -154,7 +154,8 @@ impl ManagePeople {
         let team = (removal == Removal::FromTeam && !person.is_operator).then_some(by.caller.owner);
         let stays_elsewhere = person.roles().any(|(other, _)| Some(other.id) != team);
         let removing = async {
-            // An unused invitation must not bring them back: into this team, or, if it was their last, into any.
+            // Withdraw the person's invitations to this team, or to all teams if this was their last, so they can't
+            // return.
             self.store.withdraw_invitations(&person.address, team.filter(|_| stays_elsewhere)).await?;
             self.store.remove_person(person, team, self.new_stamp()).await
         };

@@ -24,7 +24,7 @@ impl ManagePeople {
         self.audit.record(by, "team.domain", details, saving).await
     }
 
-    /// The colour that the team has chosen. It is no secret, because it is printed.
+    /// The colour of the team's QR codes. Reading it needs no permit, because printed codes show it anyway.
     pub async fn color_of(&self, team: OwnerId) -> Result<Option<DarkColor>, StoreError> {
         self.store.team_color(team).await
     }

@@ -15,7 +15,7 @@ use crate::passwords::{NO_PASSWORD, Password};
 const ASKED_WITHIN: Duration = Duration::from_secs(1);
 
 impl ManagePeople {
-    /// Whether anybody may have a password. Until then, nobody needs a form for one.
+    /// Whether the sign-in page needs a password form: true if anybody has a password, or the database doesn't answer.
     pub async fn may_have_passwords(&self) -> bool {
         if self.has_passwords.load(Ordering::Relaxed) {
             return true;
@@ -47,19 +47,19 @@ impl ManagePeople {
         Ok(SignedIn { credential: credential.ok_or(PeopleError::WrongPassword)?, lifetime: SESSION_LIFETIME })
     }
 
-    /// Changes the sender's name. `seen` is the one that they expect to have.
+    /// Changes the sender's name. If `seen` is set, it must match the current name.
     pub async fn rename(&self, by: &Identity, seen: Option<&str>, name: &str) -> Result<(), PeopleError> {
         let (person, name) = (self.own_account(by).await?, parse_name(name)?);
         if seen.is_some_and(|seen| seen != person.name.as_str()) {
             return Err(PeopleError::Stale);
         }
-        // The history of a link has only names, so the audit log says who had which.
+        // The history of a link shows only names, so the audit log must record who had which name.
         let entry = ("person.rename", format!("from `{}` to `{name}`", person.name));
         Ok(self.change(by, entry, person.id, self.store.rename_person(person.id, &name)).await?)
     }
 
-    /// Changes the sender's password, which ends all their sessions and the links that reset it. Returns what a new
-    /// session must contain.
+    /// Changes the sender's password, which ends all their sessions and password reset links. Returns the credential
+    /// for a new session.
     pub async fn change_password(&self, by: &Identity, old: &str, new: &str) -> Result<Credential, PeopleError> {
         let (person, party) = (self.own_account(by).await?, Party::Owner(by.caller.owner));
         self.check_password(party, Some(&person), old).await?;

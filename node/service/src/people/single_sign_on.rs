@@ -15,7 +15,7 @@ use stint_model::ports::people_store::NewPerson;
 
 use super::{ManagePeople, PeopleError, SignedIn, Vouched};
 
-/// How long a session lasts. The provider is asked only at a sign-in, so leaving a group there takes effect after this.
+/// How long a session lasts. Groups are read only at sign-in, so a change at the provider can take this long to apply.
 const LIFETIME: Duration = Duration::from_hours(12);
 
 impl ManagePeople {
@@ -48,7 +48,7 @@ impl ManagePeople {
         self.change(&by, entry, person.id, self.store.end_rights(person.id, self.new_stamp())).await
     }
 
-    /// The name under which operators find somebody whose own name was erased.
+    /// The placeholder, such as "Removed person 7", under which operators find a person whose name was erased.
     pub(crate) async fn erased_name(&self, issuer: &str, subject: &str) -> Result<Option<Title>, StoreError> {
         Ok(self.store.find_vouched(issuer, subject).await?.filter(Person::is_erased).map(|person| person.name))
     }
@@ -78,7 +78,7 @@ impl ManagePeople {
         if let Some(own) = person.memberships.iter().find(|membership| membership.team.name == *name) {
             return Ok(own.team.clone());
         }
-        // The API can give a team a name such as `#7`, and rules for such a team keep their meaning.
+        // A team that is literally named `#7`, which the API allows, takes precedence over the team with the ID 7.
         if let Some(id) = team_number(name)
             && self.store.teams().await?.iter().all(|team| team.name != *name)
             && let Some(team) = self.find_team(id).await?

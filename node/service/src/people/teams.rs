@@ -17,18 +17,15 @@ use super::{ManagePeople, PeopleError};
 /// A team, and what keeps an operator from changing it.
 #[derive(Clone, Debug)]
 pub struct TeamState {
-    /// The team.
     pub team: Team,
-    /// Why it can't be renamed.
     pub against_renaming: Option<TeamRefusal>,
-    /// Why it can't be removed.
     pub against_removal: Option<TeamRefusal>,
 }
 
 /// Why a team can't be renamed or removed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum TeamRefusal {
-    /// It is the team `admin`.
+    /// The built-in team `admin`.
     #[error("the admin key works for this team, so it stays as it is")]
     BuiltIn,
     /// The next sign-in would create another team with the old name, and move its people there.
@@ -37,10 +34,9 @@ pub enum TeamRefusal {
          sso.roles, and restart the nodes"
     )]
     NamedBySso(i64),
-    /// The next sign-in would bring it back.
+    /// The next single sign-on would create the team again.
     #[error("single sign-on gives roles in this team; first take it out of sso.default_team and sso.roles")]
     UsedBySso,
-    /// It isn't empty.
     #[error("only an empty team can be removed, and this one has {}", words(.0))]
     NotEmpty(Vec<Holding>),
 }
@@ -70,7 +66,7 @@ impl ManagePeople {
         self.store.team_name(id).await
     }
 
-    /// One of [`ManagePeople::teams`].
+    /// Finds a team, with the reasons why it can't be renamed or removed.
     pub async fn team(&self, _: &Permit<Administer>, id: OwnerId) -> Result<TeamState, PeopleError> {
         let team = self.find_team(id).await?.ok_or(PeopleError::NoTeam)?;
         let in_settings = &self.known.sso.teams;
@@ -125,7 +121,7 @@ impl ManagePeople {
         outcome.map(|()| team)
     }
 
-    /// What a session must contain to work in another team.
+    /// The session credential for acting in the team `id`, if the sender may switch to it.
     pub async fn switch(&self, credential: &Credential, id: OwnerId) -> Result<Credential, PeopleError> {
         let switched = credential.in_team(self.find_team(id).await?.ok_or(PeopleError::NotInTeam)?);
         self.callers.check(&switched).await?.map(|_| switched).ok_or(PeopleError::NotInTeam)
@@ -135,7 +131,7 @@ impl ManagePeople {
         Ok(self.store.team_name(id).await?.filter(|_| id != OwnerId::ANONYMOUS).map(|name| Team { id, name }))
     }
 
-    /// Refuses the name of another team than `own`, and names that mean something else.
+    /// Refuses reserved names, such as `anonymous` and `#7`, and the name of any team except `own`.
     async fn check_free(&self, name: &Title, own: Option<OwnerId>) -> Result<(), PeopleError> {
         let (teams, lower) = (self.store.teams().await?, name.as_str().to_lowercase());
         let is_reserved = lower == "anonymous" || lower.starts_with(REMOVED_TEAM) || team_number(name).is_some();

@@ -50,7 +50,8 @@ impl ResolveLinks {
         match &found {
             Some(located) if located.place.depends_on() <= newest => return Ok(found),
             _ if domains.is_public(host) || is_reserved(path) => return Ok(found),
-            // The name is newer than a domain that this node doesn't know, and that may be the visitor's.
+            // The name was created after a domain that this node doesn't know yet. The visitor's host may be that
+            // domain.
             Some(_) => domains.read_again().await?,
             None => domains.keep_lease().await?,
         }

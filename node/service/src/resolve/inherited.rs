@@ -1,8 +1,9 @@
-//! Decides between the names of a domain and those that one of its other hosts has inherited. The host has served the
-//! first domain while its own domain existed, so both can have the same name.
+//! Resolves collisions between a domain's names and the names that an additional host inherits from the first domain.
+//! Such a host was added later than its domain, so both sets can have the same name.
 //!
-//! **Invariant: on such a host, a path never changes sides.** It is the first domain's if an inherited name matches it
-//! or its beginning, in any case. No name is added to these, and neither options nor owners count.
+//! **Invariant: on that host, a path never moves between the two domains.** A path belongs to the first domain if an
+//! inherited name matches it or a prefix of it, ignoring case. The inherited set never grows, and neither options nor
+//! owners count.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use super::ResolveLinks;
 use super::paths::names_in;
 
 impl ResolveLinks {
-    /// The names that decide about a path on the other host of `domain` with the number `host`.
+    /// Chooses where to look up `path` on an additional `host` of `domain`: in the inherited names if one of them
+    /// matches, and otherwise in the domain's own names.
     pub(super) async fn side_of(
         &self,
         domain: Option<DomainId>,
@@ -29,7 +31,7 @@ impl ResolveLinks {
                 continue;
             }
             if self.find_older(Some(host), &entry.1, unconfirmed).await?.is_some() {
-                // The host's own number has no names.
+                // No names are stored under the host's number, so this set has only the inherited names.
                 return Ok(NameSet { domain: Some(host), older_than: Some(host) });
             }
             if unconfirmed.is_none() {
@@ -39,7 +41,7 @@ impl ResolveLinks {
         Ok(NameSet::given_on(domain))
     }
 
-    /// The link of the first domain that has a path on the host with this number, or on one that is added now.
+    /// The first domain's link that `path` would reach by inheritance on `host`. `None` stands for a host added now.
     pub(crate) async fn inherited_link(
         &self,
         host: Option<DomainId>,

@@ -53,7 +53,8 @@ impl ResolveLinks {
         }
     }
 
-    /// The matches that are left after step 1, for `names` with the longest first. The whole path has no exact match.
+    /// Finds the links that match `names` (longest first), without other owners' names that are shorter than the
+    /// longest exact match: step 1 in the module's docs. The whole path must have no exact match.
     async fn find_matches(
         &self,
         among: NameSet,
@@ -78,7 +79,7 @@ impl ResolveLinks {
             matches.extend(self.find_match(among, name, *rest_at, false, unconfirmed).await?);
         }
         let Some(exact) = exact else { return Ok(matches) };
-        // This is the usual case for a path that is passed on, in which shorter names make no difference.
+        // The usual case for a link with `forward_path`: shorter names can't change the result.
         if matches.is_empty() && exact.answers() {
             return Ok(vec![exact]);
         }
@@ -103,8 +104,8 @@ impl ResolveLinks {
         Ok(self.find_on(among, &name, unconfirmed).await?.map(|named| Match { named, rest_at, is_exact }))
     }
 
-    /// While the primary is down, a name that a replica doesn't have is skipped, so that the next one can redirect.
-    /// That isn't enough for a 404, so the error is kept in `unconfirmed`.
+    /// Looks up a name. While the primary is down, a name that a replica lacks counts as missing, so that the next
+    /// candidate can redirect. That isn't certain enough for a 404, so the error is kept in `unconfirmed`.
     pub(super) async fn find_candidate(
         &self,
         name: &Alias,
@@ -123,7 +124,7 @@ impl ResolveLinks {
 }
 
 impl Match {
-    /// Whether the link answers for the path.
+    /// Whether the link handles the path: its name is the whole path, or it covers longer paths.
     fn answers(&self) -> bool {
         self.rest_at.is_none() || self.named.link.covers_longer_paths()
     }
@@ -142,11 +143,12 @@ pub(super) fn names_in(domain: Option<DomainId>, path: &str) -> Vec<(Alias, Opti
     names
 }
 
-/// Steps 2 and 3. If no link answers for the path but one was deleted, visitors learn that.
+/// Picks the owner of the oldest match, and then that owner's longest name that handles the path (steps 2 and 3 in the
+/// module's docs). Falls back to a deleted link, so that visitors learn of the deletion.
 fn choose(mut matches: Vec<Match>, ignore_case: bool) -> Option<Located> {
     let owner = matches.iter().min_by_key(|found| found.named.since)?.named.link.owner;
     matches.retain(|found| found.named.link.owner == owner && (found.is_exact || ignore_case));
-    // These links may belong to different people.
+    // Anonymous links may belong to different people, so the oldest name wins instead of the longest.
     if owner == OwnerId::ANONYMOUS {
         matches.sort_by_key(|found| found.named.since);
     }

@@ -16,7 +16,8 @@ use stint_model::ports::click_store::KnowsDomains;
 pub struct KnownDomains {
     public_host: String,
     snapshot: ArcSwap<Snapshot>,
-    /// It is written after the snapshot. So whoever reads it first gets a snapshot that is at least as new.
+    /// The highest domain ID so far. It is written after `snapshot`, so a reader that loads it first gets a snapshot
+    /// that is at least as new.
     newest: AtomicI32,
 }
 
@@ -25,11 +26,11 @@ struct Snapshot {
     /// Sorted by host.
     domains: Vec<Arc<ShortDomain>>,
     by_id: HashMap<DomainId, Arc<ShortDomain>>,
-    /// Each redirect looks here, so it has the fast hash of the caches. Only operators choose what is in it.
+    /// Uses a fast hasher, because every redirect looks here. Hash flooding is no risk, since only operators add hosts.
     by_host: HashMap<Box<[u8]>, Host, DefaultHashBuilder>,
 }
 
-/// The own host of a domain, or one of its others.
+/// The main host or an additional host of a domain.
 #[derive(Debug)]
 struct Host {
     domain: Arc<ShortDomain>,
@@ -37,7 +38,7 @@ struct Host {
 }
 
 impl KnownDomains {
-    /// Only the first domain, which has this host.
+    /// Starts with only the first domain, whose host is `public_host`.
     pub fn new(public_host: String) -> Self {
         Self { public_host, snapshot: ArcSwap::default(), newest: AtomicI32::new(0) }
     }
@@ -57,35 +58,34 @@ impl KnownDomains {
         self.snapshot.load().by_id.get(&id).cloned()
     }
 
-    /// The names that answer on the own host of a domain.
+    /// The link names that work on a domain's main host.
     pub fn names_on(&self, domain: Option<DomainId>) -> NameSet {
         let known = domain.and_then(|id| self.snapshot.load().by_id.get(&id).map(|domain| domain.names()));
         known.unwrap_or(NameSet::given_on(domain))
     }
 
-    /// The further domain that has this host as its own or as another one. It can be in any case, and have a port and a
-    /// final dot.
+    /// The further domain with this main or additional host. Case, a port and a final dot are ignored.
     pub fn by_host(&self, host: &str) -> Option<Arc<ShortDomain>> {
         self.of_request(host.as_bytes())
     }
 
-    /// The same for the value of a header.
+    /// The further domain for the value of a `Host` header.
     pub fn of_request(&self, host: &[u8]) -> Option<Arc<ShortDomain>> {
         self.newest()?;
         self.snapshot.load().find(host).map(|host| Arc::clone(&host.domain))
     }
 
-    /// The same, but only its number.
+    /// The ID of the further domain for the value of a `Host` header.
     pub fn id_of_request(&self, host: &[u8]) -> Option<DomainId> {
         self.snapshot.load().find(host).map(|host| host.domain.id)
     }
 
-    /// The names that answer on the host in this value of a header.
+    /// The link names that work on the host in this `Host` header.
     pub fn names_of_request(&self, host: &[u8]) -> NameSet {
         self.snapshot.load().find(host).map_or(NameSet::FIRST, |host| host.names)
     }
 
-    /// Whether this value of a header is the host of the first domain.
+    /// Whether this `Host` header names the first domain.
     pub fn is_public(&self, host: &[u8]) -> bool {
         without_port(host).eq_ignore_ascii_case(self.public_host.as_bytes())
     }
@@ -124,7 +124,7 @@ impl KnowsDomains for KnownDomains {
 }
 
 impl Snapshot {
-    /// Most requests name the host exactly as it is stored.
+    /// Looks up a host. It tries the exact spelling first, because most requests use it.
     fn find(&self, host: &[u8]) -> Option<&Host> {
         let host = if host.last().is_some_and(u8::is_ascii_lowercase) { host } else { without_port(host) };
         self.find_exactly(host).or_else(|| self.find_respelled(host))

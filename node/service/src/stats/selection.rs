@@ -14,7 +14,7 @@ use crate::lists::LinkFilter;
 /// Clicks that a sender may see.
 #[derive(Clone, Debug)]
 pub struct Selection {
-    /// Whose turn the reads take.
+    /// The owner whose read permits the queries use.
     pub(super) viewer: OwnerId,
     pub(super) source: Source,
     pub(super) campaign: Option<String>,
@@ -63,7 +63,7 @@ impl Selection {
         Self::of_subject(by.caller.owner, Subject::MISSING)
     }
 
-    /// The codes that don't exist, if these are all clicks of all owners.
+    /// The selection of requests for unknown codes, if this selection is unfiltered: all owners, domains and campaigns.
     pub fn with_missing_codes(&self) -> Option<Self> {
         (self.subjects() == [Subject::ALL] && self.first_domain().is_none() && self.campaign.is_none())
             .then(|| Self::of_subject(self.viewer, Subject::MISSING))
@@ -81,7 +81,7 @@ impl Selection {
         Self { ignores_case: true, ..self }
     }
 
-    /// Whether it has the clicks that links got while they had a tag, and not those of the links that have it now.
+    /// Whether this selects clicks by the tags that links had when they were clicked, instead of by their current tags.
     pub const fn is_tagged_at_click(&self) -> bool {
         matches!(&self.source, Source::Groups(filter) if !filter.tags.is_empty())
     }
@@ -101,7 +101,8 @@ impl Selection {
         }
     }
 
-    /// If only the first domain is meant: the subjects of the other domains, which are subtracted, and its own.
+    /// For a selection of only the first domain: the subjects of all further domains, which are subtracted from the
+    /// total, and the subjects of the first domain itself.
     pub(super) fn first_domain(&self) -> Option<[Vec<Subject>; 2]> {
         let Source::Groups(LinkFilter { owners, domain: OnDomain::First, .. }) = &self.source else { return None };
         let further = owners.iter().copied().map(Subject::further_domains).collect();

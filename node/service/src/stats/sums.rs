@@ -1,7 +1,7 @@
-//! Has the past days of busy tags added up in the background, so that their reports read few rows.
+//! Precomputes daily sums for busy tags in the background, so that their reports read few rows.
 //!
-//! A tag's turn comes when somebody looks at its statistics. The tags of the most clicked links also get one regularly,
-//! so that even their first report is fast. Nothing depends on this: a day without a sum is read from the links' rows.
+//! A tag is queued when somebody views its statistics. The tags of the most clicked links are also queued regularly, so
+//! that even their first report is fast. Nothing depends on this: a day without a sum is read from the links' rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,17 +28,17 @@ use crate::long_reads::ReadError;
 /// With fewer links or clicks, a tag has so few rows that it needs no sums.
 const MIN_LINKS: usize = 20;
 const MIN_CLICKS: u64 = 10_000;
-/// How many tags can wait for their turn. Each takes up to 8 kB.
+/// How many tags can be queued for summing. Each takes up to 8 kB.
 const MAX_WAITING: usize = 1000;
 /// When a node first looks for the tags of the most clicked links, and how often after that.
 const LOOK_AFTER: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_hours(6);
 /// However often a tag is viewed, its sums are checked no more often than this.
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(5);
-/// This work takes turns with the owners' reads, as if it were another owner.
+/// A pseudo-owner, so that background summing competes for read permits like any other owner.
 const BACKGROUND: OwnerId = OwnerId(-1);
 
-/// The tags that wait for their turn, with their links.
+/// The tags that are queued for summing, with their links.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     tags: Mutex<BTreeMap<SumsOf, Vec<Key>>>,
@@ -46,7 +46,7 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// Gives a tag a turn, and returns the name of its sums. `None` if it has too few links for sums.
+    /// Queues a tag for summing, and returns the ID of its sums. `None` if it has too few links to need sums.
     pub(super) fn add(&self, spellings: &[String], links: &[Link]) -> Option<SumsOf> {
         if links.len() < MIN_LINKS {
             return None;

@@ -23,35 +23,33 @@ use crate::long_reads::ReadError;
 
 /// How many links are counted one by one: for the top links, and for a tag.
 pub const MAX_EXACT: usize = 1000;
-/// Above that, how many of the days' leading links are candidates.
+/// With more than [`MAX_EXACT`] clicked links: how many of the daily top links are candidates for the ranking.
 const LEADING: usize = 2 * MAX_LEADERS;
 /// How many of the links with the most clicks of all time are candidates too.
 const EVERGREENS: usize = 50;
-/// Counting takes a row for each link and day. In a long period, only the best candidates are counted: as many as
-/// take about so many rows, but three for each link that is shown.
+/// The row budget for a ranking, which reads a row for each link and day. In a long period, only the best candidates
+/// that fit the budget are counted, but at least three for each link that is shown.
 const MAX_ROWS: usize = 15_000;
-/// How many tags of these links are counted.
+/// How many tags of the candidate links are counted for the top tags.
 const CANDIDATE_TAGS: usize = 50;
 
 /// A link or tag, and how often people clicked it.
 #[derive(Clone, Debug)]
 pub struct Ranked<T> {
-    /// The link or tag.
     pub item: T,
-    /// Its clicks in the period.
+    /// The clicks in the period.
     pub clicks: u64,
-    /// Those in the period before. Only the links that are shown are certain to have them.
+    /// The clicks in the comparison period. May be left at 0 for links that rank too low to be shown.
     pub before: u64,
 }
 
 /// Live links and their tags with clicks in the period, the most first.
 #[derive(Clone, Debug, Default)]
 pub struct Top {
-    /// The links.
     pub links: Vec<Ranked<Link>>,
-    /// The tags. Those of different teams aren't compared.
+    /// Empty for a report on all owners, because tags of different teams aren't comparable.
     pub tags: Vec<Ranked<String>>,
-    /// Whether only candidates were counted. Tags then have the clicks that links got while they had them.
+    /// Whether only candidate links were counted. A tag's clicks then go by the tags that links had when clicked.
     pub is_partial: bool,
 }
 
@@ -66,7 +64,7 @@ impl Top {
     }
 
     fn of_all(mut links: Vec<Ranked<Link>>, ignores_case: bool) -> Self {
-        // A tag is spelled as on its best link.
+        // Sort first, so that each tag gets the spelling of its most clicked link.
         links.sort_by_key(|link| Reverse(link.clicks));
         let tags = add_up_tags(&links, ignores_case).into_iter().map(|tag| tag.ranked).collect();
         Self { links: most_first(links), tags: most_first(tags), is_partial: false }
@@ -74,7 +72,7 @@ impl Top {
 }
 
 impl LinkStats {
-    /// For a tag, selects all clicks of the links that have it now, unless there are too many of these.
+    /// Converts a selection by tag to all clicks of the links that have the tag now, unless there are too many links.
     pub async fn with_current_links(&self, of: Selection) -> Result<Selection, ReadError> {
         let (this, filter) = match &of.source {
             Source::Groups(filter) if of.is_tagged_at_click() => (self.clone(), filter.clone()),
@@ -147,7 +145,7 @@ impl LinkStats {
         Ok(())
     }
 
-    /// Counts the best of these tags in their own rows.
+    /// Reads the clicks of the most promising `tags` from the tags' own statistics rows.
     async fn rank_tags(
         &self,
         mut tags: Vec<Tagged>,
@@ -162,7 +160,7 @@ impl LinkStats {
         Ok(counted.map(|((tag, clicks), before)| Ranked { item: tag.ranked.item, clicks, before }).collect())
     }
 
-    /// All these links, unless there are too many.
+    /// All links that match `filter`. `None` if there are too many to count one by one.
     pub(super) async fn all_of(&self, filter: &LinkFilter) -> Result<Option<Vec<Link>>, StoreError> {
         let page = self.lists.newest(filter, "", false, None, MAX_EXACT + 1).await?;
         Ok(page.next.is_none().then_some(page.links))
@@ -187,7 +185,7 @@ impl LinkStats {
         }
         let found = try_join_all(Leaders::of_days(&days, LEADING).into_iter().map(|key| self.lists.store.find(key)));
         let leading = found.await?.into_iter().flatten().filter(|link| filter.includes(link));
-        // After every four leading links comes one of the others.
+        // Interleave the lists: four daily top links, then one all-time top link.
         let mut ranked: Vec<_> = (0..).zip(leading).chain((3..).step_by(LEADING / EVERGREENS).zip(links)).collect();
         ranked.sort_by_key(|(rank, _): &(usize, Link)| *rank);
         let mut seen = HashSet::new();

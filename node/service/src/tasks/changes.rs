@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::changes::FollowChanges;
 
-/// How often the record is read if there are no hints. Changes must be visible within a second.
+/// How often the change record is polled if no node announces a change. Changes must be visible within a second.
 const READ_EVERY: Duration = Duration::from_millis(500);
 /// The shortest time between two reads, however many hints arrive.
 const READ_AT_MOST_EVERY: Duration = Duration::from_millis(20);

@@ -7,23 +7,24 @@ use std::collections::HashMap;
 
 use percent_encoding::percent_decode;
 
-/// How the target uses a name.
+/// How a parameter name, such as `page`, occurs in the target's query.
 #[derive(Clone, Copy, Debug, Default)]
 struct Use {
-    /// As the name of a parameter.
+    /// The target has exactly this name: `page=2`.
     whole: bool,
-    /// With an index after it.
+    /// The target has this name with an index: `page[size]=2`.
     stem: bool,
 }
 
-/// Converts names to one spelling. It reuses its memory.
+/// Normalizes parameter names, in reused buffers.
 #[derive(Debug, Default)]
 struct Speller {
     decoded: Vec<u8>,
     name: String,
 }
 
-/// The `parameters` (`name=value`) that no server could take for one of the query `own`.
+/// Drops the visitor's `parameters` (`name=value`) that a server could confuse with a parameter of `own`, the target's
+/// query.
 pub(super) fn without_own<'a>(own: &str, parameters: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut parameters: Vec<&str> = parameters.filter(|parameter| !parameter.is_empty()).collect();
     if own.is_empty() || parameters.is_empty() {
@@ -64,7 +65,7 @@ fn split(query: &str) -> impl Iterator<Item = &[u8]> {
     query.as_bytes().split(|byte| matches!(byte, b'&' | b';')).filter(|parameter| !parameter.is_empty())
 }
 
-/// The part of a name before its index, if it has one.
+/// The name without its index: `page` for `page[size]`. `None` if there is no index.
 fn stem(name: &str) -> Option<&str> {
     name.bytes().position(|byte| byte == b'[').map(|end| &name[..end])
 }
@@ -104,7 +105,7 @@ mod tests {
 
     use super::*;
 
-    /// The same rules, written without regard to their cost.
+    /// A slow, simple reference implementation of the normalization of parameter names.
     fn names(query: &str) -> Vec<String> {
         let name = |parameter: &str| {
             let name = percent_decode(parameter.split('=').next().unwrap().as_bytes()).decode_utf8_lossy();

@@ -19,10 +19,8 @@ pub struct Logo {
 /// Why a file can't be a logo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogoError {
-    /// It has more than [`MAX_LOGO_BYTES`].
     #[error("use an image of at most {} KiB", MAX_LOGO_BYTES >> 10)]
     TooLarge,
-    /// It isn't an image of a known kind.
     #[error("use an SVG, PNG, JPEG, WebP or GIF image")]
     UnknownKind,
 }
@@ -45,12 +43,10 @@ impl Logo {
         Ok(Self { media_type, image: image.into(), fingerprint })
     }
 
-    /// Its media type.
     pub const fn media_type(&self) -> &'static str {
         self.media_type
     }
 
-    /// Its bytes.
     pub const fn image(&self) -> &Arc<[u8]> {
         &self.image
     }

@@ -1,4 +1,4 @@
-//! Which names answer on a host.
+//! Which link names (codes and aliases) work on a host.
 
 use super::DomainId;
 
@@ -7,7 +7,7 @@ use super::DomainId;
 pub struct NameSet {
     /// The domain. `None` is the first one.
     pub domain: Option<DomainId>,
-    /// The host inherits the names that were given before this number existed. `None` if it inherits none.
+    /// The host inherits the first domain's names from before this domain ID was assigned. `None` if it inherits none.
     pub older_than: Option<DomainId>,
 }
 
@@ -20,8 +20,8 @@ impl NameSet {
         Self { domain, older_than: None }
     }
 
-    /// The number of the host, if it inherits names that its domain can have too. That is so if it is newer than the
-    /// domain.
+    /// The host's number, if an inherited name can collide with a name of the host's own domain. That can happen if the
+    /// host was added later than the domain.
     pub fn overlap(self) -> Option<DomainId> {
         self.older_than.filter(|_| self.older_than > self.domain)
     }

@@ -12,9 +12,9 @@ const IN_PATH: &AsciiSet = &CONTROLS.add(b' ').add(b'\\').add(b'?').add(b'#');
 const IN_VALUE: &AsciiSet = &IN_PATH.add(b'&').add(b';').add(b'=').add(b'+');
 
 /// `url` with the percent-encoded `path` in place of its first [`REQUESTED_PATH`], and with the parameters of `query`.
-/// A URL without that text stays as it is. `None` if the path could lead above the URL's own.
+/// A URL without the placeholder stays as it is. `None` if `path` has a `..` segment.
 ///
-/// Only what follows the host is replaced, so no request changes the site.
+/// Only text after the host is replaced, so no request can change the host.
 pub fn with_request(url: &TargetUrl, path: &str, query: &str) -> Option<TargetUrl> {
     let (scheme, host, rest) = url.around_host();
     let Some((before, after)) = rest.split_once(REQUESTED_PATH).filter(|(before, _)| before.contains(['/', '?', '#']))

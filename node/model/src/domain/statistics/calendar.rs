@@ -10,19 +10,17 @@ use crate::domain::timestamp::UnixMs;
 const EPOCH: Date = Date::constant(1970, 1, 1);
 /// The longest range: ten years.
 pub const MAX_DAYS: u16 = 3660;
-/// The longest range that is divided into hours. It has 744 of them.
+/// The longest range, in days, that can be divided into hours (744 hours).
 pub const MAX_DAYS_BY_HOUR: u16 = 31;
 
 /// The length of an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interval {
-    /// An hour.
     Hour,
     /// A day. It can have 23 or 25 hours when the clocks change.
     Day,
     /// A week. It begins on Monday.
     Week,
-    /// A month.
     Month,
 }
 
@@ -50,7 +48,7 @@ impl Interval {
     }
 }
 
-/// Intervals without gaps between them.
+/// A range of days in a time zone, divided into consecutive intervals.
 #[derive(Clone, Debug)]
 pub struct Calendar {
     /// The beginning of each interval, and the end of the last one.
@@ -90,7 +88,7 @@ impl Calendar {
         (bounds.len() > 1).then_some(Self { bounds, quarters })
     }
 
-    /// The same days as one interval.
+    /// This calendar's whole range as a single interval.
     #[must_use]
     pub fn whole(&self) -> Self {
         let ends = [0, self.len()];
@@ -100,11 +98,11 @@ impl Calendar {
         }
     }
 
-    /// What these days are compared with, as one interval: as many days right before them. If they haven't ended `now`,
-    /// only the same part of the earlier days, to the nearest quarter hour. So on Monday at 9:00, a week so far is
-    /// compared with the week before, until Monday at 9:00.
+    /// The previous period for comparisons, as one interval: the same number of days, right before this range. If this
+    /// range hasn't ended at `now`, the previous period is cut at the same point, to the nearest quarter hour. So on
+    /// Monday at 9:00, a week so far is compared with the week before, until Monday at 9:00.
     ///
-    /// `None` if that part is empty, or would begin before 1970.
+    /// `None` if the previous period is empty, or would begin before 1970.
     pub fn before(&self, now: UnixMs) -> Option<Self> {
         let (start, length) = (&self.bounds[0], self.end().date() - self.first_date());
         let earlier =
@@ -116,12 +114,10 @@ impl Calendar {
         (first < end).then(|| Self::with_bounds(vec![first, end]))?
     }
 
-    /// The first day.
     pub fn first_date(&self) -> Date {
         self.bounds[0].date()
     }
 
-    /// The last day.
     pub fn last_date(&self) -> Date {
         self.end().saturating_sub(SignedDuration::from_secs(1)).date()
     }
@@ -160,7 +156,7 @@ impl Calendar {
         (at < self.len()).then_some(at)
     }
 
-    /// The interval to which a whole day of UTC belongs. `None` if it belongs to several, or not completely to one.
+    /// The index of the interval that contains this whole UTC day. `None` if no single interval does.
     pub fn position_of_day(&self, day: Day) -> Option<usize> {
         let first = self.position(day.start())?;
         (self.quarters[first + 1] >= day.end()).then_some(first)
@@ -177,8 +173,8 @@ impl Calendar {
         self.starts().iter().map(|start| Day((start.date() - EPOCH).get_days()))
     }
 
-    /// The days of UTC that have a part in the range, or whose date has its noon there. Far in the east, a range can end
-    /// after its last noon, but before that date begins in UTC.
+    /// The UTC days that overlap the range, or whose date has its local noon in the range. In time zones far in the
+    /// east, a range can end after its last noon, but before that date begins in UTC.
     pub fn days(&self) -> impl DoubleEndedIterator<Item = Day> + use<> {
         let (first, end) = (self.quarters[0], self.quarters[self.len()]);
         (first.day().0..=Quarter(end.0 - 1).day().max(self.window().last).0).map(Day)

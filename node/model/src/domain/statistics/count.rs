@@ -11,7 +11,7 @@ use crate::domain::access::OwnerId;
 
 /// The most clicks in one count: more than all nodes redirect while a database is down.
 pub const MAX_CLICKS: u64 = 1 << 48;
-/// What the rows of a subject cost in addition to their bytes.
+/// The fixed overhead of writing a subject's rows, in the unit of [`Count::cost`] (bytes).
 const COST_OF_ROWS: usize = 128;
 
 /// The clicks on a subject in one period.
@@ -20,20 +20,21 @@ pub struct Count {
     pub subject: Subject,
     pub period: Period,
     pub tally: Tally,
-    /// What else these clicks count for.
+    /// The groups of links (owner, tags, domain) whose statistics also get these clicks.
     pub groups: Groups,
 }
 
 /// The groups to which a link belonged when it was clicked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Groups {
-    /// With an owner, the clicks also count for all links. Older releases send a separate count for each group instead.
+    /// If set, the clicks also count for this owner and for [`Subject::ALL`]. Older releases send a separate count for
+    /// each group instead.
     pub owner: Option<OwnerId>,
-    /// Its tags and its domain.
+    /// The subjects of the link's tags and domain.
     pub others: Vec<Subject>,
 }
 
-/// A count in the format Postcard. It must stay readable.
+/// A [`Count`] as it is serialized with postcard. Later releases must still be able to read this format.
 #[derive(Serialize, Deserialize)]
 struct Stored<'a> {
     subject: i64,
@@ -56,12 +57,12 @@ impl Groups {
 }
 
 impl Count {
-    /// Clicks that count for nothing but their subject.
+    /// A count without groups: the clicks are added only to `subject`.
     pub fn new(subject: Subject, period: Period, tally: Tally) -> Self {
         Self { subject, period, tally, groups: Groups::default() }
     }
 
-    /// The clicks by people on a link.
+    /// The clicks by people if the subject is a link, and 0 otherwise.
     pub const fn clicks(&self) -> u64 {
         if self.subject.is_link() { self.tally.people } else { 0 }
     }
@@ -72,7 +73,7 @@ impl Count {
         COST_OF_ROWS + self.tally.size() + size_of_val(&self.groups.others[..])
     }
 
-    /// Whether a node can have counted this many clicks.
+    /// Whether the numbers are plausible: not both zero, and each at most [`MAX_CLICKS`].
     pub const fn is_possible(&self) -> bool {
         let Tally { people, bots, .. } = self.tally;
         people <= MAX_CLICKS && bots <= MAX_CLICKS && people + bots > 0

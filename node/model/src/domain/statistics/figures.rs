@@ -23,7 +23,7 @@ pub struct Figures {
     pub total: Counts,
     /// The numbers of each interval.
     pub intervals: Vec<Counts>,
-    /// What is known about the clicks by people.
+    /// People's clicks, broken down by referrer, country, browser and so on.
     pub values: Values,
 }
 

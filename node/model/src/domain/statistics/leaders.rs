@@ -1,5 +1,5 @@
-//! The links with the most clicks of one day. Among many links, only these can be the top links of a period, or nearly
-//! so: a link that is never among them can add up to more.
+//! The most clicked links of each day. They are the candidates for the top links of a longer period. That is an
+//! approximation: a link that never makes a day's list can still have a higher total.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -14,8 +14,8 @@ pub const MAX_LEADERS: usize = 100;
 pub struct Leaders(Vec<(i64, u64)>);
 
 impl Leaders {
-    /// Takes note of how many clicks links have had on the whole day so far. So a link that starts late is never at a
-    /// disadvantage.
+    /// Updates the list from (link key, total clicks of the day so far). These are totals and not increments, so a link
+    /// that enters the list late loses no clicks.
     pub fn note(&mut self, totals: &[(i64, u64)]) {
         self.keep_most(self.0.iter().chain(totals).copied().collect(), MAX_LEADERS);
     }

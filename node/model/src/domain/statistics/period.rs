@@ -48,14 +48,14 @@ impl Window {
         Self { first, last, start: first.start(), end: last.end() }
     }
 
-    /// The numbers of the quarter hours between the two midnights, at the beginning and at the end.
+    /// The quarter hours between local midnight and UTC midnight, at the window's start and at its end.
     pub fn edges(self) -> [Range<i32>; 2] {
         [(self.start, self.first.start()), (self.end, self.last.end())]
             .map(|(local, utc)| local.0.min(utc.0)..local.0.max(utc.0))
     }
 
-    /// Whether a report about these days has the referrers and other values of a period, whatever other rows exist. It
-    /// takes them from the days of UTC that are wholly within, and from the quarter hours of the days that are cut.
+    /// Whether a report on this window always includes the values (referrers and so on) of `period`'s row. Reports use
+    /// the daily rows of UTC days that lie wholly in the window, and the quarter-hour rows of the other days.
     pub(crate) fn always_has_values_of(self, period: Period) -> bool {
         let is_whole = self.start <= period.day().start() && period.day().end() <= self.end;
         match period {
@@ -92,12 +92,12 @@ impl Day {
         UnixMs::new(i64::from(number) * i64::from(QUARTERS_A_DAY) * QUARTER_MS).ok().map(Self::of)
     }
 
-    /// When it begins.
+    /// The start of the day in UTC.
     pub fn midnight(self) -> UnixMs {
         UnixMs::new(i64::from(self.start().0) * QUARTER_MS).unwrap_or(UnixMs::MAX)
     }
 
-    /// Its first quarter hour.
+    /// The day's first quarter hour.
     pub const fn start(self) -> Quarter {
         Quarter(self.0 * QUARTERS_A_DAY)
     }
@@ -127,14 +127,14 @@ impl Quarter {
         UnixMs::new(i64::from(number) * QUARTER_MS).ok().map(Self::of)
     }
 
-    /// The day to which it belongs.
+    /// The UTC day that contains this quarter hour.
     pub const fn day(self) -> Day {
         Day(self.0.div_euclid(QUARTERS_A_DAY))
     }
 }
 
 impl Period {
-    /// The day to which it belongs.
+    /// The UTC day that contains this period.
     pub const fn day(self) -> Day {
         match self {
             Self::Day(day) => day,

@@ -13,22 +13,22 @@ use crate::domain::short_domain::DomainId;
 const TAGS: i64 = 1 << 61;
 /// Owners have the numbers from 2^62 on.
 const OWNERS: i64 = 1 << 62;
-/// An owner's number has fewer bits than this. Those above say which domain is meant.
+/// The low bits of a subject's number, which hold the owner's ID. The bits above them select the domain.
 const OWNER_BITS: u32 = 32;
 /// Stands for all owners.
 const EVERYBODY: i64 = (1 << OWNER_BITS) - 1;
 
 const _: () = assert!(Key::MAX.get() < TAGS, "a link must not have the number of another subject");
 
-/// The subject of a statistic. It is stored as a number: a link has that of its key, and others have higher ones.
+/// What a statistic is about, stored as a number: the key for a link, and a higher number for a group of links.
 ///
-/// Every click on a link also counts for its owner and for all links. They come last in the order of numbers, so a
+/// Every click on a link also counts for its owner and for all links. These subjects have the highest numbers, so a
 /// transaction locks their rows last, and for a short time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject(i64);
 
 impl Subject {
-    /// Takes the numbers of subjects with their clicks, and keeps the subjects that have some.
+    /// Converts rows of (subject number, clicks) to a map, without the subjects that have no clicks.
     pub fn with_clicks(clicks: impl IntoIterator<Item = (i64, i64)>) -> HashMap<Self, u64> {
         let clicked = clicks.into_iter().filter(|(_, clicks)| *clicks > 0);
         clicked.filter_map(|(number, clicks)| Some((Self::from_number(number)?, clicks.unsigned_abs()))).collect()
@@ -58,7 +58,7 @@ impl Subject {
 
     /// A second spelling of a tag on the same link, such as `xmas` after `Xmas`.
     fn repeated_tag(owner: OwnerId, tag: &str) -> Self {
-        // No tag contains a comma.
+        // The comma prevents a collision with a real tag, because no tag contains a comma.
         Self::tag(owner, &format!(",{tag}"))
     }
 

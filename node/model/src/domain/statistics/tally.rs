@@ -7,7 +7,7 @@ use super::subject::Subject;
 use super::values::{MAX_STORED, Values};
 use super::visitors::Visitors;
 
-/// The clicks of one period. Two tallies can be merged into that of all their clicks.
+/// The clicks of one period. Tallies can be merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Clicks by people.
@@ -16,7 +16,7 @@ pub struct Tally {
     pub bots: u64,
     /// Who the people were. Visitors get a new hash each day, so nobody can be recognized on the next one.
     pub visitors: Visitors,
-    /// What is known about the clicks by people.
+    /// People's clicks, broken down by referrer, country, browser and so on.
     pub values: Values,
 }
 
@@ -30,13 +30,15 @@ pub struct History {
     pub quarters: Vec<(Quarter, Tally)>,
     /// How often people clicked each subject, if that was asked for. Subjects without clicks are left out.
     pub by_subject: HashMap<Subject, u64>,
-    /// If subjects were counted: the sum of the values that belong to the report. The tallies above then lack them.
+    /// For a query with `by_subject`: the report's values (referrers and so on), already added up. These values are
+    /// then missing from `days` and `quarters`.
     pub values: Values,
 }
 
 impl History {
-    /// The part of these clicks that was on the first domain. `further` has those on all others, and `first` what was
-    /// counted for the first one while there were others. So it has its whole history, without a cost before that.
+    /// The clicks on the first domain: these clicks minus `further`, the clicks on all other domains. Visitors and
+    /// values can't be subtracted, so they come from `first`, which is counted only while further domains exist. So the
+    /// first domain has a complete history, and a site with one domain counts nothing extra.
     #[must_use]
     pub fn on_first_domain(self, further: &Self, first: &Self) -> Self {
         Self {
@@ -80,7 +82,7 @@ impl Tally {
         }
     }
 
-    /// About how many bytes it takes when it is stored or sent.
+    /// The approximate size of the serialized tally, in bytes.
     pub fn size(&self) -> usize {
         16 + self.visitors.size() + self.values.size()
     }

@@ -16,10 +16,10 @@ use crate::domain::label::caseless;
 
 /// The longest value, in bytes.
 const MAX_LENGTH: usize = 64;
-/// About how many bytes the values of one period may take in the database, which writes them again for new clicks.
-/// Campaigns have room of their own besides: see `limits`.
+/// About how many bytes the values of one period may take in the database, which rewrites them for new clicks.
+/// Campaigns have a separate budget: see `limits`.
 pub(crate) const MAX_STORED: usize = 4 << 10;
-/// The same for a report, which adds up many periods and isn't stored.
+/// About how many bytes the values of a report may take. A report adds up many periods and isn't stored.
 pub(crate) const MAX_REPORTED: usize = 32 << 10;
 
 /// What a value describes.
@@ -32,7 +32,6 @@ pub enum Kind {
     Country = 2,
     /// The visitor's first language, such as `en`.
     Language = 3,
-    /// The browser.
     Browser = 4,
     /// The operating system.
     System = 5,
@@ -56,7 +55,7 @@ pub enum Kind {
 
 /// The value of [`Kind::Via`] for the scan of a QR code.
 pub const SCAN: &str = "qr";
-/// The kind of the values that have a `utm_campaign`, a line break and a `utm_source`. Reports show it in no group.
+/// An internal kind whose values are a `utm_campaign`, a line break and a `utm_source`. Reports don't list it.
 const CAMPAIGN_AND_SOURCE: u8 = 14;
 
 /// How many clicks had each value.
@@ -69,7 +68,7 @@ pub struct Values {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
     kind: u8,
-    /// `None` for all values that weren't kept. Without clicks, such an entry only marks its kind as cut.
+    /// `None` is the "others" bucket for all dropped values. With 0 clicks, it only marks its kind as truncated.
     text: Option<Cow<'static, str>>,
     clicks: u64,
 }
@@ -84,12 +83,11 @@ pub struct Ranking {
     pub top: Vec<(String, u64)>,
     /// The clicks with other values.
     pub others: u64,
-    /// Whether too many values arrived to keep all. Each value can then lack clicks, which are among the others.
+    /// Whether rare values were dropped for lack of space. Some clicks of any value in `top` may then be in `others`.
     pub is_cut: bool,
 }
 
 impl Kind {
-    /// All kinds.
     pub const ALL: [Self; 13] = [
         Self::Referrer,
         Self::Country,
@@ -127,7 +125,7 @@ impl Kind {
 }
 
 impl Entry {
-    /// A damaged text counts among the others.
+    /// Copies a borrowed entry. A text that isn't valid UTF-8 goes to the "others" bucket.
     fn own(((kind, text), clicks): Borrowed<'_>) -> Self {
         let text = text.and_then(|text| String::from_utf8(text.to_owned()).ok());
         Self { kind, text: text.map(Cow::Owned), clicks }
@@ -137,7 +135,7 @@ impl Entry {
         ((self.kind, self.text.as_deref().map(str::as_bytes)), self.clicks)
     }
 
-    /// About how many bytes it takes when it is stored.
+    /// The approximate size of the stored entry, in bytes.
     fn size(&self) -> usize {
         4 + self.text.as_ref().map_or(0, |text| text.len())
     }
@@ -172,15 +170,15 @@ impl Values {
         self.add_sorted(entries, Entry::clone, max_size);
     }
 
-    /// The same for a report, from the stored form. Only new values are checked and copied. If the bytes are cut,
-    /// all are left out, and a damaged text counts among the others.
+    /// Like [`Self::merge`], but from the stored form, for a report. Only new values are validated and copied.
+    /// Truncated `bytes` add nothing, and a text that isn't valid UTF-8 goes to the "others" bucket.
     pub fn merge_stored(&mut self, bytes: &[u8], max_size: usize) {
         if let Some(entries) = read_entries_up_to(bytes, CAMPAIGN_AND_SOURCE - 1) {
             self.add_sorted(entries.into_iter().map(|entry| (entry, entry)), Entry::own, max_size);
         }
     }
 
-    /// Goes through both sorted lists once. `own` makes an entry for a value that is new.
+    /// Merges the sorted `others` into the entries in one pass. `own` creates the entry for a new value.
     fn add_sorted<'a, T>(
         &mut self,
         others: impl Iterator<Item = (Borrowed<'a>, T)>,
@@ -210,7 +208,7 @@ impl Values {
         }
     }
 
-    /// Takes clicks out that were added before. If their value wasn't kept, they are among the others.
+    /// Subtracts clicks that were added before. Clicks of a dropped value come out of the "others" bucket.
     pub fn subtract(&mut self, removed: &Self) {
         for Entry { kind, text, clicks } in &removed.entries {
             let mut left = *clicks;
@@ -233,7 +231,7 @@ impl Values {
         self.entries.binary_search_by(|entry| entry.borrowed().0.cmp(&(kind as u8, None))).is_ok()
     }
 
-    /// Whether these are the values of one campaign, and that campaign may lack clicks.
+    /// Whether these values were filtered by one campaign, whose count may be too low because values were dropped.
     pub(crate) fn is_of_cut_campaign(&self) -> bool {
         self.entries.iter().any(|entry| entry.kind == Kind::UtmCampaign as u8 && entry.clicks == 0)
     }
@@ -248,8 +246,8 @@ impl Values {
         clicks_with(self.entries.iter().map(Entry::borrowed), kind, value)
     }
 
-    /// The clicks of a campaign in any letter case, from the stored form. The values have its sources if they are
-    /// wanted, and say whether the campaign or its sources are cut.
+    /// Reads the clicks of `campaign` from the stored form, ignoring case. The returned values have the campaign's
+    /// sources if `wants_sources`, and mark whether campaigns or sources were truncated.
     pub fn stored_campaign(bytes: &[u8], campaign: &str, wants_sources: bool) -> (u64, Self) {
         let campaign = cut(campaign);
         let campaigns = read_entries(Self::stored_of_kind(bytes, Kind::UtmCampaign)).unwrap_or_default();
@@ -297,7 +295,7 @@ impl Values {
         self.entries.iter().map(Entry::size).sum()
     }
 
-    /// About how many bytes they take in memory.
+    /// About how many bytes the values take in memory.
     pub fn memory(&self) -> usize {
         self.size() + self.entries.capacity() * size_of::<Entry>()
     }
@@ -389,7 +387,7 @@ fn read_entries_up_to(mut bytes: &[u8], last_kind: u8) -> Option<Vec<Borrowed<'_
     bytes.is_empty().then_some(entries)
 }
 
-/// What follows the first entries, as long as their kind fits.
+/// Skips the leading entries whose kind satisfies `fits`, and returns the remaining bytes.
 fn skip_while(mut bytes: &[u8], fits: impl Fn(u8) -> bool) -> &[u8] {
     while let Some((_, rest)) = read_entry(bytes).filter(|(((kind, _), _), _)| fits(*kind)) {
         bytes = rest;
@@ -403,7 +401,7 @@ fn read_entry(bytes: &[u8]) -> Option<(Borrowed<'_>, &[u8])> {
     Some(((kind_and_text(value), clicks), rest))
 }
 
-/// The bytes with the first entry's kind, length and text, then its clicks, and what follows it.
+/// Splits off the first stored entry. Returns (the bytes of its kind, length and text; its clicks; the rest).
 fn split_entry(bytes: &[u8]) -> Option<(&[u8], u64, &[u8])> {
     let length = usize::from(*bytes.get(1)?).saturating_sub(1);
     let (value, rest) = bytes.split_at_checked(2 + length)?;

@@ -86,7 +86,7 @@ impl Visitors {
         }
     }
 
-    /// How many there are.
+    /// The number of distinct visitors: exact up to 319, and estimated above.
     pub fn count(&self) -> u64 {
         match &self.0 {
             Sketch::Hashes(hashes) => hashes.len() as u64,
@@ -127,7 +127,7 @@ impl Visitors {
     }
 }
 
-/// Goes through both sorted lists once.
+/// Merges the sorted `others` into the sorted `hashes` in one pass, without duplicates.
 fn add_sorted(hashes: &mut Vec<u32>, others: &[u32]) {
     let mut at = 0;
     for other in others {
@@ -143,7 +143,7 @@ fn add_sorted(hashes: &mut Vec<u32>, others: &[u32]) {
 fn record(registers: &mut [u8; REGISTERS], hash: u32) {
     let index = (hash >> RUN_BITS) as usize;
     let zeros = (hash << INDEX_BITS).leading_zeros().min(RUN_BITS);
-    // At most 22, and the loss of bits is impossible.
+    // The result is at most 22, so taking the lowest byte loses nothing.
     let run = zeros.to_le_bytes()[0] + 1;
     registers[index] = registers[index].max(run);
 }
@@ -251,7 +251,7 @@ mod tests {
     #[test]
     fn merging_in_any_order_is_the_same_as_adding_all_visitors() {
         for (first, second) in [(100, 100), (300, 300), (300, 5_000), (5_000, 300), (5_000, 5_000), (0, 400)] {
-            // Half of the second ones are among the first.
+            // The second set starts in the middle of the first, so the two overlap.
             let (one, other) = (visitors(0, first), visitors(first / 2, second));
             let all = visitors(0, first.max(first / 2 + second));
             for (into, from) in [(&one, &other), (&other, &one)] {

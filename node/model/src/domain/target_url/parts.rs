@@ -10,7 +10,7 @@ use url::{Host, ParseError};
 
 use super::TargetUrlError;
 
-/// Besides these, the percent-encoding crate always encodes non-ASCII characters.
+/// The ASCII characters to percent-encode. The crate always encodes non-ASCII characters too.
 const ENCODED: &AsciiSet = &CONTROLS.add(b' ');
 /// ASCII characters that can't occur in a host. (Control characters were refused before.)
 const NOT_IN_HOSTS: &str = "<>[]^|\"`{} ";

@@ -17,7 +17,7 @@ use crate::domain::statistics::tally::Tally;
 use crate::domain::statistics::values::Sum;
 use crate::ports::link_store::StoreError;
 
-/// The most bytes for the referrers and other values of a day. They are never cut, so a day with more has no sum.
+/// The size limit for a day's referrers and other values. Sums are never truncated, so a larger day gets no sum.
 const MAX_VALUES: usize = 256 << 10;
 
 /// The key of a link, and its clicks by people.
@@ -32,13 +32,12 @@ pub struct SumsOf(pub i64);
 /// The stored form of a sum.
 #[derive(Clone, Debug)]
 pub struct DaySum {
-    /// The day.
     pub day: Day,
     /// The links that were added up, with their clicks.
     pub links: Vec<u8>,
-    /// The whole day. `None` if it has too many values.
+    /// The serialized tally of the whole day. `None` if the day has too many values.
     pub whole: Option<Vec<u8>>,
-    /// Its quarter hours, without values. `None` if they are no longer kept.
+    /// The serialized tallies of the day's quarter hours, without values. `None` if they are no longer kept.
     pub quarters: Option<Vec<u8>>,
 }
 
@@ -56,7 +55,7 @@ pub struct DaySumBuilder {
 }
 
 impl SumsOf {
-    /// The links that have any of these tags, each of which belongs to an owner.
+    /// The ID of the sums for the links that have any of these (owner, tag) pairs.
     pub fn tags(tags: &BTreeSet<(OwnerId, &str)>) -> Self {
         Self(tags.iter().fold(0, |hash, (owner, tag)| hash ^ Subject::tag(*owner, tag).number()))
     }
@@ -73,15 +72,15 @@ impl FirstDays {
         self.0.values().flatten().min().copied().map(Day)
     }
 
-    /// Whether a sum has no other links than these, and lacks none that can have clicks on its day. So a new link
-    /// leaves the sums of earlier days valid.
+    /// Whether `sum` is valid for these links: it includes no other link, and every link that had rows by its day. So a
+    /// new link leaves the sums of earlier days valid.
     pub fn fit(&self, sum: &DaySum) -> bool {
         let Some(links) = sum.each_link() else { return false };
         let has_begun = |(key, _): &OfLink| Some(usize::from(self.0.get(key)?.is_some_and(|it| it <= sum.day.0)));
         links.iter().map(has_begun).sum::<Option<usize>>() == Some(self.begun_by(sum.day).count())
     }
 
-    /// Begins the sum of a day. It needs the rows of the query.
+    /// Starts the sum of a day. Returns the query to run, and the builder to which its rows must be added.
     pub fn add_up(&self, day: Day) -> (HistoryQuery, DaySumBuilder) {
         let links: BTreeMap<i64, i64> = self.begun_by(day).map(|key| (key, 0)).collect();
         let subjects = links.keys().copied().filter_map(Subject::from_number).collect();

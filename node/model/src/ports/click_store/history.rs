@@ -17,9 +17,7 @@ use crate::ports::link_store::StoreError;
 pub struct HistoryQuery {
     /// The subjects whose clicks are added up.
     pub subjects: Vec<Subject>,
-    /// The first day.
     pub first: Day,
-    /// The last day.
     pub last: Day,
     /// The quarter hours that are needed as well, in order.
     pub parts: Vec<QuarterRange>,
@@ -27,34 +25,34 @@ pub struct HistoryQuery {
     pub kind: Option<Kind>,
     /// Only the clicks with this `utm_campaign`. Nothing but their number and their sources is known.
     pub campaign: Option<String>,
-    /// Also counts each subject by itself in these days. The parts with details must include their edges. As there
-    /// can be many subjects, their values are then added up in [`History::values`].
+    /// If set, also counts each subject's clicks in this window. The `parts` with visitors or values must cover the
+    /// window's edges. As there can be many subjects, their values are then added up in [`History::values`].
     pub by_subject: Option<Window>,
-    /// The sums that may stand in for the rows of whole days within `by_subject`. The parts of these days must not need
-    /// values.
+    /// The precomputed day sums that may replace the rows of whole days within `by_subject`. The `parts` in these days
+    /// must not need values.
     pub sums: Option<SumsOf>,
 }
 
-/// Consecutive quarter hours, and what is needed of them besides their numbers of clicks.
+/// A range of quarter hours to read, and which details are needed besides the click counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuarterRange {
-    /// Their numbers.
+    /// A range of [`Quarter`] numbers.
     pub quarters: Range<i32>,
-    /// Whether their visitors are needed.
+    /// Whether to read the visitors of these quarter hours.
     pub has_visitors: bool,
-    /// Whether their values are needed. Without both, they are of one day, and a store may add up the rows of all
-    /// subjects.
+    /// Whether to read the values, such as referrers. A range that needs neither visitors nor values lies within one
+    /// day, and the store may add up the rows of all subjects.
     pub has_values: bool,
 }
 
-/// What a report is for. Outside UTC, the visitors of each interval take up to 96 rows for a subject and day.
+/// How much detail a report needs. Outside UTC, visitors per interval cost up to 96 rows for each subject and day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
-    /// It has everything.
+    /// All values, and the visitors of each interval.
     Full,
-    /// Of the visitors, only the total is valid.
+    /// The total of visitors is valid, but the visitors of each interval are not.
     Overview,
-    /// The same, and it has no values but campaigns.
+    /// Like `Overview`, but the only values are campaigns.
     Comparison,
 }
 
@@ -87,7 +85,8 @@ impl HistoryQuery {
         Self { parts, kind, campaign, ..Self::of_days(subjects, first, days.next_back().unwrap_or(first)) }
     }
 
-    /// The sums that can be used, with their first and last day. A sum doesn't know each link's clicks by campaign.
+    /// The ID of the day sums that this query can use, and the first and last day for them. `None` with a campaign
+    /// filter, because sums don't have each link's clicks by campaign.
     pub fn summable(&self) -> Option<(SumsOf, Day, Day)> {
         let (of, window) = (self.sums.filter(|_| self.campaign.is_none())?, self.by_subject?);
         let mut days = (self.first.0..=self.last.0).map(Day).filter(|it| window.always_has_values_of(Period::Day(*it)));
@@ -95,7 +94,7 @@ impl HistoryQuery {
         Some((of, first, days.next_back().unwrap_or(first)))
     }
 
-    /// The queries for the rows that are still needed if these days are known.
+    /// Splits this query into queries that skip the `known` days.
     pub fn without(&self, known: &BTreeSet<Day>) -> Vec<Self> {
         if known.is_empty() {
             return vec![self.clone()];
@@ -110,20 +109,21 @@ impl HistoryQuery {
         needed.chunk_by(|day, next| day.0 + 1 == next.0).map(of_run).collect()
     }
 
-    /// The part that has this quarter hour, if it is needed.
+    /// The range in `parts` that contains this quarter hour, if any.
     pub(super) fn part_with(&self, quarter: i32) -> Option<&QuarterRange> {
         let at = self.parts.partition_point(|part| part.quarters.end <= quarter);
         self.parts.get(at).filter(|part| part.quarters.contains(&quarter))
     }
 
-    /// Begins to add up its rows.
+    /// A builder that adds up the rows of this query.
     pub fn builder(&self) -> HistoryBuilder<'_> {
         HistoryBuilder { query: self, periods: BTreeMap::new(), by_subject: HashMap::new(), values: Sum::default() }
     }
 }
 
-/// The quarter hours of the days that don't belong to a single interval. A report counts the rest of a day at noon, so
-/// those of that interval are only needed for their details.
+/// The quarter hours to read, for the UTC days that don't lie within a single interval. A report assigns a day's
+/// remaining clicks to the interval with its noon, so that interval's quarter hours are only read for their visitors
+/// and values.
 fn parts(calendar: &Calendar, is_of_campaign: bool, depth: Depth) -> Vec<QuarterRange> {
     let mut parts: Vec<QuarterRange> = Vec::new();
     for day in calendar.days().filter(|day| calendar.position_of_day(*day).is_none()) {
@@ -157,7 +157,7 @@ impl HistoryBuilder<'_> {
         Ok(())
     }
 
-    /// Adds clicks to those of one subject.
+    /// Adds `clicks` to the total of `subject`.
     pub(super) fn count_for(&mut self, subject: i64, clicks: i64) {
         *self.by_subject.entry(subject).or_default() += clicks;
     }

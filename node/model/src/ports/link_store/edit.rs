@@ -24,7 +24,7 @@ pub enum Edit {
         pointers: Vec<NewLink>,
         /// The name that the link shows from now on.
         rename: Option<Rename>,
-        /// The names that it gets besides.
+        /// Additional names for the link.
         others: Vec<Rename>,
         /// What else changes.
         change: LinkChange,
@@ -33,26 +33,26 @@ pub enum Edit {
     RestoreName {
         /// The pointer for the name, as for a rename.
         pointer: Box<NewLink>,
-        /// The name, which isn't shown.
+        /// The former name to add. The link's shown name stays the same.
         rename: Rename,
-        /// Whether an admin restores it. Others get no more names than by renaming.
+        /// Whether an admin restores the name. For other senders, the lower limit on former names applies.
         by_admin: bool,
     },
     /// Erases the content of a live link, and leaves its tombstone. It also erases a link in the bin, and can make an
     /// earlier deletion final.
     Delete {
-        /// Until when the owner can reclaim it. This is ignored if the link is disabled for legal reasons.
+        /// Until when the owner can reclaim the link. This is ignored if the link is disabled for legal reasons.
         reclaim_until: Option<UnixMs>,
     },
-    /// Leaves the same tombstone, but keeps the content in the bin. It can also take a link in the bin out of its
-    /// owner's reach.
+    /// Leaves a tombstone like `Delete`, but keeps the content in the bin. For a link that is in the bin already, it
+    /// can end the owner's right to restore it.
     Bin {
-        /// Until when the owner can restore or reclaim it, as for a deletion.
+        /// Until when the owner can restore or reclaim the link. Ignored if it is disabled for legal reasons.
         reclaim_until: Option<UnixMs>,
     },
     /// Gives a link in the bin its content back.
     Restore {
-        /// Whether an admin restores it. Others can restore only what they could reclaim.
+        /// Whether an admin restores the link. Other senders can restore only links that they could reclaim.
         by_admin: bool,
     },
     /// Gives a live link another owner.
@@ -66,11 +66,9 @@ pub enum Edit {
     },
     /// Gives a deleted link new content, if it can still be reclaimed.
     Reclaim {
-        /// The new content.
         content: LinkContent,
-        /// Which of its names it gets.
+        /// Which of the link's names is shown afterwards.
         rename: Rename,
-        /// The current time.
         now: UnixMs,
     },
 }
@@ -88,7 +86,7 @@ pub enum EditRefusal {
     OtherOwner,
     /// The link would have more than this number of former names.
     TooManyNames(usize),
-    /// The pointer with this index wasn't created, with this result.
+    /// The pointer with this index wasn't created. The outcome says why.
     Pointer(usize, Box<CreateOutcome>),
 }
 
@@ -206,14 +204,14 @@ impl Rename {
         *link.alias.as_ref().unwrap_or(&self.code) == self.to || link.naming.former_codes.contains(&self.to)
     }
 
-    /// Lists the name among the link's others, unless it has it already.
+    /// Adds the name to the link's `former_codes`, unless the link has it already.
     fn add_to(self, link: &mut Link) {
         if !self.is_listed(link) {
             link.naming.update(|naming| naming.former_codes.push(self.to));
         }
     }
 
-    /// Makes the name the one that is shown.
+    /// Makes the new name the link's shown name, and moves the old name to `former_codes`.
     fn apply(self, link: &mut Link) {
         let former = link.alias.take().unwrap_or_else(|| self.code.clone());
         link.naming.update(|naming| {
@@ -230,8 +228,8 @@ impl LinkChange {
         self.disabled.as_ref().is_some_and(|new| new.iter().chain(&content.disabled).any(Disabled::is_legal))
     }
 
-    /// Applies the change to a link's content. The link stays disabled if that isn't allowed to change, because an
-    /// admin may have disabled it after the change was checked.
+    /// Applies the change to a link's content. Without `by_admin`, a legal block stays in place, because an admin may
+    /// have disabled the link after the change was checked.
     pub fn apply(self, content: &mut LinkContent) {
         let may_enable = self.by_admin || !self.needs_admin(content);
         let LinkContent { url, expires_at, limit, title, notes, tags, disabled, options } = content;
@@ -263,7 +261,7 @@ impl LinkChange {
         });
     }
 
-    /// The names of the fields that it sets, as the API has them.
+    /// The API names of the fields that this change sets.
     pub fn fields(&self) -> impl Iterator<Item = &'static str> {
         let Self {
             url,

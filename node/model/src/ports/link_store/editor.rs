@@ -14,9 +14,8 @@ use crate::domain::timestamp::UnixMs;
 /// Who makes an edit, and on which conditions.
 #[derive(Clone, Debug)]
 pub struct Editor {
-    /// Who it is. Requests to create a link don't say.
+    /// Who makes the edit. `None` if the edit results from a request to create a link.
     pub actor: Option<Actor>,
-    /// The current time.
     pub now: UnixMs,
     /// The owner that the link had when the rights were checked.
     pub owner: OwnerId,
@@ -27,19 +26,17 @@ pub struct Editor {
 /// The versions of a link on which a request is based.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Expected {
-    /// It doesn't matter.
     #[default]
     Any,
-    /// One of these.
+    /// The link must have one of these versions.
     OneOf(Vec<i64>),
 }
 
 /// What a store keeps about a link besides the link itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Records {
-    /// Its history.
     pub history: History,
-    /// Its content, if it is in the bin.
+    /// The link's content, if the link is in the bin.
     pub binned: Option<Binned>,
 }
 
@@ -59,12 +56,12 @@ impl Expected {
 }
 
 impl Editor {
-    /// Somebody unknown, who edits any version of a link of this owner.
+    /// An editor without an actor or a version check, for a link of `owner`.
     pub const fn unknown(owner: OwnerId, now: UnixMs) -> Self {
         Self { actor: None, now, owner, expected: Expected::Any }
     }
 
-    /// The next version of the link, and its records. A link that is gone for good has none.
+    /// Applies `edit`, and returns the link's next version and its records. A permanently deleted link has no records.
     pub fn make(&self, edit: &Edit, before: &Link, records: Records) -> Result<(Link, Option<Records>), EditRefusal> {
         if before.owner != self.owner {
             return Err(EditRefusal::OtherOwner);

@@ -7,11 +7,11 @@ use super::{CAMPAIGN_AND_SOURCE, Entry, Kind, MAX_STORED, Values};
 
 const CAMPAIGN: u8 = Kind::UtmCampaign as u8;
 
-/// The room for some kinds of values in a stored row. A report has a multiple of it.
+/// The space that some kinds of values may take in a stored row. Reports get a multiple of this budget.
 struct Budget {
     covers: fn(u8) -> bool,
     bytes: usize,
-    /// So many values are exact, even if they are too long for `bytes`.
+    /// Up to this many distinct values are all kept, even if they exceed `bytes`.
     values: usize,
 }
 
@@ -22,8 +22,8 @@ const BUDGETS: [Budget; 3] = [
 ];
 
 impl Values {
-    /// Cuts the values that exceed their budget to half of it, so that there is room for new ones. `max_size` is the
-    /// budget of the values other than campaigns.
+    /// If values exceed their budget, drops the rarest until half of the budget is free for new values. `max_size` is
+    /// the budget for everything except campaigns.
     pub(super) fn limit(&mut self, max_size: usize) {
         if self.size() <= max_size {
             return;
@@ -39,7 +39,8 @@ impl Values {
         }
     }
 
-    /// The kinds take turns, so a flood of one kind doesn't remove the others.
+    /// Keeps the most frequent values that fit into `room` bytes. It picks round-robin among the kinds, so a flood of
+    /// one kind doesn't evict the others.
     fn keep_most_frequent(&mut self, covers: fn(u8) -> bool, room: usize) {
         self.entries.sort_by_key(|entry| (entry.kind, Reverse(entry.clicks)));
         let kinds =

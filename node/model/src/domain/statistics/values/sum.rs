@@ -17,12 +17,13 @@ const MAX_RECENT: usize = 50_000;
 pub(crate) struct Sum {
     /// The clicks by the stored kind, length and text of each value.
     recent: HashMap<Box<[u8]>, u64, RandomState>,
-    /// The most frequent values from the times when `recent` was full.
+    /// The most frequent values that were flushed from `recent` whenever it was full.
     earlier: Values,
 }
 
 impl Sum {
-    /// Adds values in their stored form. If the bytes are cut, all are left out. A damaged text counts among the others.
+    /// Adds values in their stored form. Truncated `bytes` add nothing, and a text that isn't valid UTF-8 goes to the
+    /// "others" bucket.
     pub(crate) fn add(&mut self, mut bytes: &[u8]) {
         let mut entries = Vec::with_capacity(bytes.len() / 4);
         while let Some((value, clicks, rest)) = split_entry(bytes) {
@@ -48,7 +49,7 @@ impl Sum {
         }
     }
 
-    /// The sum, in the size of a report.
+    /// The sum, truncated to the size limit of a report.
     pub(crate) fn finish(mut self) -> Values {
         self.keep_frequent();
         self.earlier
