@@ -190,7 +190,7 @@ impl Bulk {
         let idempotency_key = self.idempotency_key.as_ref().map(|key| row_key(key, row.number));
         let mode = draft.mode();
         let request = draft.validate(self.creator.author, idempotency_key).await?;
-        let _turn = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
+        let _hashing = if request.password.is_some() { Some(self.hashing.lock().await) } else { None };
         if request.password.is_some() {
             self.check_sender().await?;
         }

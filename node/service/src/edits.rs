@@ -19,7 +19,7 @@ type Edited = Result<Result<Arc<Link>, EditRefusal>, StoreError>;
 pub struct Edits {
     queue: Batcher<(Editor, Key, Edit), Edited>,
     /// Limits the queued edits per owner, because each edit is a transaction of its own. Further edits wait.
-    turns: Shares,
+    shares: Shares,
 }
 
 impl Edits {
@@ -30,7 +30,7 @@ impl Edits {
             async move { Ok(make_edits(&*store, &tiers, edits).await) }
         });
         spawn.spawn("link editor", Box::pin(worker));
-        Self { queue, turns: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }) }
+        Self { queue, shares: Shares::new("changes", Sizes { total: 64, owner: 8, strangers: 8, stranger: 8 }) }
     }
 
     /// Edits a link. Waits first if the owner's share of the queue is full.
@@ -40,7 +40,7 @@ impl Edits {
         link: &Link,
         edit: Edit,
     ) -> Result<Result<Arc<Link>, EditRefusal>, BatchError> {
-        let _turn = self.turns.take(link.owner.into(), 1).await;
+        let _permit = self.shares.take(link.owner.into(), 1).await;
         Ok(self.queue.submit((by, link.key, edit)).await??)
     }
 }

@@ -163,7 +163,7 @@ impl ManageKeys {
     }
 
     async fn find(&self, hash: ApiKeyHash) -> Result<Option<Arc<Identity>>, StoreError> {
-        let _turn = if self.known.contains_key(&hash) { None } else { self.unknown_lookups.acquire().await.ok() };
+        let _permit = if self.known.contains_key(&hash) { None } else { self.unknown_lookups.acquire().await.ok() };
         if let Some(identity) = self.cached(hash) {
             return Ok(Some(identity));
         }
@@ -190,7 +190,7 @@ impl ManageKeys {
 
     /// Why this key no longer works. Whoever has the key may know that.
     pub async fn end_of(&self, hash: ApiKeyHash) -> Result<Option<KeyEnd>, StoreError> {
-        let _turn = self.unknown_lookups.acquire().await;
+        let _permit = self.unknown_lookups.acquire().await;
         let Some(key) = self.store.find_any_key(hash).await? else { return Ok(None) };
         let expired = key.expires_at.filter(|expiry| *expiry <= self.now()).map(KeyEnd::Expired);
         Ok(key.revoked_at.map(KeyEnd::Revoked).or(expired))

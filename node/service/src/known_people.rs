@@ -54,7 +54,7 @@ impl KnownPeople {
         };
         // A mismatch in the cache doesn't refuse the session, because another node may have just created it. Ask the
         // store.
-        let _turn = match self.known.get(&id).filter(|(person, _)| fits(person)) {
+        let _permit = match self.known.get(&id).filter(|(person, _)| fits(person)) {
             Some((person, until)) if self.clock.monotonic() < until => return Ok(Some(person)),
             Some(_) => None,
             None => self.unknown_lookups.acquire().await.ok(),

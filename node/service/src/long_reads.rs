@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 /// How long a read waits for a permit: a little longer than the databases' statement timeout.
-const PATIENCE: Duration = Duration::from_secs(6);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(6);
 const WHAT: &str = "lists, searches and statistics";
 
 /// Why links or their statistics weren't read.
@@ -37,7 +37,7 @@ pub enum ReadError {
 /// The reads in progress. Dropping this ends them.
 #[derive(Debug)]
 pub struct LongReads {
-    turns: Shares,
+    shares: Shares,
     running: Mutex<JoinSet<()>>,
 }
 
@@ -47,7 +47,7 @@ impl LongReads {
     pub fn new(connections: u32) -> Self {
         let total = (connections / 4).max(2);
         let sizes = Sizes { total, owner: total / 2, strangers: total / 2, stranger: total / 2 };
-        Self { turns: Shares::new(WHAT, sizes), running: Mutex::default() }
+        Self { shares: Shares::new(WHAT, sizes), running: Mutex::default() }
     }
 
     /// Runs `read` once `owner` gets a permit.
@@ -56,13 +56,13 @@ impl LongReads {
         owner: OwnerId,
         read: impl Future<Output = Result<T, StoreError>> + Send + 'static,
     ) -> Result<T, ReadError> {
-        let turn = self.turns.turn(owner.into(), PATIENCE).await?;
+        let permit = self.shares.turn(owner.into(), PERMIT_TIMEOUT).await?;
         let (reply, outcome) = oneshot::channel();
         {
             let mut running = self.running.lock();
             while running.try_join_next().is_some() {}
             running.spawn(async move {
-                let _turn = turn;
+                let _permit = permit;
                 drop(reply.send(read.await));
             });
         }

@@ -41,8 +41,8 @@ pub struct Passwords {
 impl Passwords {
     /// Takes salts from `entropy`.
     pub fn new(entropy: Arc<dyn Entropy>) -> Self {
-        let turns = || Arc::new(Shares::new(WHAT, Sizes { total: 1, owner: 1, strangers: 1, stranger: 1 }));
-        Self { hashing: turns(), checking: turns(), entropy }
+        let shares = || Arc::new(Shares::new(WHAT, Sizes { total: 1, owner: 1, strangers: 1, stranger: 1 }));
+        Self { hashing: shares(), checking: shares(), entropy }
     }
 
     /// Whether a hash has the parameters of [`Passwords::hash`]. Other parameters could cost unbounded time and memory.

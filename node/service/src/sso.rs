@@ -21,9 +21,9 @@ use subtle::ConstantTimeEq;
 use super::people::{ManagePeople, PeopleError, SignedIn, Vouched};
 
 /// How many sign-ins can wait for the provider at once, and how many of them from one address.
-const TURNS: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };
+const SHARE_SIZES: Sizes = Sizes { total: 8, owner: 2, strangers: 8, stranger: 2 };
 /// How long a sign-in waits for a permit to call the provider.
-const PATIENCE: Duration = Duration::from_secs(3);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Strangers can cause refusals, so only this many are logged in a minute.
 const LINES_PER_MINUTE: usize = 60;
 /// Untrusted text is truncated to this many characters in the log.
@@ -34,7 +34,7 @@ const LONGEST_TEXT: usize = 1000;
 pub struct SingleSignOn {
     provider: Arc<dyn IdentityProvider>,
     admission: Admission,
-    turns: Shares,
+    shares: Shares,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
     logged: Mutex<Logged>,
@@ -111,8 +111,8 @@ impl SingleSignOn {
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn Entropy>,
     ) -> Self {
-        let turns = Shares::new("sign-ins", TURNS);
-        Self { provider, admission, turns, clock, entropy, logged: Mutex::default() }
+        let shares = Shares::new("sign-ins", SHARE_SIZES);
+        Self { provider, admission, shares, clock, entropy, logged: Mutex::default() }
     }
 
     /// Begins an attempt. Returns it with the address to which the browser must go.
@@ -153,7 +153,7 @@ impl SingleSignOn {
         if back.code.is_empty() || !back.error.is_empty() {
             return Err(Refusal::Declined(format!("{:?} {:?}", back.error, back.error_description)));
         }
-        let _turn = self.turns.turn(party, PATIENCE).await?;
+        let _permit = self.shares.turn(party, PERMIT_TIMEOUT).await?;
         let proof = self.provider.redeem(attempt, &back.code, back.iss.as_deref()).await?;
         if self.admission.needs_more_than(&proof.claims) {
             return Ok(self.provider.complete(proof).await?);

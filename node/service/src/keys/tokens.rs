@@ -172,7 +172,7 @@ impl Tokens {
             // A configured key can be a UUID too, and works without the database.
             None
         } else {
-            let _turn = self.keys.unknown_lookups.acquire().await;
+            let _permit = self.keys.unknown_lookups.acquire().await;
             self.keys.store.key_hash(number.into()).await?
         };
         let key = key.filter(|key| self.derive(number, *key).as_bytes().ct_eq(text.as_bytes()).into());

@@ -163,7 +163,7 @@ impl ManagePeople {
     /// The invitation with this secret. Looking at it doesn't use it up.
     pub async fn offer(&self, secret: &str) -> Result<Offer, PeopleError> {
         let invitation = {
-            let _turn = self.strangers_lookups.acquire().await;
+            let _permit = self.strangers_lookups.acquire().await;
             self.store.find_invitation(&hash(secret), self.now()).await?.ok_or(PeopleError::NoInvitation)?
         };
         let authority = self.authority(invitation.inviter).await?;

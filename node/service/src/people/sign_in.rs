@@ -21,7 +21,7 @@ impl ManagePeople {
             return true;
         }
         let asking = async {
-            let _turn = self.strangers_lookups.acquire().await;
+            let _permit = self.strangers_lookups.acquire().await;
             self.store.has_passwords().await
         };
         let Ok(Ok(has_passwords)) = tokio::time::timeout(ASKED_WITHIN, asking).await else { return true };
@@ -39,7 +39,7 @@ impl ManagePeople {
         }
         let address: Address = address.parse().map_err(|_| PeopleError::WrongPassword)?;
         let person = {
-            let _turn = self.strangers_lookups.acquire().await;
+            let _permit = self.strangers_lookups.acquire().await;
             self.store.find_by_address(&address).await?
         };
         self.check_password(party, person.as_ref(), password).await?;
