@@ -1,7 +1,8 @@
 //! Appends chunks to the database's queue, in transactions that stay short whatever the chunks contain.
 //!
-//! The chunks of a failed transaction are set aside, and each is tried again alone. So a chunk that always fails doesn't
-//! hold up the others. A chunk never changes and keeps its number, so it can be repeated if the result is unknown.
+//! The chunks of a failed transaction are set aside, and each is tried again alone. So a chunk that always fails
+//! doesn't hold up the others. A chunk never changes and keeps its number, so it can be repeated if the result is
+//! unknown.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -30,8 +30,8 @@ use stint_model::ports::identity_provider::{Attempt, IdentityProvider, Proof, Pr
 use token::{Expected, IdToken};
 use url::form_urlencoded::Serializer;
 
-/// Credentials for HTTP Basic must be percent-encoded (RFC 6749), but not every provider decodes them. So the characters
-/// that are common in secrets stay as they are.
+/// Credentials for HTTP Basic must be percent-encoded (RFC 6749), but not every provider decodes them. So the
+/// characters that are common in secrets stay as they are.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// How Stint is registered with the provider.

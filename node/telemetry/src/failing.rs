@@ -1,8 +1,8 @@
 //! Knows which requests and background tasks keep failing, whatever the cause. The diagnosis reports them.
 //!
-//! Work *keeps failing* from its third failure on, until it has recovered or hasn't failed for a minute. It has recovered
-//! after five times as many successes in a row as there usually were between its failures. So one success ends a
-//! complete outage, but if every tenth request failed, it takes 46.
+//! Work *keeps failing* from its third failure on, until it has recovered or hasn't failed for a minute. It has
+//! recovered after five times as many successes in a row as there usually were between its failures. So one success
+//! ends a complete outage, but if every tenth request failed, it takes 46.
 
 #[cfg(test)]
 mod tests;

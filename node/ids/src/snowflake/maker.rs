@@ -172,8 +172,8 @@ impl Maker {
 
 /// The sequence number of a millisecond's first ID. It leaves room for at least 3,841 IDs.
 ///
-/// It is a hash (the mixing steps of `SplitMix64`), because a counter or the time itself would fall in step with regular
-/// traffic: with a request every 16 ms, or with two services that take turns.
+/// It is a hash (the mixing steps of `SplitMix64`), because a counter or the time itself would fall in step with
+/// regular traffic: with a request every 16 ms, or with two services that take turns.
 pub(super) const fn first_sequence(timestamp_ms: u64) -> u8 {
     let mixed = timestamp_ms.wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

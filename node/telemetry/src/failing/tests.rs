@@ -6,7 +6,8 @@ use super::*;
 
 const EDITS: Work<'_> = Work { purpose: Purpose::OtherRequests, method: "PATCH", name: "/links" };
 
-/// Makes one attempt a second, which fails for each `x`. Returns a `!` for each attempt after which the work is reported.
+/// Makes one attempt a second, which fails for each `x`. Returns a `!` for each attempt after which the work is
+/// reported.
 async fn reports(attempts: &str) -> String {
     let (tracker, mut reports) = (FailureTracker::default(), String::new());
     for attempt in attempts.chars() {
