@@ -16,13 +16,11 @@ use stint_telemetry::metrics::{AdminMetrics, Registry};
 /// What the admin port shows.
 #[derive(Clone, Debug)]
 pub struct Admin {
-    /// The metrics.
     pub registry: Registry,
     /// Metrics of the node as a whole.
     pub metrics: AdminMetrics,
-    /// The health of the node.
     pub health: Health,
-    /// What works for its users. An allocator has none.
+    /// Reports whether redirects, new links and IDs work. `None` on an allocator.
     pub cluster: Option<Arc<InspectCluster>>,
     /// Whether the node is stopping.
     pub readiness: Readiness,
@@ -30,7 +28,6 @@ pub struct Admin {
     pub log_level: LogLevel,
 }
 
-/// The routes of the admin port.
 pub fn router(admin: Admin) -> Router {
     Router::new()
         .route("/metrics", get(metrics))
@@ -77,7 +74,7 @@ async fn readyz(State(admin): State<Admin>) -> (StatusCode, String) {
     readiness(&admin, admin.health.report())
 }
 
-/// The same, but reserved IDs aren't enough: ordered, periodic and Snowflake IDs must work too.
+/// Like `/readyz`, but reserved IDs aren't enough: ordered, periodic and Snowflake IDs must work too.
 async fn readyz_for_ids(State(admin): State<Admin>) -> (StatusCode, String) {
     readiness(&admin, admin.health.report().into_iter().map(Check::for_all_ids).collect())
 }

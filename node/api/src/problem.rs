@@ -69,7 +69,7 @@ impl Problem {
         )
     }
 
-    /// The answer of such a node to requests that manage API keys.
+    /// The answer of a node that serves only IDs to requests that manage API keys.
     pub(crate) fn keys_only_in_a_file() -> Self {
         Self::new(
             ProblemKind::IdsOnly,
@@ -96,20 +96,21 @@ impl Problem {
         self.excess.as_deref()
     }
 
-    /// The same problem in other words.
+    /// Replaces the problem's detail.
     #[must_use]
     pub fn saying(self, detail: String) -> Self {
         Self { detail: shorten(detail, LONGEST_DETAIL), ..self }
     }
 
-    /// Marks the problem as a possible guess: the client asked for something that doesn't exist.
+    /// Marks the problem as a possible guess of a code, key or password, which counts against the rate limit on
+    /// guesses.
     #[must_use]
     pub const fn guessed(mut self) -> Self {
         self.is_guess = true;
         self
     }
 
-    /// Whether the request may have been a guess.
+    /// Whether the request counts against the rate limit on guessing codes, keys and passwords.
     pub const fn is_guess(&self) -> bool {
         self.is_guess
     }
@@ -126,7 +127,6 @@ impl Problem {
         self.origin.as_deref()
     }
 
-    /// Which problem it is.
     pub const fn kind(&self) -> ProblemKind {
         self.kind
     }
@@ -141,7 +141,6 @@ impl Problem {
         self.field.as_deref()
     }
 
-    /// What caused it.
     pub fn source(&self) -> Option<&(dyn Error + 'static)> {
         self.source.as_deref().map(|source| source as _)
     }

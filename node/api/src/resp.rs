@@ -34,13 +34,13 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// What all connections share.
 pub struct RespServer {
-    /// What the commands use.
+    /// The use cases, limits and metrics that commands need.
     pub commands: Commands,
     /// Set if clients must use TLS.
     pub tls: Option<TlsAcceptor>,
-    /// Open connections; one more is closed at once.
+    /// The maximum number of open connections. Further connections are closed at once.
     pub max_connections: usize,
-    /// How long a client may take to sign in, and to take an answer.
+    /// The timeout for authenticating, and for each write to the client.
     pub timeout: Duration,
     /// Cancelled when the server must stop.
     pub stopping: CancellationToken,
@@ -59,7 +59,7 @@ impl RespServer {
                     Ok(_) => tracing::debug!("a connection was refused: the limit http.max_connections is reached"),
                     Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
                 },
-                // An error only ends its connection.
+                // Reap finished tasks. A connection's error doesn't affect the server.
                 Some(_) = connections.join_next() => {}
                 () = server.stopping.cancelled() => break,
             }
@@ -70,7 +70,7 @@ impl RespServer {
 
     async fn connect(self: Arc<Self>, stream: TcpStream, peer: SocketAddr) -> io::Result<()> {
         stream.set_nodelay(true)?;
-        // Clients keep idle connections in pools. Only those whose machine has vanished are closed.
+        // There is no idle timeout, because clients pool connections. TCP keepalive detects dead peers.
         rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
         let session = Session::new(&self.commands, peer.ip());
         let Some(tls) = &self.tls else { return self.converse(stream, session).await };

@@ -25,10 +25,9 @@ use super::qr::inactive_reason;
 
 /// How many reports and entries of the audit log the page shows.
 const SHOWN: usize = 50;
-/// How many characters of a target it shows.
+/// How many characters of a reported link's target the page shows.
 const URL_CHARACTERS: usize = 300;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/abuse", get(show).post(act))
 }
@@ -39,7 +38,7 @@ struct AbusePage {
     layout: Layout,
     reports: Vec<ReportRow>,
     domains: Vec<DomainEntry>,
-    /// The entries with their times.
+    /// The entries of the audit log, each with its formatted time.
     entries: Vec<(String, AuditEntry)>,
     /// A pattern that was refused, and why.
     refused: Option<(String, String)>,
@@ -48,9 +47,9 @@ struct AbusePage {
 struct ReportRow {
     report: Report,
     day: String,
-    /// The name in the address of the link's page.
+    /// The link's name in `/ui/links/{name}`.
     page: String,
-    /// The short URL as people write it.
+    /// The short URL without its scheme.
     short: String,
     targets: Vec<String>,
     inactive_reason: Option<&'static str>,

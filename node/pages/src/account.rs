@@ -25,7 +25,6 @@ use super::people::{refusal_status, title};
 /// The page says "Saved" if its address ends like this.
 const SAVED: &str = "/ui/account#done";
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/account", get(show).post(rename))
@@ -37,7 +36,7 @@ pub(super) fn routes() -> Router<Arc<Api>> {
 struct AccountPage {
     layout: Layout,
     person: Arc<Person>,
-    /// The names of their teams, and their roles there.
+    /// The name of each of the person's teams, and the person's role there.
     roles: Vec<(String, &'static str)>,
     shortest: usize,
     name: String,
@@ -49,7 +48,7 @@ struct AccountPage {
 #[derive(Deserialize)]
 struct NameForm {
     name: String,
-    /// The name that the page showed.
+    /// The person's name when the form was opened, to detect a concurrent change.
     seen: Option<String>,
 }
 

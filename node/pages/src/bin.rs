@@ -34,12 +34,11 @@ const PAGE: usize = 50;
 /// How many characters of a target are shown.
 const URL_CHARACTERS: usize = 200;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/bin", get(show).post(act))
 }
 
-/// Which links to show, as in the address of the page.
+/// The query parameters of `/ui/bin`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Filter {
@@ -67,21 +66,21 @@ struct BinnedPage {
     row: Row,
     is_for_all: bool,
     is_asking: bool,
-    /// Whether the visitor has just tried to save the link.
+    /// Whether the user has just submitted changes, which weren't saved because the link is deleted.
     is_unsaved: bool,
     events: Vec<Event>,
 }
 
 /// A link in the bin.
 struct Row {
-    /// The name in the address of its page.
+    /// The link's name in `/ui/links/{name}`.
     code: String,
     version: i64,
-    /// The short URL as people write it.
+    /// The short URL without its scheme.
     short: String,
     title: Option<String>,
     target: String,
-    /// The name of its team, in the list of all owners.
+    /// The name of the link's team. Only set in the list of all owners' links.
     team: Option<String>,
     deleted: String,
     deleted_by: Option<String>,
@@ -145,7 +144,7 @@ async fn act(
     let next = match form.action {
         Action::Restore => {
             let link = match api.links.restore(&form.code, &writer).await {
-                // A colleague was faster, or the form was sent twice.
+                // Already restored, by somebody else or because the form was sent twice.
                 Err(LinkError::NotInBin) => api.links.get(&form.code, &session.permit()?).await,
                 restored => restored,
             };
@@ -168,7 +167,7 @@ async fn act(
     Ok(Redirect::to(&next).into_response())
 }
 
-/// What the page of a deleted link shows to those who could see it.
+/// Renders the page of a link in the bin. Fails with `link-deleted` if the link is deleted for good.
 pub(super) async fn deleted(api: &Api, session: &Session, code: &str, is_unsaved: bool) -> Result<Response, Problem> {
     let shown = BinnedPage::load(api, session, code).await?.ok_or(LinkError::Deleted)?;
     Ok(page(if is_unsaved { StatusCode::GONE } else { StatusCode::OK }, &BinnedPage { is_unsaved, ..shown }))
@@ -180,7 +179,7 @@ pub(super) async fn team_names(api: &Api, session: &Session) -> Result<HashMap<O
     Ok(teams.chain([(OwnerId::ANONYMOUS, "anonymous".to_owned())]).collect())
 }
 
-/// The names of those among the owners that can get a link, sorted.
+/// The sorted names of the teams to which a link can be handed: all `owners` except `anonymous`.
 pub(super) fn receiving_teams(mut owners: HashMap<OwnerId, String>) -> Vec<String> {
     owners.remove(&OwnerId::ANONYMOUS);
     let mut teams: Vec<String> = owners.into_values().collect();

@@ -6,7 +6,7 @@ use stint_model::domain::history::{Action, Entry, FieldChange};
 use stint_model::domain::timestamp::UnixMs;
 use stint_service::links::LinkHistory;
 
-/// An entry of the history, or a note about missing ones.
+/// An entry of a link's history, or a note that older entries were dropped.
 pub(super) struct Event {
     pub(super) what: &'static str,
     pub(super) who: Option<String>,
@@ -17,7 +17,7 @@ pub(super) struct Event {
 /// A field that got another value.
 pub(super) struct Change {
     pub(super) label: String,
-    /// A password has no old value.
+    /// The previous value. `None` for a password, which is never shown.
     pub(super) old: Option<String>,
     pub(super) new: String,
 }
@@ -36,7 +36,7 @@ pub(super) fn events_after(version: i64, history: &LinkHistory) -> Vec<Event> {
     events
 }
 
-/// What the form calls a field.
+/// The label in the link form for an API field, such as "Leads to" for `url`.
 pub(super) fn label(field: &str) -> &str {
     match field {
         "url" => "Leads to",
@@ -83,7 +83,7 @@ impl Event {
     }
 }
 
-/// A value as people read it.
+/// Formats a field's JSON value for display, such as "yes" for `true`.
 fn words(field: &str, value: &Value) -> String {
     match (field, value) {
         ("disabled", Value::Null) | (_, Value::Bool(false)) => "no".to_owned(),
@@ -106,7 +106,7 @@ fn words(field: &str, value: &Value) -> String {
     }
 }
 
-/// Such as `https://example.com/de (languages de)`.
+/// Formats a redirect rule, such as `https://example.com/de (languages de)`.
 fn rule(rule: &Value) -> String {
     let conditions =
         ["devices", "languages", "countries", "from", "until"].map(|name| (name, words(name, &rule[name])));

@@ -26,14 +26,13 @@ pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/cluster", get(show)).merge(manual::routes())
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "cluster.html")]
 struct ClusterPage {
     layout: Layout,
     diagnosis: Diagnosis,
     panels: Vec<Panel>,
-    /// When the node has looked.
+    /// When the diagnosis was made.
     time: String,
 }
 

@@ -5,7 +5,7 @@ use stint_api::http::state::Api;
 use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::permit::{ManageTeam, Permit};
 
-/// The further hosts on which the caller can create links. An operator can use those of all teams.
+/// The hosts of the additional short domains on which the caller can create links. Operators can use any team's.
 pub(super) fn open_hosts(api: &Api, caller: Caller) -> Vec<String> {
     let is_operator = caller.scopes.allow(Scope::Admin);
     let domains = if is_operator { api.short_domains.all() } else { api.short_domains.open_to(caller.owner) };
@@ -17,7 +17,7 @@ pub(super) fn for_new_links(api: &Api, caller: Caller) -> Vec<Choice> {
     with_first(api, open_hosts(api, caller))
 }
 
-/// The same for a filter, which also has the closed domains. `chosen` is always among them.
+/// The hosts that a filter offers, including domains that are closed to new links. `chosen` is always included.
 pub(super) fn for_filter(api: &Api, caller: Caller, chosen: &str) -> Vec<Choice> {
     let mut domains = api.short_domains.all();
     domains.retain(|domain| caller.scopes.allow(Scope::Admin) || domain.is_for(caller.owner) || domain.host == chosen);
@@ -46,7 +46,7 @@ pub(super) async fn choose_default(api: &Api, by: &Permit<ManageTeam>, host: &st
 /// A domain in a form.
 pub(super) struct Choice {
     pub(super) host: String,
-    /// The host as people read it.
+    /// The host in Unicode instead of Punycode.
     pub(super) label: String,
 }
 

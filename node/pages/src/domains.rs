@@ -31,7 +31,6 @@ use stint_service::short_domains::DomainError;
 use self::form::{Conflict, DomainForm};
 use self::preview::Preview;
 
-/// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/domains", get(list).post(add)).route("/ui/domains/{host}", get(show).post(change))
 }
@@ -40,10 +39,10 @@ pub(super) fn routes() -> Router<Arc<Api>> {
 #[template(path = "domains.html")]
 struct DomainsPage {
     layout: Layout,
-    /// The first domain, as people write it.
+    /// The public URL without its scheme.
     first: String,
     rows: Vec<DomainRow>,
-    /// The domain that the form changes. Otherwise, the page lists the domains, and the form adds one.
+    /// The domain that is being edited. With `None`, the page lists all domains, and the form adds a new domain.
     shown: Option<Arc<ShortDomain>>,
     form: DomainForm,
     /// The number and name of each team, and whether it is ticked.
@@ -55,9 +54,9 @@ struct DomainsPage {
     preview: Option<Preview>,
 }
 
-/// What follows a form that wasn't refused.
+/// What to show after a valid form was submitted.
 enum Next {
-    /// The page whose path has this end.
+    /// Redirect to `/ui/domains` followed by this suffix.
     Page(String),
     /// The form again, with the preview of its host.
     Preview(Box<Preview>),
@@ -65,7 +64,7 @@ enum Next {
 
 struct DomainRow {
     domain: Arc<ShortDomain>,
-    /// Who can use it.
+    /// Who can create links on the domain, such as "All teams".
     users: String,
 }
 
@@ -105,7 +104,7 @@ async fn change(
     submit(&api, &session, Some(domain), request).await
 }
 
-/// Leads to the next page, or shows the form again with what to change.
+/// Handles a submitted form: redirects on success, or shows the form again with an error or a preview.
 async fn submit(
     api: &Arc<Api>,
     session: &Session,
@@ -126,7 +125,7 @@ async fn submit(
         Ok(Next::Preview(preview)) => (None, Some(*preview)),
         Err(problem) if problem.kind().status().is_server_error() => return Err(problem),
         Err(problem) => match form.new_host().ok().filter(|host| host.as_str() == form.previewed) {
-            // The choice stays on the page.
+            // Show the preview again, so that the choice about inheriting names stays beside the error.
             Some(host) => {
                 let names = if problem.invalid_field() == Some("names") { "" } else { &form.names };
                 (Some(problem), Preview::load(api, &operator, host, shown.as_deref(), names).await.ok())
@@ -137,7 +136,7 @@ async fn submit(
     if preview.as_ref().is_some_and(|preview| preview.host.as_str() != form.previewed) {
         form.inherits.clear();
     }
-    // The form for hosts has none of the settings.
+    // The form that adds or removes a host doesn't submit the domain's settings, so fill in the stored values.
     if let Some(domain) = shown.as_deref().filter(|_| form.other_host.is_some() || !form.remove_host.is_empty()) {
         form = form.with_settings_of(domain);
     }
@@ -145,7 +144,7 @@ async fn submit(
     Ok(page(status, &DomainsPage { problem, preview, ..DomainsPage::load(api, session, shown, form).await? }))
 }
 
-/// Does what the form says.
+/// Saves or removes the domain, or adds or removes one of its other hosts, depending on the pressed button.
 async fn apply(
     api: &Api,
     operator: &Permit<Administer>,
@@ -209,7 +208,8 @@ async fn save(
     Ok(Next::Page(format!("/{}", host.as_str())))
 }
 
-/// The preview of a new host, unless the operator has chosen after it, or there is nothing to choose.
+/// The preview to show before a host is added. `None` if the operator has already chosen whether the host inherits link
+/// names, or if no links are affected and no check was requested.
 async fn ask_first(
     api: &Api,
     operator: &Permit<Administer>,
@@ -259,7 +259,7 @@ impl DomainsPage {
         })
     }
 
-    /// The fields for where visitors are sent.
+    /// The inputs for the fallback redirects: `home_url`, `unknown_url` and `expired_url`.
     fn targets(&self) -> [TextField<'_>; 3] {
         let form = &self.form;
         [
@@ -281,7 +281,7 @@ impl DomainsPage {
         .map(|(name, label, value, hint)| TextField { name, label, value, hint })
     }
 
-    /// The stored logo as a URL. Only the domain's own host serves it as a file.
+    /// The stored logo as a `data:` URL, because only the domain's own host serves it as a file.
     fn logo_url(&self) -> Option<String> {
         let logo = self.shown.as_ref()?.logo.as_ref()?;
         Some(format!("data:{};base64,{}", logo.media_type(), STANDARD.encode(logo.image())))
@@ -296,7 +296,7 @@ impl DomainsPage {
         format!("{again}SVG, PNG, JPEG, WebP or GIF, at most {} KiB.", MAX_LOGO_BYTES >> 10)
     }
 
-    /// What the field for another host begins with: what was typed, or else the domain with or without `www.`.
+    /// The value of the input for another host: what was typed, or else the domain's host with `www.` added or removed.
     fn other_host(&self) -> String {
         let offer = |domain: &Arc<ShortDomain>| {
             let host = match domain.host.strip_prefix("www.") {
@@ -309,7 +309,7 @@ impl DomainsPage {
         self.form.other_host.clone().or_else(|| self.shown.as_ref().and_then(offer)).unwrap_or_default()
     }
 
-    /// What to change in a field. The empty name stands for the form as a whole.
+    /// The error message for an input, if any. An empty `field` asks for errors about the whole form.
     fn error_in(&self, field: &str) -> Option<String> {
         let is_about = |problem: &&Problem| match problem.invalid_field().unwrap_or_default() {
             "host" if self.form.other_host.is_some() => field == "other_host",

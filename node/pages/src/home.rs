@@ -1,4 +1,4 @@
-//! `/` and `/ui/new`: one form makes one link. Whoever may see links gets their list as the first page instead.
+//! `/` and `/ui/new`: the form that creates a link. Users who may read links get the list of links at `/` instead.
 
 mod several;
 
@@ -33,32 +33,30 @@ use super::qr::ShortLink;
 use super::{domain_choice, links};
 use crate::find_link::find;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/", get(show).post(shorten)).route("/ui/new", get(show_form).post(shorten))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "home.html")]
 struct Home {
     layout: Layout,
     can_create: bool,
     editor: Editor,
-    /// See [`Submission::once`].
+    /// A nonce for the form, so that submitting it twice creates only one link.
     once: String,
     made: Option<ShortLink>,
     /// The links that the visitor has pasted, if there seem to be several.
     several: Vec<String>,
-    /// See [`Submission::separate`].
+    /// Whether to create a new link even if the team has a link to the same target.
     is_separate: bool,
 }
 
-/// What the form has besides the link.
+/// The form's control fields, which aren't properties of the link.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Submission {
-    /// Not empty if the visitor has confirmed that the target is one link.
+    /// Not empty if the visitor has confirmed that a target that looks like several URLs is a single URL.
     single: String,
     /// A random text, so that a form that is sent twice makes one link.
     once: String,
@@ -95,7 +93,7 @@ async fn show_form(
     Ok(page(StatusCode::OK, &Home { is_separate: true, ..Home::new(&api, Some(&session), form, &zone) }))
 }
 
-/// Creates a link. Leads to the short link, or returns the form with what to change.
+/// Creates a link and shows its short URL, or shows the form again with the error.
 async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
     refuse_other_sites(&api, &parts.headers)?;
@@ -109,7 +107,7 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
     let refusal = match &session {
         Some(session) => refuse_other_session(&api, &parts, &fields, session),
         None if submission.csrf.is_empty() => None,
-        // With a token, the visitor had signed in, and the session has ended since.
+        // A CSRF token without a session means that the session has ended since the form was opened.
         None => Some(hold(&api, &parts, &fields, None).unwrap_or_else(|| sign_in_first(&api, &parts))),
     };
     if let Some(refusal) = refusal {
@@ -156,7 +154,8 @@ async fn shorten(State(api): State<Arc<Api>>, zone: Zone, request: Request) -> R
 }
 
 impl Submission {
-    /// The `Idempotency-Key` for these fields. Nobody can test passwords against it, because `once` isn't stored.
+    /// An `Idempotency-Key` header with the hash of the form. The hash can't be brute-forced for the link's password,
+    /// because it includes the nonce `once`, which isn't stored.
     fn headers(&self, fields: &[u8]) -> HeaderMap {
         let key = HeaderValue::try_from(format!("form-{}", hex::encode(Sha256::digest(fields))));
         let mut headers = HeaderMap::new();

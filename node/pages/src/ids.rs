@@ -34,13 +34,12 @@ use self::listing::Search;
 use self::origin::Origin;
 use self::requests::{Drawn, NewQuota, Wanted, find_origin};
 
-/// A namespace that ends within this time is marked.
+/// A namespace that will run out of IDs within this time is highlighted.
 const SOON: Duration = Duration::from_hours(7 * 24);
 const CENTURY: Duration = Duration::from_hours(100 * 365 * 24);
-/// From this number of IDs on, nobody needs to know how many are left.
+/// With at least this many IDs left, the page shows "Plenty" instead of the number.
 const PLENTY: u64 = 1_000_000_000_000_000;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/ids", get(show).post(draw))
@@ -48,7 +47,6 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .route("/ui/ids/quota", get(show).post(set_quota))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "ids.html")]
 struct IdsPage {
@@ -56,12 +54,12 @@ struct IdsPage {
     rows: Vec<Row>,
     /// How many namespaces the table doesn't show.
     more: usize,
-    /// Only admins see them.
+    /// The namespace patterns. Empty unless the user is an admin.
     patterns: Vec<PatternRow>,
-    /// Whether the visitor types the name of a namespace, because those of a pattern are too many to choose from.
+    /// Whether the namespace is a text input instead of a `<select>`, because patterns can have too many namespaces.
     names_are_typed: bool,
     create_forms: Vec<CreateForm>,
-    /// The namespaces from which the visitor can draw.
+    /// The namespaces from which the user can get IDs.
     drawable: Vec<Choice>,
     /// The namespaces whose IDs the visitor can look up.
     known: Vec<Choice>,
@@ -73,7 +71,7 @@ struct IdsPage {
 struct Row {
     name: String,
     is_for_links: bool,
-    /// What its IDs look like, unless they are plain counters.
+    /// The format of the IDs, such as "scrambled, 6 digits". `None` for a plain counter.
     kind: Option<String>,
     left: String,
     /// The period to which `left` belongs, such as "today".
@@ -84,19 +82,19 @@ struct Row {
     is_nearly_used: bool,
     is_paused: bool,
     lasts: String,
-    /// When a full period ends.
+    /// If the current period has no IDs left: when the next period begins, such as "starts again tomorrow".
     restart: Option<&'static str>,
     rate: Option<String>,
     ends_soon: bool,
 }
 
-/// An option of a selection.
+/// A namespace as an option of a `<select>`.
 struct Choice {
     name: String,
     is_chosen: bool,
 }
 
-/// What the visitor has asked for, and the result. A message says why one of the forms was refused.
+/// The inputs and results of the page's forms in one request. Each `*_refusal` is the error message of one form.
 #[derive(Default)]
 struct Visit {
     status: StatusCode,
@@ -116,7 +114,7 @@ struct Visit {
     quota_refusal: Option<String>,
 }
 
-/// The address of the page: an ID to look up, or a namespace whose quota should change.
+/// The query parameters: `id` and `namespace` look up an ID, and `quota` names the namespace whose quota to edit.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct PageQuery {
@@ -177,13 +175,13 @@ async fn set_quota(
     visit.show(&api, &session).await
 }
 
-/// Shows the page again, with the change.
+/// Redirects to `/ui/ids` after a successful change.
 fn done(api: &Api) -> Response {
     Redirect::to(&format!("{}/ui/ids", api.settings.base_path())).into_response()
 }
 
 impl Visit {
-    /// Why a form was refused. Errors of the server aren't the visitor's, and get a page of their own.
+    /// Turns a problem into a message beside the form. A server error is returned as `Err`, and gets the error page.
     fn refuse(&mut self, problem: Problem) -> Result<String, Problem> {
         self.status = problem.kind().status();
         match problem.kind() {

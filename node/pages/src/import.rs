@@ -36,13 +36,12 @@ use self::preview::PreviewPage;
 use self::reading::{MAX_ROWS, ReadFailure, Reading};
 use super::domain_choice::open_hosts;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
-    // The form has its own limit.
+    // `Upload::read` enforces its own limit on the body's size.
     Router::new().route("/ui/import", get(show).post(submit).layer(DefaultBodyLimit::disable()))
 }
 
-/// The first step.
+/// The first page of an import, where the user chooses a file or pastes a list.
 #[derive(Template)]
 #[template(path = "import.html")]
 struct Start {
@@ -122,7 +121,7 @@ async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Bo
         }
         reading => reading,
     };
-    // A workbook can have far more than its size.
+    // Charge the memory of the parsed rows, because a compressed workbook can expand far beyond its file size.
     account::charge_body(&api.capacity.memory, reading.as_ref().map_or(0, Reading::weight))?;
     match reading {
         Ok(reading) if reading.doubts.is_empty() && upload.confirmed == upload.choices.fingerprint() => {

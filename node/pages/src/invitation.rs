@@ -25,7 +25,6 @@ use stint_service::people::{MIN_PASSWORD_LENGTH, PeopleError};
 use super::login::{Guesser, begin_session};
 use super::people::{help, title};
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/invitation", get(show).post(accept))
 }
@@ -68,7 +67,7 @@ struct Entered {
 
 async fn show(State(api): State<Arc<Api>>, Query(Link { token }): Query<Link>) -> Result<Response, Problem> {
     let mut response = form(&api, Entered { token, ..Entered::default() }, None).await?;
-    // The requests for the page's files would repeat its address, and proxies log that.
+    // The URL contains the secret token. Keep it out of the `Referer` of styles and images, which proxies log.
     response.headers_mut().insert(header::REFERRER_POLICY, HeaderValue::from_static("strict-origin"));
     Ok(response)
 }

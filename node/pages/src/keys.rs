@@ -36,7 +36,6 @@ const SCOPES: [(Scope, &str); 5] = [
     (Scope::Admin, "Do everything, in all teams"),
 ];
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/keys", get(show).post(create)).route("/ui/keys/{id}", get(show_key).post(act))
 }
@@ -62,7 +61,7 @@ struct KeyPage {
     key: KeyRow,
     until: String,
     until_error: Option<&'static str>,
-    /// Why the form was out of date.
+    /// The error message if somebody has changed the API key since the form was opened.
     stale: Option<String>,
 }
 
@@ -71,7 +70,7 @@ pub(super) struct KeyRow {
     version: i64,
     name: Title,
     pub(super) scopes: Vec<&'static str>,
-    /// When it was made and used, and when it expires.
+    /// A text that says when the API key was created and last used, and when it expires.
     pub(super) dates: String,
 }
 
@@ -177,7 +176,7 @@ fn key_id(number: Number) -> Result<i64, TeamKeyError> {
     number.map(|Path(id)| id).map_err(|_| TeamKeyError::NotFound)
 }
 
-/// The end of the day in the field "Works until", if it has one.
+/// Parses the field "Works until" as the end of that day. `None` if the field is empty.
 fn expiry(api: &Api, until: &str) -> Result<Option<UnixMs>, &'static str> {
     if until.is_empty() {
         return Ok(None);

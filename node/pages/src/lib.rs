@@ -63,7 +63,8 @@ pub fn routes(api: &Arc<Api>) -> Router<Arc<Api>> {
         .route_layer(middleware::from_fn_with_state(Arc::clone(api), other_hosts::divert))
 }
 
-/// The links that a visitor sees unless they ask for others. In `stint dev`, people make links before they sign in.
+/// Whose links the pages list by default. In `stint dev`, admins also see anonymous links, because people create links
+/// there before they sign in.
 fn own_links(api: &Api, caller: Caller) -> Whose {
     let is_founder = caller.owner == OwnerId::ADMIN && caller.scopes.allow(Scope::Admin);
     if api.settings.lists_anonymous && is_founder { Whose::OwnAndAnonymous } else { Whose::Own }

@@ -34,7 +34,8 @@ use super::sharing::Sharing;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::find_link::find;
 
-/// The routes of both views. A form that was sent after the session had ended leads back to its address.
+/// The routes of a link's statistics and settings. Each POST path also answers GET, because signing in after an expired
+/// session redirects back to that path.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/links/{code}", get(show).post(settings::save))
@@ -44,7 +45,6 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .route("/ui/links/{code}/color", get(settings::show).post(settings::choose_color))
 }
 
-/// The template of the statistics.
 #[derive(Template)]
 #[template(path = "link.html")]
 struct LinkPage {
@@ -54,7 +54,7 @@ struct LinkPage {
     sharing: Option<Sharing>,
 }
 
-/// What both views show above their content, with `link_head.html`.
+/// The header above a link's statistics and settings, rendered by `link_head.html`.
 struct Head {
     link: ShortLink,
     is_for_settings: bool,
@@ -67,12 +67,12 @@ struct Head {
     other_names: Vec<OtherName>,
     created: String,
     clicks: String,
-    /// Why visitors can't follow the link, and what they read if it is disabled.
+    /// Why the link doesn't redirect now, such as "Expired".
     inactive_reason: Option<&'static str>,
     disabled: Option<Disabled>,
 }
 
-/// A further name of the link, with what "Copy" and "QR code" need.
+/// An additional name of the link, with its short URL and the file name of its QR code.
 struct OtherName {
     name: String,
     url: String,
@@ -112,7 +112,7 @@ async fn reset(
     Ok(go(&api, &link, "#cleared"))
 }
 
-/// Leads to an address that begins with that of the link's page.
+/// Redirects to `/ui/links/{name}` followed by `rest`, such as `/settings#done`.
 fn go(api: &Api, link: &Link, rest: &str) -> Response {
     Redirect::to(&format!("{}/ui/links/{}{rest}", api.settings.base_path(), api.path_name(link))).into_response()
 }
@@ -155,7 +155,7 @@ impl Head {
     }
 }
 
-/// Such as `ios or android, language de`.
+/// Formats a rule's conditions, such as `ios or android, language de`.
 fn conditions(rule: &Rule) -> String {
     let lists = [("", &rule.devices), ("language ", &rule.languages), ("in ", &rule.countries)];
     let lists = lists

@@ -28,17 +28,17 @@ const TICKED: &str = "on";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub(super) struct LinkForm {
-    /// The target, without the parameters that have their own fields.
+    /// The target without its UTM parameters, which have their own fields.
     pub(super) url: String,
-    /// The host of a short domain. Empty for the first one.
+    /// The host of the link's short domain. Empty for the domain of the public URL.
     pub(super) domain: String,
     pub(super) alias: String,
     /// The length of a random name, if `alias` is empty. Only for new links.
     pub(super) alias_length: String,
-    /// The names to add. Those that the link has aren't shown here, because they can't be removed.
+    /// Additional names to give the link. Its existing names aren't shown here, because they can't be removed.
     pub(super) other_names: String,
     pub(super) title: String,
-    /// One text. Pages of earlier releases send none.
+    /// At most one value. A `Vec` tells empty notes from a missing field, which forms of earlier releases don't send.
     pub(super) notes: Vec<String>,
     pub(super) tags: String,
     pub(super) utm_campaign: String,
@@ -46,7 +46,7 @@ pub(super) struct LinkForm {
     pub(super) utm_medium: String,
     pub(super) utm_term: String,
     pub(super) utm_content: String,
-    /// The days and times are in this zone. Pages of earlier releases send neither it nor times.
+    /// The time zone of the form's dates and times. Forms of earlier releases send only dates, without a zone.
     pub(super) zone: String,
     pub(super) valid_from: String,
     pub(super) valid_time: String,
@@ -57,25 +57,26 @@ pub(super) struct LinkForm {
     pub(super) remove_password: String,
     pub(super) forward_query: String,
     pub(super) forward_path: String,
-    /// Empty for the site's default. Pages of earlier releases send neither this nor the preview.
+    /// One value, which is `""` for the site's default. No value means a form of an earlier release, which also lacks
+    /// the `social_*` fields.
     pub(super) redirect_status: Vec<String>,
     pub(super) social_title: String,
     pub(super) social_description: String,
     pub(super) social_image: String,
-    /// Each has one value for each row of rules. Rows without a target are left out when the form is saved.
+    /// The `rule_*` fields are parallel lists with one value per rule. Rules without a target aren't saved.
     pub(super) rule_url: Vec<String>,
     pub(super) rule_devices: Vec<String>,
     pub(super) rule_languages: Vec<String>,
     pub(super) rule_countries: Vec<String>,
     pub(super) rule_from: Vec<String>,
     pub(super) rule_until: Vec<String>,
-    /// Not empty if the targets of the rules don't get the campaign.
+    /// Not empty if the rules' targets are saved as typed, without adding the link's UTM parameters.
     pub(super) rules_as_typed: String,
-    /// Not empty if the visitor only wants to see more fields.
+    /// Not empty if the form was submitted only to show more fields, and the link must not be saved.
     pub(super) more: String,
     /// The version of the link that the form showed. Pages of earlier releases don't send it.
     pub(super) version: Option<i64>,
-    /// A hash of each value that it showed. The values themselves would double the size of the form.
+    /// A hash of each field's initial value, to detect edits. The values themselves would double the form's size.
     pub(super) shown: String,
 }
 
@@ -126,7 +127,7 @@ impl LinkForm {
             ..Self::default()
         };
         form.set_rows(rules.iter().map(rules::Row::of).collect());
-        // Otherwise, a save would change targets that nobody has edited.
+        // Tick the box if applying the link's UTM parameters would change a rule's target, which nobody has edited.
         form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
         let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
         let others = others.into_iter().chain(form.response_values().map(|(_, value)| hash(value)));
@@ -147,7 +148,7 @@ impl LinkForm {
         form
     }
 
-    /// The inputs that show one value of the link, with the names of the link's fields.
+    /// The single-valued inputs, each with the field name under which a conflict is reported.
     fn values(&mut self) -> Vec<(&'static str, &mut String)> {
         let Self {
             url,
@@ -205,8 +206,8 @@ impl LinkForm {
         values
     }
 
-    /// Like [`Self::values`], for the status and the preview. Their hashes come last in `shown`, so that the hashes in a
-    /// page of an earlier release keep their positions.
+    /// The inputs for the redirect status and the social preview, with their field names. Their hashes come last in
+    /// `shown`, so that the hashes in a form of an earlier release keep their positions.
     fn response_values(&mut self) -> [(&'static str, &mut String); 4] {
         self.redirect_status.resize(1, String::new());
         [
@@ -225,7 +226,7 @@ impl LinkForm {
         self.redirect_status.first().map_or("", String::as_str)
     }
 
-    /// The notes with the line breaks that a link has.
+    /// The entered notes, with line breaks normalized as in a stored link.
     pub(super) fn typed_notes(&self) -> String {
         Notes::unify_line_breaks(self.notes.first().map_or("", |notes| notes.trim()))
     }
@@ -234,7 +235,7 @@ impl LinkForm {
         hash(&format!("{:?}", self.filled_rows()))
     }
 
-    /// Takes from `current` what a page of an earlier release has no fields for.
+    /// Copies from `current` the fields that a form of an earlier release doesn't send, so that saving keeps them.
     pub(super) fn complete(&mut self, current: &Self) {
         if self.zone.is_empty() && self.valid_from == current.valid_from {
             self.valid_time.clone_from(&current.valid_time);
@@ -256,8 +257,8 @@ impl LinkForm {
         }
     }
 
-    /// Moves what the visitor has edited into the form for a newer version. Also returns the fields in which that
-    /// replaces what somebody else has saved.
+    /// A three-way merge: applies the user's edits to `newer`, the form for the link's current version. Also returns
+    /// the conflicting fields, where the user's value replaces somebody else's change.
     pub(super) fn rebase(mut self, mut newer: Self) -> (Self, Vec<&'static str>) {
         let (shown, mut contested) = (std::mem::take(&mut self.shown), Vec::new());
         let mut hashes = shown.split('.').chain(std::iter::repeat(""));
@@ -304,8 +305,8 @@ impl LinkForm {
         Ok(request)
     }
 
-    /// The fields that differ from `before`. The others stay as they are: a target has an order of parameters, and an
-    /// expiry has seconds and may have passed.
+    /// An update with only the fields that differ from `before`. Sending unedited fields could reorder the target's
+    /// parameters, drop the seconds of the expiry, or fail because the expiry has passed.
     pub(super) fn change(&self, before: &Self, zone: &Zone) -> Result<UpdateLinkRequest, Problem> {
         self.check_rows(before)?;
         let changed = |now: &str, before: &str| (now.trim() != before.trim()).then(|| given(now));

@@ -33,14 +33,14 @@ use crate::find_link::find;
 
 /// How many links a page shows.
 const PAGE: usize = 50;
-/// Up to how many links of a team are counted. With a filter, the links are read, so it is [`MANY`].
+/// The cap for counting a team's links. Counting a filtered list has to load the links, so it stops at [`MANY`].
 const MAX_COUNTED: u32 = 100_000;
 /// How many tags of a link are shown. The others are only counted.
 const TAGS: usize = 3;
-/// How many characters of a target are shown. One line has room for less.
+/// How many characters of a target are sent to the browser: more than fit on one line.
 const URL_CHARACTERS: usize = 200;
 
-/// The routes of this page. Changing all links that match takes longer, so it has its own.
+/// `/ui/selection` changes all links that match a filter. It is a separate route because it needs a longer timeout.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/links", get(show).post(actions::act))
@@ -48,7 +48,6 @@ pub(super) fn routes() -> Router<Arc<Api>> {
         .route("/ui/links.csv", get(export::download))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "links.html")]
 struct LinksPage {
@@ -58,14 +57,14 @@ struct LinksPage {
     rows: Vec<Row>,
     /// How many links match, such as `318 links`.
     count: String,
-    /// The tags in use, each in one spelling, and whether it is chosen.
+    /// The tags in use, deduplicated ignoring case, and whether the filter has each tag.
     tags: Vec<(String, bool)>,
     has_more_tags: bool,
-    /// The hosts among which the visitor can choose: to find links, and to make one.
+    /// The short domains that the filter offers. `open_domains` has the choices for a new link.
     domains: Vec<Choice>,
     open_domains: Vec<Choice>,
     default_host: String,
-    /// The queries of this page, of the first one, and of the next one if there is one.
+    /// The query string of the current page. `first` and `next` are the query strings for pagination.
     query: String,
     first: String,
     next: Option<String>,
@@ -73,34 +72,34 @@ struct LinksPage {
 
 /// A link in the list.
 struct Row {
-    /// The name in the address of its page.
+    /// The link's name in `/ui/links/{name}`.
     page: String,
-    /// A name that finds the link without its domain.
+    /// The name that identifies the link in bulk actions. On an additional short domain, it is the generated code.
     code: String,
     short_url: String,
-    /// The short URL as people write it: the part up to the name, and the name.
+    /// The short URL before the name, without its scheme, such as `sho.rt/`.
     host: String,
     name: String,
     title: Option<String>,
     url: String,
-    /// The beginning of the target, as people write it.
+    /// The target, truncated and without its scheme.
     target: String,
-    /// The name of its team, in the list of all owners.
+    /// The name of the link's team. Only set in the list of all owners' links.
     team: Option<String>,
     tags: Vec<TagLink>,
     /// How many further tags the link has.
     more_tags: usize,
     clicks: String,
     created: String,
-    /// The same as `2026-11-03`.
+    /// The creation date in ISO 8601, such as `2026-11-03`.
     date: String,
     inactive_reason: Option<&'static str>,
     has_password: bool,
-    /// The day on which it will expire.
+    /// The day on which the link will expire.
     last_day: Option<String>,
 }
 
-/// A tag that leads to its links.
+/// A tag, with the query string that filters the list by this tag.
 struct TagLink {
     name: String,
     query: String,
@@ -110,7 +109,7 @@ async fn show(State(api): State<Arc<Api>>, session: Session, zone: Zone, filter:
     list(&api, &session, &zone, filter).await
 }
 
-/// The newest links.
+/// Renders the first page of the unfiltered list, with the newest links.
 pub(super) async fn first_page(api: &Api, session: &Session, zone: &Zone) -> Result<Response, Problem> {
     list(api, session, zone, Filter::default()).await
 }
@@ -208,7 +207,7 @@ impl Row {
     }
 }
 
-/// The tags in a text in which commas separate them, each in the first of its spellings.
+/// Splits comma-separated tags. Of tags that differ only in case, the first is kept.
 pub(super) fn split_tags(text: &str) -> Vec<String> {
     let mut seen = HashSet::new();
     text.split(',')

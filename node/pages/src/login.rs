@@ -27,12 +27,10 @@ use stint_service::keys::KeyEnd;
 use stint_service::people::{PeopleError, SignedIn};
 use url::{Position, Url};
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/login", get(show).post(sign_in)).route("/logout", post(sign_out))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "login.html")]
 struct Login {
@@ -44,19 +42,19 @@ struct Login {
     /// Whether the visitor submitted a form after the end of their session.
     is_unsaved: bool,
     is_wrong: bool,
-    /// Why the key that was entered, or that of the last session, no longer works.
+    /// A message that the entered API key, or the last session's API key, has expired or was revoked.
     ended: Option<String>,
 }
 
 /// What the page asks for.
 enum Form {
-    /// An address, which may have been entered before, and a password.
+    /// An email address and a password. The value prefills the address.
     Password(String),
-    /// An API key, although people have passwords.
+    /// An API key. Signing in with a password is possible too.
     Key,
-    /// An API key, because nobody has a password, or can use it.
+    /// Only an API key, because nobody has a password or passwords are turned off.
     OnlyKey,
-    /// Nothing, because people use single sign-on.
+    /// No form, because people use single sign-on.
     None,
 }
 
@@ -72,12 +70,12 @@ struct Wanted {
     with: String,
 }
 
-/// The forms of the page.
+/// The submitted fields of either sign-in form.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Entered {
     key: String,
-    /// The form for a password has one, and the form for a key has none.
+    /// One email address from the password form. Empty if the form for an API key was submitted.
     address: Vec<String>,
     password: String,
     next: String,
@@ -107,7 +105,7 @@ impl Guesser {
 }
 
 impl Login {
-    /// The page asks for a password if there is an `address`, and anybody has one.
+    /// Chooses the form. `address` is `Some` to ask for the password form, which is shown only if passwords are in use.
     async fn new(api: &Api, next: String, address: Option<String>) -> Self {
         let is_sso_only = api.people.is_sso_only();
         let form = match (!is_sso_only && api.people.may_have_passwords().await, address) {
@@ -182,12 +180,12 @@ async fn sign_out(
     Ok(go(&api, "/", "", 0))
 }
 
-/// Gives a person their session, and leads to `next` if that is one of the pages.
+/// Sets a person's session cookie, and redirects to `next` if that is under `/ui/`, or else to `/`.
 pub(super) fn begin_session(api: &Api, SignedIn { credential, lifetime }: SignedIn, next: &str) -> Response {
     set_session(api, &credential, "", now(api).plus(lifetime), &local(next))
 }
 
-/// Continues a session with another credential, and leads to `next`. It ends when it would have ended.
+/// Replaces the session's credential without extending its expiry, and redirects to `next`.
 pub(super) fn continue_session(api: &Api, session: &Session, credential: &Credential, next: &str) -> Response {
     set_session(api, credential, session.identity.name.as_str(), session.end, &local(next))
 }
@@ -203,14 +201,14 @@ fn now(api: &Api) -> UnixMs {
     UnixMs::from_clock(api.clock.unix_ms())
 }
 
-/// Sets the cookie of the session, and leads to a path of this site.
+/// Sets the session cookie, and redirects to a path of this site.
 fn go(api: &Api, path: &str, session: &str, seconds: u64) -> Response {
     let to = Redirect::to(&format!("{}{path}", api.settings.base_path()));
     ([(header::SET_COOKIE, cookie(api, COOKIE, session, "/", seconds))], to).into_response()
 }
 
-/// The path and query of a page for people who have signed in. For any other address, the front page. Short links lead
-/// to other sites, and one of those could pretend that the key was wrong, and ask for it again.
+/// Prevents open redirects: returns the path and query of `address` if it is under `/ui/`, or else `/`. Even a short
+/// link is unsafe, because its target could imitate the sign-in page and ask for the API key again.
 fn local(address: &str) -> String {
     let here = Url::parse("http://here.invalid").expect("it is a URL");
     let joined = here.join(address).ok().filter(|joined| joined.origin() == here.origin());

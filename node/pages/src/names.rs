@@ -65,7 +65,7 @@ pub(super) fn country_code(name: &str) -> &str {
     code(COUNTRIES, name)
 }
 
-/// The same for a language.
+/// The code of the language with this name, in any case. Any other text is returned as it is.
 pub(super) fn language_code(name: &str) -> &str {
     code(LANGUAGES, name)
 }
@@ -75,7 +75,7 @@ fn code<'a>(names: &'static str, name: &'a str) -> &'a str {
     entries.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or(name, |(code, _)| code)
 }
 
-/// The code itself if it has no name.
+/// Looks up the name for `code` in the table `names`. An unknown code is returned as it is.
 fn find<'a>(names: &'static str, code: &'a str) -> &'a str {
     names.split('|').find_map(|entry| entry.strip_prefix(code)?.strip_prefix(' ')).unwrap_or(code)
 }

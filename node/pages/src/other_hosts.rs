@@ -1,5 +1,5 @@
-//! On a further domain, `/` is its own front page. All other pages are at the public URL, where browsers have their
-//! sessions.
+//! On an additional short domain, `/` shows the domain's own front page. All other pages redirect to the public URL,
+//! where browsers have their session cookies.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ use stint_api::http::hosts;
 use stint_api::http::html::message;
 use stint_api::http::state::Api;
 
-/// Wraps all pages.
+/// Middleware that redirects pages on an additional short domain to the public URL, except for the front page.
 pub(crate) async fn divert(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let Some(domain) = hosts::domain_of(&api, &request) else { return next.run(request).await };
     if request.uri().path() == "/" && request.method().is_safe() {
         return message::front_page(&api, &domain);
     }
-    // Some clients send other scripts unencoded, but a header must be ASCII.
+    // Some clients send non-ASCII characters unencoded, but the `Location` header must be ASCII.
     let page = utf8_percent_encode(request.uri().path_and_query().map_or("/", PathAndQuery::as_str), CONTROLS);
     let elsewhere = Redirect::to(&format!("{}{page}", api.settings.public_url));
     ([(header::CACHE_CONTROL, "no-store")], elsewhere).into_response()

@@ -27,7 +27,6 @@ use stint_service::people::PeopleError;
 
 const PATH: &str = "/ui/people";
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/people", get(show).post(invite))
@@ -45,7 +44,7 @@ struct PeoplePage {
     invitations: Vec<InvitationRow>,
     choices: Vec<Choice>,
     is_sso_only: bool,
-    /// What was entered, and why it was refused.
+    /// The email address of a refused invitation, to fill the form again.
     address: String,
     error: Option<String>,
 }
@@ -63,7 +62,7 @@ struct InvitationRow {
     may_withdraw: bool,
 }
 
-/// A rank in a form.
+/// A role, or "Operator", as an option in a form.
 struct Choice {
     value: &'static str,
     title: &'static str,
@@ -174,7 +173,7 @@ pub(super) const fn refusal_status(error: &PeopleError) -> StatusCode {
     }
 }
 
-/// All that a person may do, and from where they are barred. Each is a few words, and the team that they are about.
+/// A person's roles as labels, such as "Editor" or "Barred", each with its team. `None` if it isn't about one team.
 fn rights(person: &Person) -> Vec<(&'static str, Option<Team>)> {
     if person.is_removed {
         return vec![("Removed from all teams", None)];
@@ -199,7 +198,7 @@ pub(super) const fn title(rank: Rank) -> &'static str {
     }
 }
 
-/// What somebody with this rank does, after "who".
+/// Describes a rank's rights, worded to continue the phrase "somebody who …".
 pub(super) const fn help(rank: Rank) -> &'static str {
     match rank {
         Rank::Member(Role::Viewer) => "sees the team’s links and their statistics",

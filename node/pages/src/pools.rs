@@ -19,12 +19,10 @@ use stint_api::http::state::Api;
 use stint_idgen::allocator::{NamespaceName, PoolLease, PoolStatus};
 use stint_model::domain::permit::UseIds;
 
-/// The route of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/ids/pools", get(show))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "pools.html")]
 struct PoolsPage {

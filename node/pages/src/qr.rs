@@ -10,10 +10,10 @@ use stint_model::domain::link::{Link, LinkState};
 use stint_model::domain::timestamp::UnixMs;
 
 pub(super) struct ShortLink {
-    /// The name in the addresses of pages.
+    /// The link's name in `/ui/links/{name}`.
     pub(super) code: String,
     pub(super) url: String,
-    /// The URL as people write it.
+    /// The short URL without its scheme.
     pub(super) short: String,
     /// The name of a downloaded QR code, without the extension.
     pub(super) file: String,
@@ -21,11 +21,11 @@ pub(super) struct ShortLink {
     pub(super) existing: Option<Existing>,
 }
 
-/// A link that the visitor got in place of a new one.
+/// An existing link that was reused, instead of creating a new link to the same target.
 pub(super) struct Existing {
     pub(super) created: String,
     pub(super) target: String,
-    /// Empty for the first domain.
+    /// The host of the link's short domain. Empty for the domain of the public URL.
     pub(super) host: String,
 }
 
@@ -41,9 +41,9 @@ impl Existing {
 }
 
 pub(super) struct QrCode {
-    /// Whether the API draws it: visitors can open the link, now or once it has started.
+    /// Whether the QR image is available. The API serves it only for links that work now or are scheduled.
     pub(super) is_ready: bool,
-    /// The address of the image. It has a query.
+    /// The image's URL. It already has a query string, so append parameters with `&`.
     pub(super) image: String,
     pub(super) color: DarkColor,
     pub(super) margin: u32,
@@ -51,7 +51,7 @@ pub(super) struct QrCode {
     pub(super) error: Option<String>,
 }
 
-/// The look that the visitor has chosen. An empty field is the same as none.
+/// The colour and margin that the user has chosen for a QR code. An empty field means the default.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Look {

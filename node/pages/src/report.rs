@@ -20,7 +20,6 @@ use stint_api::http::visitor_limits::{admit, count_report};
 use stint_api::http::wire::report_reason::ReportReason;
 use stint_model::domain::short_domain::NameSet;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/report", get(show).post(send))
 }
@@ -81,7 +80,7 @@ async fn send(
 }
 
 impl ReportPage {
-    /// What to change in a field, if its value can't be used.
+    /// The error message for this input, if it is invalid.
     fn error_in(&self, field: &str) -> Option<String> {
         let problem = self.problem.as_ref().filter(|problem| problem.invalid_field().unwrap_or("link") == field)?;
         Some(sentence(problem.detail()))

@@ -1,4 +1,4 @@
-//! `/ui/shared`: statistics that everybody with their address can see. `sharing.html` has the form for that.
+//! `/ui/shared`: statistics that anybody with a secret URL can see. `sharing.html` has the form that shares them.
 
 use std::sync::Arc;
 
@@ -27,14 +27,13 @@ use url::form_urlencoded::byte_serialize;
 use super::statistics::{Audience, Statistics, StatisticsQuery};
 use crate::find_link::find;
 
-/// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/shared", post(change)).route("/ui/shared/{secret}", get(show))
 }
 
-/// Whether statistics are shared.
+/// The form that shares the statistics of a link or tag, with their secret URL if they are shared.
 pub(super) struct Sharing {
-    /// The field of the form that names them, and its value.
+    /// The name and value of the form field that says what to share, such as `("tag", "summer")`.
     pub(super) field: (&'static str, String),
     pub(super) url: Option<String>,
 }
@@ -49,7 +48,6 @@ struct ShareForm {
     tag: String,
 }
 
-/// The template of the page that is shared.
 #[derive(Template)]
 #[template(path = "shared.html")]
 struct SharedPage {
@@ -71,16 +69,16 @@ impl Sharing {
     }
 }
 
-/// A page of what a team shares.
+/// One page of the list of a team's shared statistics.
 #[derive(Default)]
 pub(super) struct Shares {
-    /// The name and the page of each.
+    /// For each shared link or tag: its display name, and the URL of its statistics for the team.
     pub(super) rows: Vec<(String, String)>,
-    /// The address that lists the older ones.
+    /// The URL of the list's next page, if there is one.
     pub(super) older: Option<String>,
 }
 
-/// What the visitor's team shares, if they may change that.
+/// Lists the statistics that the user's team shares. Empty if the user may not write links.
 pub(super) async fn of_team(api: &Api, session: &Session, query: &StatisticsQuery) -> Result<Shares, Problem> {
     let Ok(writer) = session.permit() else { return Ok(Shares::default()) };
     let (shown, next) = api.shared_stats.of_team(&writer, query.newer_shares.parse().unwrap_or(0)).await?;
@@ -97,7 +95,7 @@ pub(super) fn name(api: &Api, what: &Shown) -> String {
     }
 }
 
-/// Where the team sees these statistics, and their form.
+/// The URL of the sharing form on the team's own statistics page for this link or tag.
 fn own_page(api: &Api, what: &Shown) -> String {
     let page = match what {
         Shown::Link(link) => format!("links/{}", api.path_name(link)),
@@ -143,7 +141,7 @@ async fn show(
         Err(file) => file,
     };
     response.headers_mut().insert("x-robots-tag", HeaderValue::from_static("noindex"));
-    // Otherwise a proxy would log the secret with each style and image.
+    // Keep the secret URL out of the `Referer` of styles and images, which proxies log.
     response.headers_mut().insert("referrer-policy", HeaderValue::from_static("strict-origin"));
     Ok(response)
 }

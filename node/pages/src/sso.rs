@@ -25,7 +25,6 @@ use super::login::{Guesser, begin_session};
 
 const ASK: &str = "Ask whoever runs this site";
 
-/// The routes of these pages.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route(START, get(start)).route(CALLBACK, get(finish))
 }
@@ -61,8 +60,8 @@ async fn start(
 ) -> Result<Response, Problem> {
     let (sso, Start { next, another, moved }) = (configured(&api)?, query);
     let public_url = &api.settings.public_url;
-    // The browser comes back to the public URL, and must have the cookie there. It is sent on only once, because a proxy
-    // may replace the header.
+    // The provider returns the browser to the public URL, so the cookie must be set on that host. Redirect there only
+    // once (`moved`), because a proxy that rewrites `Host` would cause a loop.
     if moved.is_none() && headers.get(header::HOST).and_then(|host| host.to_str().ok()) != public_url.split('/').nth(2)
     {
         let next: String = byte_serialize(next.as_bytes()).collect();
@@ -87,7 +86,8 @@ async fn finish(
     let sso = configured(&api)?;
     let (attempt, next) = sso.cookies.find(&headers, api.clock.unix_ms()).unzip();
     let next = next.unwrap_or_default();
-    // Every code counts as a guess before the provider is asked. Afterwards, a client could hang up to avoid it.
+    // Count each authorization code against the rate limit on guesses before asking the provider. If it were counted
+    // afterwards, a client could disconnect to avoid the limit.
     Guesser::admit(&api, sender)?.note(&api).await?;
     let mut response = match sso.service.finish(&api.people, account::party(), attempt.as_ref(), &back).await? {
         Ok(signed_in) => private(begin_session(&api, signed_in, &next)),
@@ -105,7 +105,7 @@ fn site(api: &Api) -> Site<'_> {
     Site { base: api.settings.base_path(), is_https: api.settings.public_url.starts_with("https:") }
 }
 
-/// Keeps an answer out of caches, and its address with the code out of the `Referer` of later requests.
+/// Forbids caching, and keeps the URL with the authorization code out of the `Referer` of later requests.
 fn private(response: impl IntoResponse) -> Response {
     let mut response = response.into_response();
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));

@@ -30,7 +30,7 @@ use self::tops::{Change, Cuts, TopList};
 pub(super) enum Audience {
     /// Somebody who has signed in.
     Team,
-    /// Anybody with the address. They see no tags, titles or targets.
+    /// Anybody with the secret URL of shared statistics. They see no tags, titles or targets.
     Public,
 }
 
@@ -43,22 +43,22 @@ pub(super) struct Statistics {
     pub(super) bars: Vec<View>,
     pub(super) totals: [Total; 3],
     pub(super) tops: Vec<TopList>,
-    /// What isn't exact.
+    /// Notes that say which figures are approximate.
     pub(super) notes: Vec<String>,
     /// `None` if there were no clicks.
     pub(super) chart: Option<Chart>,
-    /// How many of a link's clicks are in no period, if any.
+    /// The link's clicks without a date, such as imported totals. `None` if there are none.
     pub(super) undated: Option<String>,
-    /// Whether the page is about one campaign, and there were too many campaigns to keep all.
+    /// Whether the selected campaign's figures can be too low, because there were too many campaigns to store all.
     pub(super) is_campaign_cut: bool,
     /// Whether nobody has ever clicked.
     pub(super) is_new: bool,
-    /// If a tag has only the clicks that its links got while they had it: a sentence that says so.
+    /// A warning for a tag with too many links: only the clicks that a link got while it had the tag are counted.
     pub(super) tag_note: Option<String>,
     pub(super) panels: Vec<Panel>,
 }
 
-/// A number of the whole period.
+/// A total over the whole period, and its change since the previous period.
 #[derive(Debug)]
 pub(super) struct Total {
     pub(super) value: String,
@@ -66,7 +66,7 @@ pub(super) struct Total {
 }
 
 impl Statistics {
-    /// Reads the statistics, unless the query asks for them as a file.
+    /// Loads the statistics for a page. With `format=csv`, returns the download as the inner `Err` instead.
     pub(super) async fn load_or_save(
         api: &Api,
         of: Selection,
@@ -82,7 +82,7 @@ impl Statistics {
             depth: Depth::Overview,
             before: period.before.clone(),
             top_links: if query.all.is_empty() { ROWS } else { ALL_ROWS },
-            // Links can have clicks from before they were handed over or tagged.
+            // For "All", rank over the longest period: a link can have clicks from before it joined the team or tag.
             top_period: if query.wants_all() { query.longest(api, &period.zone)? } else { period.calendar.whole() },
         };
         if query.format == "csv" {
@@ -150,7 +150,7 @@ fn tag_note(of: &Selection) -> Option<String> {
     })
 }
 
-/// What isn't exact in a report.
+/// Notes that say which figures of a report are approximate.
 fn notes(report: &Report) -> Vec<String> {
     let most = number(MAX_EXACT as u64);
     let of_top = format!(

@@ -25,12 +25,10 @@ use crate::domain_choice::{self, Choice};
 use crate::own_links;
 use crate::sharing::{self, Shares, Sharing};
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new().route("/ui/statistics", get(show))
 }
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "statistics_page.html")]
 struct StatisticsPage {
@@ -38,9 +36,9 @@ struct StatisticsPage {
     /// The hosts among which the visitor can choose.
     domains: Vec<Choice>,
     statistics: Statistics,
-    /// For a tag.
+    /// The form for sharing the statistics, if the page is about one tag.
     sharing: Option<Sharing>,
-    /// For the whole team: what it shares.
+    /// The list of the team's shared statistics. Empty if the page has a filter.
     shared: Shares,
 }
 
@@ -50,7 +48,7 @@ async fn show(
     zone: Zone,
     Query(mut query): Query<StatisticsQuery>,
 ) -> Result<Response, Problem> {
-    // Tags belong to a team.
+    // Tags belong to one team, so the statistics of all owners ignore the tag filter.
     if query.owner == "all" {
         query.tag.clear();
     }

@@ -30,7 +30,6 @@ const PATH: &str = "/ui/teams";
 /// How many teams the page shows. A search finds the others.
 const SHOWN: usize = 100;
 
-/// The routes of this page.
 pub(super) fn routes() -> Router<Arc<Api>> {
     Router::new()
         .route("/ui/teams", get(show).post(create))
@@ -45,9 +44,9 @@ struct TeamsPage {
     note: Option<Note>,
     teams: Vec<Team>,
     current: i64,
-    /// The search, if there are too many teams to show all.
+    /// The text in the search box. `None` hides the box, if all teams fit on the page.
     search: Option<String>,
-    /// The name that was entered, and why it was refused.
+    /// The name of a new team that was refused, to fill the form again.
     name: String,
     error: Option<String>,
 }
@@ -66,7 +65,7 @@ struct NameForm {
 #[derive(Deserialize)]
 struct SwitchForm {
     team: i64,
-    /// The page to open in that team.
+    /// The page to open after switching teams.
     next: Option<String>,
 }
 
@@ -81,7 +80,7 @@ async fn show(
     Ok(sealed.clear(&api, PATH, shown))
 }
 
-/// A new team needs people next, so the visitor goes on there.
+/// Creates a team, switches the session to it, and redirects to `/ui/people` for inviting its members.
 async fn create(
     State(api): State<Arc<Api>>,
     CheckedForm { session, form }: CheckedForm<NameForm>,

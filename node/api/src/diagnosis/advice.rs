@@ -272,7 +272,8 @@ impl Advice {
         }
     }
 
-    /// Any error is a finding. One with a known cause only gets better advice.
+    /// Advice for failing requests or tasks. Errors with a known cause get a specific action, all others a general
+    /// action.
     fn about_failing(kind: &'static str, fact: String, all: &[Failing]) -> Self {
         const CURES: [(&str, &str); 3] = [
             ("permission denied", "Grant what is missing. `stint doctor` without --server prints the statement."),
@@ -285,7 +286,8 @@ impl Advice {
         Self::new(kind, DOCTOR, fact, cure).because(error)
     }
 
-    /// Only a primary that doesn't answer is a reason to promote a replica. Next to a running one, that loses data.
+    /// Advice for a database that accepts no writes. It suggests promoting a replica only if the primary doesn't
+    /// answer, because a promotion while the primary runs loses data.
     fn about_database(WriteBlocker { cause, detail }: &WriteBlocker) -> Self {
         let (fact, action) = match cause {
             Cause::NoPrimary => (
@@ -345,12 +347,12 @@ pub fn headroom(lasts: Duration) -> String {
     if lasts >= Duration::from_hours(24) { "a day or more".to_owned() } else { span(lasts) }
 }
 
-/// The first of some namespaces, with the verb.
+/// The subject and verb of a sentence, such as "the namespaces orders and 2 more are".
 fn namespaces(first: &NamespaceName, more: usize) -> String {
     if more == 0 { format!("the namespace {first} is") } else { format!("the namespaces {first} and {more} more are") }
 }
 
-/// The names of allocators, with the verb.
+/// The subject and verb of a sentence, such as "the allocators a and b are".
 fn allocators(names: &[String]) -> String {
     let list = names.iter().map(|name| short_name(name)).collect::<Vec<_>>().join(" and ");
     if names.len() == 1 { format!("the allocator {list} is") } else { format!("the allocators {list} are") }

@@ -14,25 +14,26 @@ use hyper::body::{Frame, SizeHint};
 use stint_model::domain::access::OwnerId;
 use stint_tasks::shares::{Busy, Party, Share, Shares};
 
-/// A body of this weight is free. That is about 4 KiB of JSON.
+/// A request body up to this [`weight`] isn't charged to its sender. That is about 4 KiB of JSON.
 const FREE_WEIGHT: usize = 16 << 10;
-/// An answer of this many bytes is free.
+/// A response up to this many bytes isn't charged to the request's sender.
 const FREE_ANSWER: usize = 32 << 10;
-/// hyper copies each piece of an answer into a buffer, which keeps its size for as long as the connection is open.
+/// The largest body frame, in bytes. hyper copies each frame into a write buffer, which never shrinks while the
+/// connection is open.
 const PIECE: usize = 16 << 10;
 
 tokio::task_local! {
     static ACCOUNT: Account;
 }
 
-/// The sender of the current request, and what its body has taken.
+/// The sender of the current request, and the memory that was charged for the request's body.
 struct Account {
     party: Cell<Party>,
     charged: Cell<usize>,
     shares: RefCell<Vec<Share>>,
 }
 
-/// The body of an answer, which is passed on in small pieces. It keeps its share until the last one.
+/// A response body that is sent in small frames. Its memory stays charged until the last frame is sent.
 struct Pieces {
     body: Body,
     rest: Bytes,
@@ -45,7 +46,8 @@ pub(super) fn weight(bytes: &[u8]) -> usize {
     bytes.iter().map(|byte| if matches!(byte, b'"' | b'&') { 36 } else { 4 }).sum()
 }
 
-/// Runs the handler of a request. Its sender is `stranger` until [`identify`] is called. Also returns the sender.
+/// Runs a request's handler with a task-local [`Account`]. Returns the handler's output and the sender, which is
+/// `stranger` unless the handler has called [`identify`].
 pub(super) fn open<F: Future>(stranger: Party, handler: F) -> impl Future<Output = (F::Output, Party)> {
     let account = Account { party: stranger.into(), charged: Cell::default(), shares: RefCell::default() };
     ACCOUNT.scope(account, futures_util::FutureExt::map(handler, |output| (output, party())))
@@ -53,7 +55,7 @@ pub(super) fn open<F: Future>(stranger: Party, handler: F) -> impl Future<Output
 
 /// Records that the current request has a valid API key of this owner.
 pub(super) fn identify(owner: OwnerId) {
-    // A stream checks its key again after the handler has ended.
+    // There is no account when a streaming response checks its API key again after the handler has ended.
     let _ = ACCOUNT.try_with(|account| account.party.set(Party::Owner(owner)));
 }
 
@@ -68,7 +70,7 @@ pub fn charge_body(memory: &Shares, weight: usize) -> Result<(), Busy> {
         return Ok(());
     }
     ACCOUNT.with(|Account { party, charged, shares }| {
-        // The settings may allow a body that is larger than a share. It then takes all of it.
+        // The settings may allow a body above the sender's memory limit, so the charge is capped at that limit.
         let wanted = weight.next_multiple_of(FREE_WEIGHT).min(memory.size_of(party.get()) as usize);
         if wanted > charged.get() {
             shares.borrow_mut().push(memory.try_take(party.get(), wanted - charged.get())?);
@@ -83,7 +85,7 @@ pub(super) fn charge_answer(memory: &Shares, party: Party, response: &Response) 
     size(response).filter(|size| *size > FREE_ANSWER).map(|size| memory.try_take(party, size)).transpose()
 }
 
-/// Sends a large answer in pieces, and keeps `share` until the client has read them.
+/// Splits a large response into small frames, and holds the memory permit `share` until the client has read all frames.
 pub(super) fn send_in_pieces(response: &mut Response, share: Option<Share>) {
     if size(response).is_none_or(|size| size > FREE_ANSWER) {
         let body = std::mem::take(response.body_mut());

@@ -19,9 +19,8 @@ const FILES: [(&str, &str, &str); 3] = [
 /// The name and look of the pages.
 #[derive(Debug)]
 pub struct Brand {
-    /// The site's name.
     pub name: String,
-    /// A hash of all files. Pages add it to the addresses of files, so that browsers can keep them.
+    /// A hash of all static files. Pages append it to the files' URLs, so that browsers can cache the files.
     pub version: String,
     /// The site's colour, if it has one that suits QR codes.
     pub color: Option<DarkColor>,
@@ -49,7 +48,7 @@ impl Brand {
         Self { name, version: hex::encode(&hash.finalize()[..8]), color: color.and_then(|it| it.parse().ok()), files }
     }
 
-    /// The look of a further domain: its own name and logo, and nothing of this site's.
+    /// The brand of an additional short domain: the domain's own name and logo, without the main site's colour.
     pub(super) fn on(&self, domain: &ShortDomain) -> Self {
         let logo = domain.logo.as_ref();
         let version = format!("{}-{:x}", self.version, logo.map_or(0, Logo::fingerprint));
@@ -66,12 +65,10 @@ impl Brand {
         }
     }
 
-    /// The file with this name.
     pub(super) fn file(&self, name: &str) -> Option<&StaticFile> {
         self.files.iter().find(|file| file.name == name)
     }
 
-    /// Whether there is a file with this name.
     pub fn has_file(&self, name: &str) -> bool {
         self.file(name).is_some()
     }

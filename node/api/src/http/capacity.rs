@@ -1,5 +1,5 @@
-//! What requests may use on this node, and how much of it one sender gets. docs/reference/limits.md has all limits in
-//! one table.
+//! Limits on the memory and concurrency of requests, in total and per sender. docs/reference/limits.md has all limits
+//! in one table.
 
 use std::time::Duration;
 
@@ -8,32 +8,32 @@ use stint_tasks::shares::{Busy, Shares, Sizes};
 use super::account;
 
 const MIB: u32 = 1 << 20;
-/// How long an answer waits for its turn to be computed.
+/// How long CPU-heavy work waits for a permit before its request is refused.
 const PATIENCE: Duration = Duration::from_secs(6);
 /// The minimum average speed of a long body, in bytes a second.
 const MIN_BYTES_PER_SECOND: u128 = 1024;
 
-/// The shares that the routes divide between senders.
+/// Limits on memory and concurrency. Each limit has a total for the node, and a smaller share for each sender.
 #[derive(Debug)]
 pub struct Capacity {
     /// Bytes for large bodies and large answers.
     pub memory: Shares,
-    /// Bulk requests, and downloads of a whole list.
+    /// Permits for concurrent bulk requests and CSV downloads.
     pub bulk_requests: Shares,
     /// Bytes for the rows of bulk requests, until their links are stored.
     pub(super) bulk_rows: Shares,
     /// Responses that stay open. Each keeps one of the node's connections.
     pub(super) streams: Shares,
-    /// Visitors' passwords that wait to be checked. All of them take about two seconds.
+    /// Permits for queued checks of link passwords. Working through a full queue takes about two seconds.
     pub(super) password_checks: Shares,
-    /// Answers that take milliseconds to compute.
+    /// Permits for responses that take milliseconds of CPU time: QR codes and long lists of IDs.
     computing: Shares,
-    /// Uploaded files that are being read. A large workbook takes a second.
+    /// Permits for parsing uploaded files. A large workbook takes a second.
     reading: Shares,
 }
 
 impl Capacity {
-    /// Computes an answer that would delay redirects, when it is the turn of the current request's sender.
+    /// Runs CPU-heavy `work` where it can't delay redirects, once the current request's sender gets a permit.
     pub(super) async fn compute<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -41,7 +41,7 @@ impl Capacity {
         self.computing.compute(account::party(), PATIENCE, work).await
     }
 
-    /// The same for reading an uploaded file.
+    /// Runs `work`, which parses an uploaded file, once the current request's sender gets a permit for imports.
     pub async fn read_file<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Busy> {
         self.reading.compute(account::party(), PATIENCE, work).await
     }
@@ -74,7 +74,6 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// For a transfer that has not begun.
     pub(super) const fn new(grace: Duration) -> Self {
         Self { grace, waited: Duration::ZERO, bytes: 0 }
     }

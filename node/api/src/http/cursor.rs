@@ -19,7 +19,6 @@ pub struct Cursors {
 }
 
 impl Cursors {
-    /// The cursors of a deployment.
     pub fn new(code_key: &CodeKey, entropy: Arc<dyn Entropy>) -> Self {
         Self {
             by_time: Sealer::new(code_key, "cursors", Arc::clone(&entropy)),

@@ -18,8 +18,8 @@ pub use crate::problem::{Problem, ProblemKind};
 /// The media type of problems.
 pub(crate) const PROBLEM_JSON: HeaderValue = HeaderValue::from_static("application/problem+json");
 
-/// How the API of another shortener writes a problem. Its handler adds this to the response. If it returns `None`, the
-/// problem keeps Stint's own words.
+/// A response extension that formats a problem as YOURLS or Shlink would. If the function returns `None`, the problem
+/// is sent in Stint's own format.
 #[derive(Clone)]
 pub(super) struct Wording(pub(super) Arc<WriteProblem>);
 
@@ -54,13 +54,13 @@ pub struct ProblemBody {
 pub(super) struct ShownProblem(pub(super) Problem);
 
 impl Problem {
-    /// Marks a page that shows this problem.
+    /// Attaches this problem to a page that already displays it, so that the problem is still logged and counted.
     pub fn shown_in(self, mut page: Response) -> Response {
         page.extensions_mut().insert(ShownProblem(self));
         page
     }
 
-    /// The response body of a server that clients reach under the path prefix `base`.
+    /// The problem's JSON body. `base` is the path prefix under which clients reach the server.
     pub fn body(&self, base: &str, request_id: &str) -> ProblemBody {
         ProblemBody {
             kind: format!("{base}/docs/problems/{}", self.kind().slug()),

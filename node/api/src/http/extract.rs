@@ -45,7 +45,7 @@ pub fn parse_field<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<
     text.parse().map_err(|error: T::Err| Problem::field(ProblemKind::InvalidField, field, error.to_string()))
 }
 
-/// The same for a field that can be missing.
+/// Parses the text in an optional `field` of a request.
 pub fn parse_optional<T: FromStr<Err: Display>>(field: &str, text: Option<String>) -> Result<Option<T>, Problem> {
     text.map(|text| parse_field(field, &text)).transpose()
 }
@@ -74,8 +74,9 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
     }
 }
 
-/// The name of a link in a path. A link can also have the name of a fixed route (`…/bulk`): then it is the last
-/// segment. If the name isn't UTF-8, there is no such link. With `?domain=HOST`, it is the code of the link's key.
+/// Extracts a link's name from the path: the route's parameter, or the last segment of a fixed route, because a link
+/// may be named `bulk`. A name that isn't UTF-8 gives `link-not-found`. With `?domain=HOST`, the name is replaced by
+/// the link's generated code, which is unique across domains.
 pub struct Name(pub String);
 
 impl FromRequestParts<Arc<Api>> for Name {
@@ -88,7 +89,7 @@ impl FromRequestParts<Arc<Api>> for Name {
 }
 
 impl Name {
-    /// The name as the path has it, whatever the query says.
+    /// The link's name exactly as in the path, ignoring `?domain=`.
     pub(super) async fn in_path(parts: &mut Parts, api: &Arc<Api>) -> Result<String, Problem> {
         type Path = axum::extract::Path<String>;
         let has_parameter = parts.extensions.get::<MatchedPath>().is_some_and(|route| route.as_str().contains('{'));
@@ -119,7 +120,7 @@ impl Authenticated {
         &self.identity
     }
 
-    /// The token of the sender's API key.
+    /// The token that clients of YOURLS and Shlink send in place of the sender's API key.
     pub(super) async fn token(&self, api: &Api) -> Result<String, Problem> {
         let Credential::Key { hash, .. } = self.credential else {
             let detail = "only API keys have tokens; create a key on the page \"API keys\", and send that";
@@ -133,7 +134,7 @@ impl Authenticated {
         self.identity.caller
     }
 
-    /// The sender, if it has the right that a use case asks for.
+    /// Proof that the sender has the right `R`, or else the error `forbidden`.
     pub(super) fn permit<R: Right>(self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(self.identity)?)
     }
@@ -205,8 +206,8 @@ fn is_about_one_link(parts: &Parts) -> bool {
     ROUTES.iter().any(|about| route.starts_with(about))
 }
 
-/// Who may create links: a caller with the right scope, or anyone if this is allowed. It is known before the body is
-/// read.
+/// Authorizes a request to create links, before its body is read. The caller needs the scope for that, unless
+/// `auth.anonymous_create` is set.
 pub async fn creator(parts: &mut Parts, api: &Arc<Api>) -> Result<Creator, Problem> {
     let limits = &api.clients.limits;
     match <Authenticated as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(parts, api).await? {
@@ -223,11 +224,11 @@ pub async fn creator(parts: &mut Parts, api: &Arc<Api>) -> Result<Creator, Probl
     }
 }
 
-/// Who may create one link. The link is taken from the client's allowance before the body is read.
+/// A caller who may create one link. Extracting it counts the link against the rate limit, before the body is read.
 pub struct SingleLinkCreator {
     /// The owner of the new link.
     pub author: Author,
-    /// What is left of the allowance, if there is a limit.
+    /// What is left of the caller's rate limit, if there is a limit.
     pub(super) allowance: Option<Allowance>,
 }
 

@@ -16,19 +16,19 @@ pub(super) fn requested<'a>(api: &IdApi, uri: &'a Uri, headers: &'a HeaderMap, p
     if peer.is_some_and(|peer| api.clients.is_proxy(peer))
         && let Some(hosts) = headers.get(FORWARDED_HOST)
     {
-        // Each further proxy adds the host under which it was reached.
+        // Each proxy in a chain appends a host, so the first entry is the host that the visitor asked for.
         return hosts.as_bytes().split(|byte| *byte == b',').next().unwrap_or_default().trim_ascii();
     }
     uri.host().map(str::as_bytes).or_else(|| headers.get(header::HOST).map(HeaderValue::as_bytes)).unwrap_or_default()
 }
 
-/// The further domain that a request was sent to.
+/// The additional short domain that a request was sent to. `None` for the first domain and for unknown hosts.
 pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
     let known = api.known_domains.as_ref().filter(|known| known.newest().is_some())?;
     known.of_request(of(api, request))
 }
 
-/// [`requested`] for a request that knows its peer.
+/// The host that the visitor asked for. Calls [`requested`] with the peer address from the request's extensions.
 pub(super) fn of<'a, B>(api: &IdApi, request: &'a Request<B>) -> &'a [u8] {
     let peer = request.extensions().get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
     requested(api, request.uri(), request.headers(), peer)

@@ -34,13 +34,13 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const MAX_REQUEST_ID: usize = 64;
 /// The route for following a link.
 pub(super) const FOLLOW: &str = "/{code}";
-/// The same with a trailing slash.
+/// The route for following a link, with a trailing slash.
 pub(super) const FOLLOW_SLASH: &str = "/{code}/";
-/// The same for aliases with slashes, and for paths that are passed on.
+/// The route for following a link whose alias has slashes, or which forwards the rest of the path.
 pub(super) const FOLLOW_LONGER: &str = "/{code}/{*path}";
 /// Errors under this path are never HTML: many HTTP libraries accept HTML by default, but programs can't use it.
 const API: &str = "/api/";
-/// The same for the API of Shlink.
+/// The path prefix of the Shlink-compatible API. Errors under it are never HTML.
 const SHLINK: &str = "/rest/";
 /// The route for creating a link.
 pub(super) const LINKS: &str = "/api/v1/links";
@@ -52,7 +52,7 @@ pub(super) const NEXT_ID: &str = "/api/v1/namespaces/{name}/next";
 const HOME: &str = "/";
 /// The form with all options of a new link.
 const NEW: &str = "/ui/new";
-/// The route that changes all links that a list has.
+/// The route for a bulk action on all links that match a filter.
 const SELECTION: &str = "/ui/selection";
 /// The routes for changing the cluster's members.
 const MEMBERS: &str = "/api/v1/cluster/members";
@@ -60,12 +60,12 @@ const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The route for creating many links.
 pub(super) const BULK: &str = "/api/v1/links/bulk";
-/// The page that does the same.
+/// The page that creates many links from a file or a pasted list.
 const IMPORT: &str = "/ui/import";
 /// The time limit for creating many links. Receiving the body has its own limits.
 const BULK_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Of this many redirects, one is timed, chosen by the last digits of the clock. Each sample takes memory until it is
+/// Only one in this many redirects is timed, sampled by the clock's nanoseconds. Each sample takes memory until it is
 /// added to the histogram.
 const REDIRECTS_PER_SAMPLE: u32 = 64;
 
@@ -80,7 +80,7 @@ pub(super) struct Exchange<'a> {
 }
 
 impl<'a> Exchange<'a> {
-    /// Begins with a request that arrived at the monotonic time `started`.
+    /// Assigns the request's ID and opens its span. `started` is the monotonic time of its arrival.
     pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &Request<B>, started: Duration) -> Self {
         let method = method_label(request.method());
         // Most requests have neither header, and one pass costs less than hashing both names.
@@ -155,14 +155,14 @@ pub(super) fn handle_route<'a, F: Future<Output = Response>>(
     layers.around(handler(request))
 }
 
-/// The layers around one handler, with what they need to know about its request after the handler has taken it.
+/// The middleware's state for one request: the data that is still needed after the handler has consumed the request.
 pub(super) struct Layers<'a> {
     exchange: Exchange<'a>,
-    /// The address of the request, if it is for a page.
+    /// The request's URI, if errors should be rendered as HTML.
     page: Option<Uri>,
-    /// The same, if it is a visit of a link that can be sent elsewhere.
+    /// The request's URI, if it follows a link, and an error may redirect to `unknown_url` or `expired_url`.
     visit: Option<Uri>,
-    /// The further domain of a page or visit.
+    /// The additional short domain that the request was sent to. Only set along with `page` or `visit`.
     domain: Option<Arc<ShortDomain>>,
     may_refuse: bool,
     session: Option<KnownSession>,
@@ -171,7 +171,7 @@ pub(super) struct Layers<'a> {
 }
 
 impl<'a> Layers<'a> {
-    /// Begins with a request from `client`.
+    /// Copies what the middleware needs from a request, before the handler runs.
     pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &mut Request<B>, client: Option<Client>) -> Self {
         let is_page = !request.uri().path().starts_with(API) && wants_html(request.headers());
         let is_visit = route == FOLLOW && !wants_json(request.headers());
@@ -191,7 +191,7 @@ impl<'a> Layers<'a> {
     pub(super) async fn around(self, handler: impl Future<Output = Response>) -> Response {
         let (api, route) = (self.exchange.api, self.exchange.route);
         let limit = time_limit(api, route);
-        // Pinned here, because each future around it would otherwise have its own copy.
+        // Pinned here, because each wrapping future would otherwise reserve space for the handler's future.
         let handler = pin!(handler);
         let answered = account::open(self.stranger, tokio::time::timeout(limit, handler));
         let (answered, party) = match self.exchange.span.context() {
@@ -236,7 +236,7 @@ impl<'a> Layers<'a> {
         if another_node_may_help(route, problem.kind()) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
         }
-        // A page can show its own address, which in the APIs of other shorteners can contain a token.
+        // No HTML for the APIs of YOURLS and Shlink: an error page can show the request's URL, which may have a token.
         let page =
             self.page.as_ref().filter(|uri| wording.is_none() && !route.starts_with(SHLINK) && !yourls::is_call(uri));
         if let Some(url) =
@@ -252,11 +252,11 @@ impl<'a> Layers<'a> {
     }
 }
 
-/// Whether to close the connection after this problem. Behind one address, a client stays with this node for as long
-/// as it keeps the connection, although the node may be the only one that has lost the allocators or the database.
+/// Whether to close the connection after this problem. Behind a load balancer, a client stays with this node while its
+/// connection is open, although only this node may have lost the allocators or the database.
 ///
-/// Visitors keep theirs: a proxy sends their redirects from memory over the same connections. So do the clients of an
-/// overloaded node, because new connections would add to its load. The exception is a request for IDs. It is only
+/// A failed redirect never closes the connection, because a proxy also uses it for redirects that the cache can answer.
+/// Nor does overload, because reconnecting would add to the load. The exception is a request for IDs: it is only
 /// refused for overload if its list is long, which costs far more than a connection.
 fn another_node_may_help(route: &str, kind: ProblemKind) -> bool {
     kind.status() == StatusCode::SERVICE_UNAVAILABLE
@@ -264,8 +264,8 @@ fn another_node_may_help(route: &str, kind: ProblemKind) -> bool {
         && (kind != ProblemKind::Overloaded || route == IDS)
 }
 
-/// Whether the answer can be dropped if its sender has no memory left for it. The answer to a change can't, but IDs
-/// can: they become a gap.
+/// Whether a large response may be replaced by an error if the sender is over its memory limit. The result of a write
+/// must be delivered, but dropped IDs only leave a gap.
 fn may_refuse_answer(route: &str, method: &Method) -> bool {
     method.is_safe() || route == IDS
 }

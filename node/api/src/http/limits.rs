@@ -20,7 +20,6 @@ const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 /// The rate limits, and what is needed to tell clients apart.
 #[derive(Debug)]
 pub struct LimitedClients {
-    /// The limits.
     pub limits: RateLimits,
     trusted_proxies: Vec<IpNet>,
     metrics: LimitMetrics,
@@ -64,7 +63,8 @@ impl LimitedClients {
         self.trusted_proxies.iter().any(|network| network.contains(&address))
     }
 
-    /// The nearest address that doesn't belong to a trusted proxy. Everything before it in the header may be forged.
+    /// The client's IP address: the peer, or else the last entry of `X-Forwarded-For` that isn't a trusted proxy.
+    /// Earlier entries may be forged.
     pub(super) fn address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut nearest = peer.to_canonical();
         if !self.trusts(nearest) {
@@ -101,12 +101,12 @@ fn hop_address(hop: &[u8]) -> Option<IpAddr> {
     bare.parse().ok().or_else(|| hop.parse::<SocketAddr>().ok().map(|address| address.ip()))
 }
 
-/// Adds headers that say how much of the allowance is left.
+/// Adds the `RateLimit` headers, with the number of requests that are left.
 pub(super) fn add_allowance_headers(headers: &mut HeaderMap, allowance: &Allowance) {
     show(headers, allowance.policy, allowance.rate, allowance.taken.left, allowance.excess().retry_after());
 }
 
-/// Adds headers that say that nothing is left of the allowance.
+/// Adds the `RateLimit` headers for a request that has exceeded its limit.
 pub(super) fn add_excess_headers(headers: &mut HeaderMap, excess: &Excess) {
     show(headers, excess.policy, excess.rate, 0, excess.retry_after());
 }

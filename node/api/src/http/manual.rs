@@ -1,6 +1,6 @@
 //! The pages for operators that a node serves below `/docs`.
 
-/// The pages, in Markdown. The binary contains them, and passes them in.
+/// The documents for operators, in Markdown. The binary crate embeds the files and fills this struct.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Manual {
     /// `docs/runbook.md`

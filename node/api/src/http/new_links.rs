@@ -28,7 +28,7 @@ pub async fn create(
     outcome
 }
 
-/// The same for a client whose title is only for a new link: it can get an existing link with another one.
+/// Like [`create`], but may reuse an existing link whose title differs from the request's title.
 pub(crate) async fn create_or_reuse(
     api: &Api,
     author: Author,

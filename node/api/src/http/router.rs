@@ -91,7 +91,7 @@ pub fn document() -> String {
     document_under("")
 }
 
-/// The same, for a server that clients reach under the path prefix `base`.
+/// The OpenAPI document as JSON, for a server that clients reach under the path prefix `base`.
 fn document_under(base: &str) -> String {
     to_json([id_routes().into_openapi(), link_routes().into_openapi()], base)
 }
@@ -116,14 +116,14 @@ pub fn router(api: Arc<Api>, pages: Router<Arc<Api>>) -> Routes {
     Routes { links: Some(api), ..complete(routes, common) }
 }
 
-/// The public port of a node that serves only IDs. On the routes that need a database, it says so.
+/// The public port of a node that serves only IDs. Routes that need a database return the error `ids-only`.
 pub fn ids_only_router(api: Arc<IdApi>) -> Routes {
     let missing = link_routes().into_openapi().paths.paths.into_keys();
     let routes = missing.fold(Router::new(), |routes, path| routes.route(&path, any(ids_only)));
     complete(routes, api)
 }
 
-/// Adds what the public ports of all nodes have.
+/// Adds the routes and middleware that every node has: IDs, static files, documentation and CORS.
 fn complete(own: Router<Arc<IdApi>>, api: Arc<IdApi>) -> Routes {
     let document = Bytes::from(document_under(api.settings.base_path()));
     let router = own
@@ -154,7 +154,7 @@ fn cors(origins: &[String]) -> CorsLayer {
         .max_age(Duration::from_hours(1))
 }
 
-/// An unknown path below one of Stint's own, such as `/api/v2/links`, is no link.
+/// Answers `not-found` for unknown paths under a reserved prefix, such as `/api/v2/links`, without looking for a link.
 async fn refuse_reserved(api: State<Arc<IdApi>>, uri: Uri, request: Request, next: Next) -> Response {
     if layers::is_own_path(&uri) { not_found(api, uri).await.into_response() } else { next.run(request).await }
 }
@@ -163,7 +163,7 @@ fn openapi(document: Bytes) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], document)
 }
 
-/// A wrong API key is still reported first, as on other nodes.
+/// The error for routes that need a database. A wrong API key is still reported first, as on other nodes.
 async fn ids_only(_: Option<Authenticated>, uri: Uri) -> Problem {
     if uri.path().starts_with("/api/v1/keys") { Problem::keys_only_in_a_file() } else { Problem::ids_only() }
 }

@@ -21,7 +21,7 @@ impl fmt::Debug for Sealer {
 }
 
 impl Sealer {
-    /// A text for one purpose can't be used for another.
+    /// Derives a key for `purpose`, so that a cursor, for example, is never accepted as a session cookie.
     pub(super) fn new(code_key: &CodeKey, purpose: &str, entropy: Arc<dyn Entropy>) -> Self {
         let key = UnboundKey::new(&CHACHA20_POLY1305, &code_key.derive(purpose)).expect("both have 32 bytes");
         Self { key: LessSafeKey::new(key), entropy }
@@ -37,7 +37,7 @@ impl Sealer {
         hex::encode(nonce) + &hex::encode(&bytes)
     }
 
-    /// The bytes in a text; `None` if the text was changed, or comes from another deployment.
+    /// Decrypts the output of `seal`. `None` if the text was changed, or comes from another deployment.
     pub(super) fn open(&self, text: &str) -> Option<Vec<u8>> {
         let mut bytes = hex::decode(text).ok()?;
         let (nonce, sealed) = bytes.split_at_mut_checked(NONCE_LEN)?;

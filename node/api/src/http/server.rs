@@ -26,8 +26,8 @@ use super::shortcut::Routes;
 
 /// The pause after a connection could not be accepted. The usual cause is too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// How many connections may wait to be accepted, if Linux allows it (`net.core.somaxconn`, 4096 by default). The client
-/// of a further one would try again only after a second, and proxies don't wait that long.
+/// The listen backlog, which Linux caps at `net.core.somaxconn` (4096 by default). When it is full, clients retry only
+/// after a second, and proxies don't wait that long.
 const BACKLOG: u16 = 4096;
 
 /// Limits on how long a client may keep the server waiting, and on what it may use.
@@ -37,7 +37,7 @@ pub struct ServerLimits {
     pub header_timeout: Duration,
     /// The largest request line and headers together, in bytes.
     pub max_header_size: usize,
-    /// Open connections; one more is closed at once.
+    /// The maximum number of open connections. Further connections are closed at once.
     pub max_connections: usize,
 }
 
@@ -54,9 +54,7 @@ pub struct Server {
 #[derive(Debug, thiserror::Error)]
 #[error("can't listen on {address}")]
 pub struct ListenError {
-    /// Which address.
     pub address: SocketAddr,
-    /// What the operating system said.
     #[source]
     pub source: io::Error,
 }
@@ -73,12 +71,12 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
         let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         #[cfg(not(target_vendor = "apple"))]
         let socket = net::socket_with(family, SocketType::STREAM, net::SocketFlags::CLOEXEC, None)?;
-        // macOS has no flags for new sockets. Only tests start child processes, which would inherit this one.
+        // macOS has no `SOCK_CLOEXEC`. That is harmless, because only tests start child processes.
         #[cfg(target_vendor = "apple")]
         let socket = net::socket(family, SocketType::STREAM, None)?;
         rustix::io::ioctl_fionbio(&socket, true)?;
-        // With this option, another socket can take the port until this one listens. A port that the system chooses
-        // doesn't need it yet, and other programs ask for such ports all the time.
+        // With `SO_REUSEADDR`, another socket can take the port until this socket listens. So leave it off for an
+        // ephemeral port, because other programs ask for ephemeral ports all the time.
         net::sockopt::set_socket_reuseaddr(&socket, address.port() != 0)?;
         net::bind(&socket, &address)?;
         io::Result::Ok(TcpListener::from(socket))
@@ -108,8 +106,7 @@ impl Server {
     ) -> io::Result<(Self, impl Future<Output = ()> + Send + 'static)> {
         let address = listener.local_addr()?;
         let listener = listen(listener)?;
-        // When the task ends, the router and everything in it must be dropped. So nothing here may keep a reference to
-        // it.
+        // `Server` must not hold `Connections`, so that the router and its state are dropped when the task ends.
         let (asks_to_close, cut_off) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
         let connections = Arc::new(Connections::new(routes, limits, Arc::clone(&asks_to_close)));
         let (stop, stopping) = watch::channel(None);
@@ -133,7 +130,7 @@ impl Server {
         self.stop.send_replace(Some(deadline));
     }
 
-    /// Whether something was cut off.
+    /// Whether any connection was aborted because the shutdown deadline had passed.
     pub fn has_cut_off(&self) -> bool {
         self.cut_off.load(Ordering::Relaxed)
     }

@@ -1,6 +1,6 @@
-//! Sessions of browsers. A session is an encrypted cookie with the hash of an API key, or with the number and stamp of a
-//! person. Every node with the same code key can read it, and none has to store it. It ends when the key is revoked or
-//! the stamp is replaced, and at the time that it states.
+//! Sessions of browsers. A session is an encrypted cookie with the hash of an API key, or with a person's ID and
+//! security stamp. Every node with the same code key can read the cookie, and none has to store it. A session ends when
+//! the API key is revoked, the stamp is replaced, or its expiry time passes.
 
 use std::sync::Arc;
 
@@ -23,18 +23,18 @@ pub const COOKIE: &str = "stint_session";
 /// Begins and recognises sessions.
 #[derive(Debug)]
 pub struct Sessions {
-    /// For API keys that work for their own owner. Nodes of every release read these.
+    /// Encrypts the sessions of API keys that haven't switched teams. Nodes of every release read this format.
     of_keys: Sealer,
-    /// For sessions that name their team. To nodes that don't know teams, these are no sessions.
+    /// Encrypts the sessions that name a team. Releases without teams can't decrypt them, and see no session.
     in_teams: Sealer,
-    /// For what a form tells the next page.
+    /// Encrypts flash messages, which are shown once on the page after a form.
     pub(super) notes: Sealer,
 }
 
 /// What the cookie of a session says. A node of this deployment wrote it, but the credential may no longer work.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ticket {
-    /// With what the visitor signed in.
+    /// The API key or person that signed in.
     pub credential: Credential,
     /// When the session ends.
     pub(super) end: UnixMs,
@@ -42,7 +42,7 @@ pub struct Ticket {
     pub(super) csrf: String,
 }
 
-/// Whose session it is, as the cookie has it.
+/// The API key's hash or the person, as serialized in the session cookie.
 #[derive(Serialize, Deserialize)]
 enum Holder {
     Key([u8; 32]),
@@ -50,7 +50,6 @@ enum Holder {
 }
 
 impl Sessions {
-    /// The sessions of a deployment.
     pub fn new(code_key: &CodeKey, entropy: Arc<dyn Entropy>) -> Self {
         Self {
             of_keys: Sealer::new(code_key, "sessions", Arc::clone(&entropy)),

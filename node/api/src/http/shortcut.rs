@@ -40,7 +40,7 @@ pub struct Routes {
 /// A request for IDs that needs neither the router nor its extractors.
 struct ForIds {
     sender: Permit<UseIds>,
-    /// The namespace in the path of a request for one ID. Otherwise, the body says which IDs are wanted.
+    /// The namespace of `POST /api/v1/namespaces/{name}/next`. `None` for `POST /api/v1/ids`.
     next_of: Option<NamespaceName>,
 }
 
@@ -59,7 +59,7 @@ impl Routes {
         let started = api.clock.monotonic();
         let redirect = follow::from_memory(api, request.uri(), request.headers(), peer.ip())?;
         let exchange = Exchange::begin(api, FOLLOW, request, started);
-        // hyper reuses the response's table of headers for the next request, so no new one is allocated.
+        // Reuse the request's header map, which hyper then recycles for the next request, to save an allocation.
         let mut response = redirect.into_response(std::mem::take(request.headers_mut()));
         exchange.end(&mut response);
         Some(response)
@@ -98,7 +98,8 @@ impl Routes {
         Box::pin(self.router.clone().oneshot(request).map(|Ok(response)| response))
     }
 
-    /// Stint's own page answers only if no link has the path. If that is unknown, the visitor gets the error.
+    /// Follows the link with this path if there is one, and otherwise serves Stint's own page. A failed lookup is
+    /// treated as a link, so the visitor gets the error instead of the wrong page.
     async fn follow_or_route(&self, api: &Arc<Api>, request: Request<Body>) -> Response {
         let (host, uri) = (hosts::of(api, &request).to_vec(), request.uri().clone());
         let finding = api.resolve.locate_at(&api.short_domains, &host, uri.path().trim_matches(['/', '+']));
@@ -114,8 +115,8 @@ impl Routes {
 }
 
 impl ForIds {
-    /// `None` for other requests, and unless the node knows from memory that the sender may ask for IDs. The router
-    /// then looks the API key up, or says what is wrong.
+    /// Recognizes a request for IDs whose API key is cached and has the right scope. With `None`, the router handles
+    /// the request: it looks the API key up, or says what is wrong.
     fn recognize(api: &IdApi, request: &Request<Incoming>) -> Option<Self> {
         let next_of = match (request.method(), request.uri().path()) {
             (&Method::POST, IDS) => None,
@@ -127,7 +128,7 @@ impl ForIds {
         Some(Self { sender: Authenticated::from_memory(api, request.headers())?.permit().ok()?, next_of })
     }
 
-    /// Answers with one ID from the node's memory. Like a redirect, that can neither wait nor fail, so it needs no layers.
+    /// Answers with one reserved ID from memory. That can neither wait nor fail, so the middleware is skipped.
     fn reserved_id(&self, api: &IdApi, request: &mut Request<Incoming>) -> Option<Response> {
         let (namespace, started) = (self.next_of.as_ref()?, api.clock.monotonic());
         let id = api.ids.next_from_memory(&self.sender, namespace)?;
@@ -137,7 +138,7 @@ impl ForIds {
         Some(response)
     }
 
-    /// Calls what the handlers of both routes call, within the same layers.
+    /// Issues the IDs with the same functions and middleware as the router's handlers.
     fn answer(self, api: &IdApi, mut request: Request<Incoming>, peer: SocketAddr) -> BoxFuture<'_, Response> {
         let Self { sender, next_of } = self;
         let client = Client::at(api.clients.address(peer.ip(), request.headers()));
@@ -168,7 +169,7 @@ fn call<'a, T: 'a>(
     Box::pin(handle_route(&api.common, route, request, |request| handler.call(request, Arc::clone(api))))
 }
 
-/// Whether this is a visit of a path whose first segment an operator has given out on the request's domain.
+/// Whether the path begins with a reserved word, such as `docs`, that is allowed as an alias on the request's domain.
 fn may_be_given_out(api: &Api, request: &Request<Body>) -> bool {
     let word = OwnWords::of(request.uri().path().trim_start_matches('/'));
     !word.is_empty()
@@ -176,7 +177,7 @@ fn may_be_given_out(api: &Api, request: &Request<Body>) -> bool {
         && hosts::domain_of(api, request).is_some_and(|domain| domain.given_words.meets(word))
 }
 
-/// Whether the path has one segment, which isn't one of Stint's own.
+/// Whether the path is a single segment, and not a reserved word such as `api`.
 fn is_simple_name(path: &str) -> bool {
     path.strip_prefix('/').is_some_and(|name| !name.is_empty() && !name.contains('/') && !is_reserved(name))
 }

@@ -11,7 +11,7 @@ pub fn safe(cell: &str) -> String {
     cell.split_inclusive(CELL_ENDS).flat_map(|part| [if needs_quote(part) { "'" } else { "" }, part]).collect()
 }
 
-/// The same for a URL, which a quote would change. An encoded semicolon leads to the same page.
+/// Keeps a URL from starting a formula after a semicolon, by encoding that semicolon. A quote would break the URL.
 pub fn safe_url(url: &str) -> String {
     let mut parts = url.split(';');
     let mut replaced = parts.next().unwrap_or_default().to_owned();

@@ -18,7 +18,7 @@ pub const START: &str = "/ui/sso";
 /// Where the provider sends the browser back to.
 pub const CALLBACK: &str = "/ui/sso/callback";
 const COOKIE: &str = "stint_sso";
-/// How long a person has at the provider.
+/// How long a person may take to sign in at the identity provider.
 const LIFETIME: Duration = Duration::from_mins(15);
 /// The longest address of a page that is remembered, in bytes. Browsers drop cookies above 4 KiB.
 const MAX_NEXT: usize = 1024;
@@ -30,19 +30,18 @@ pub struct Sso {
     pub cookies: AttemptCookies,
 }
 
-/// Writes and reads the cookies.
+/// Encrypts and decrypts the cookies of sign-in attempts.
 #[derive(Debug)]
 pub struct AttemptCookies(Sealer);
 
 impl Sso {
-    /// Single sign-on for the deployment with this code key.
     pub fn new(service: SingleSignOn, code_key: &CodeKey, entropy: Arc<dyn Entropy>) -> Self {
         Self { service, cookies: AttemptCookies(Sealer::new(code_key, "single sign-on", entropy)) }
     }
 }
 
 impl AttemptCookies {
-    /// The header that makes the browser keep an attempt, and the page to open after it.
+    /// The `Set-Cookie` value that stores a sign-in attempt, and `next`, the page to open afterwards.
     pub fn keep(&self, site: Site<'_>, attempt: &Attempt, next: &str, now_ms: u64) -> HeaderValue {
         let next = if next.len() > MAX_NEXT { "" } else { next };
         let end = now_ms.saturating_add(LIFETIME.as_secs() * 1000);
@@ -50,7 +49,7 @@ impl AttemptCookies {
         site.cookie(&self.0.seal(content), LIFETIME)
     }
 
-    /// The browser's attempt and the page to open, unless it is too old.
+    /// The sign-in attempt and the page to open afterwards, from the request's cookie. `None` if it has expired.
     pub fn find(&self, headers: &HeaderMap, now_ms: u64) -> Option<(Attempt, String)> {
         cookies(headers, COOKIE).find_map(|cookie| {
             let content = self.0.open(cookie)?;
@@ -69,14 +68,14 @@ pub struct Site<'a> {
 }
 
 impl Site<'_> {
-    /// The header that makes the browser forget its attempt.
+    /// The `Set-Cookie` value that deletes the cookie of the sign-in attempt.
     pub fn forget(self) -> HeaderValue {
         self.cookie("", Duration::ZERO)
     }
 
     fn cookie(self, value: &str, lifetime: Duration) -> HeaderValue {
         let (base, seconds, secure) = (self.base, lifetime.as_secs(), if self.is_https { "; Secure" } else { "" });
-        // With `Strict`, browsers wouldn't send it when they come back from the provider.
+        // With `SameSite=Strict`, browsers wouldn't send the cookie when they return from the provider.
         let cookie = format!("{COOKIE}={value}; Path={base}{START}; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
         HeaderValue::try_from(cookie).expect("the public URL is ASCII")
     }

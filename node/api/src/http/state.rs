@@ -53,23 +53,22 @@ use super::sessions::Sessions;
 use super::sso::Sso;
 use crate::problem::Failures;
 
-/// Stands for a domain that this node couldn't read yet. On any real one, the code could belong to another link.
+/// The placeholder in short URLs whose domain this node hasn't loaded yet. Falling back to a real domain would be
+/// wrong, because the same name can belong to another link there.
 const UNKNOWN_DOMAIN: &str = "https://unknown.invalid";
 
 /// What every node needs to answer requests. A node that serves only IDs has nothing else.
 #[derive(Debug)]
 pub struct IdApi {
-    /// Issues IDs.
     pub ids: IssueIds,
     /// Creates, changes and lists namespaces.
     pub namespaces: ManageNamespaces,
-    /// The same for patterns of namespaces.
+    /// Creates, changes and lists namespace patterns, such as `tickets.*`.
     pub patterns: ManagePatterns,
     /// Leases worker IDs.
     pub workers: LeaseWorkers,
     /// Creates and changes pools of worker IDs.
     pub pools: ManagePools,
-    /// Decodes IDs.
     pub decode: DecodeIds,
     /// Finds out who sends a request.
     pub callers: IdentifyCallers,
@@ -81,15 +80,12 @@ pub struct IdApi {
     pub audit: AuditLog,
     /// The allocator, to show its state and audit, and to change its members.
     pub allocators: OperateAllocators,
-    /// The health of the node.
     pub health: Health,
     /// Shows the state of all servers.
     pub cluster: Arc<InspectCluster>,
-    /// The clock.
     pub clock: Arc<dyn Clock>,
     /// Where spans of requests are sent.
     pub traces: Traces,
-    /// Metrics of requests.
     pub http_metrics: HttpMetrics,
     /// Metrics of links. They are here because requests that time out are counted for all routes in one place.
     pub link_metrics: LinkMetrics,
@@ -97,22 +93,19 @@ pub struct IdApi {
     pub clients: LimitedClients,
     /// Logs failed requests.
     pub failures: Arc<Failures>,
-    /// Settings.
     pub settings: HttpSettings,
-    /// Generates request IDs.
     pub request_ids: RequestIds,
     /// Limits what one sender's requests may use.
     pub capacity: Capacity,
-    /// Cancelled when the server stops. Responses without an end must end then.
+    /// Cancelled when the server stops, which ends streaming responses.
     pub stopping: CancellationToken,
 }
 
 /// What the routes for links and API keys need: a database, and everything in [`IdApi`].
 #[derive(Debug)]
 pub struct Api {
-    /// What nodes without links have too.
+    /// The state that ID-only nodes have too.
     pub common: Arc<IdApi>,
-    /// Creating links.
     pub create: Arc<CreateLinks>,
     /// Managing links.
     pub links: ManageLinks,
@@ -131,7 +124,7 @@ pub struct Api {
     pub domains: Arc<ManageDomains>,
     /// The domains of short URLs.
     pub short_domains: Arc<ShortDomains>,
-    /// Registering and changing them.
+    /// Registers, changes and removes short domains.
     pub manage_short_domains: ManageShortDomains,
     /// Visitors' reports.
     pub reports: ManageReports,
@@ -141,7 +134,6 @@ pub struct Api {
     pub stats: LinkStats,
     /// Sharing statistics.
     pub shared_stats: ShareStats,
-    /// API keys.
     pub keys: Arc<ManageKeys>,
     /// People and teams.
     pub people: ManagePeople,
@@ -155,7 +147,7 @@ pub struct Api {
     pub cursors: Cursors,
     /// Counts failed sign-ins.
     pub failed_sign_ins: SignInMetrics,
-    /// The pages for operators.
+    /// The runbook and the other documents below `/docs`.
     pub manual: Manual,
 }
 
@@ -180,7 +172,7 @@ pub struct HttpSettings {
     pub expired_url: Option<TargetUrl>,
     /// Whether links may be created without a key.
     pub anonymous_create: bool,
-    /// Whether the pages show these links among those of the team `admin`.
+    /// Whether the pages list links that were created without an API key together with the team `admin`'s links.
     pub lists_anonymous: bool,
     /// The header in which a trusted proxy names the visitor's country.
     pub country_header: Option<HeaderName>,
@@ -212,7 +204,7 @@ pub struct RequestIds {
 }
 
 impl RequestIds {
-    /// IDs of the process with this random number.
+    /// `process` is a random number with which all request IDs of this process begin.
     pub const fn new(process: u32) -> Self {
         Self { process, next: AtomicU64::new(1) }
     }
@@ -245,7 +237,7 @@ impl Deref for Api {
     }
 }
 
-/// With this, extractors work for the routes of both.
+/// Lets the same extractors work with [`Api`] and with [`IdApi`] as the state.
 impl AsRef<IdApi> for Api {
     fn as_ref(&self) -> &IdApi {
         self
@@ -264,7 +256,7 @@ impl Api {
         self.code_of(link.key, link.alias.as_ref())
     }
 
-    /// The same, for a link with this key and alias.
+    /// The name in a link's short URL: `alias` if there is one, or else the code of `key`.
     pub fn code_of(&self, key: Key, alias: Option<&Alias>) -> String {
         match alias {
             Some(alias) => alias.as_str().to_owned(),
@@ -272,8 +264,8 @@ impl Api {
         }
     }
 
-    /// A name of the link for the addresses of pages. It needs no percent-encoding, which some proxies would undo,
-    /// and no domain.
+    /// The link's name for URLs such as `/ui/links/{name}`. This is the generated code if the alias would need a
+    /// domain, or percent-encoding, which some proxies would undo.
     pub fn path_name(&self, link: &Link) -> String {
         let fits =
             |alias: &&Alias| link.domain().is_none() && alias.as_str().is_ascii() && !alias.as_str().contains('/');

@@ -16,8 +16,8 @@ use super::state::IdApi;
 /// How often the API key or session is checked again.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-/// Lets the response to a request stay open, unless the client has too many of them. The future resolves
-/// when the response must end. It holds one of the client's places until it is dropped.
+/// Takes one of the sender's permits for streaming responses, or fails if none is left. The returned future holds the
+/// permit, and resolves when the response must end.
 pub(super) fn stay_open<A: AsRef<IdApi> + Send + Sync + 'static>(
     api: &Arc<A>,
     mut request: Parts,

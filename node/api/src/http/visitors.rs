@@ -8,10 +8,10 @@ use stint_clicks::{Agent, Profile};
 
 use super::state::IdApi;
 
-/// How many bytes of a referrer a form keeps. The statistics keep fewer.
+/// The longest referrer in a hidden form field, in bytes. The statistics truncate it further.
 const MAX_ORIGIN: usize = 100;
 
-/// The query of a short URL in a QR code whose scans are counted. It is printed, so it must never change.
+/// The query parameter that marks a click as a QR scan. Printed QR codes contain it, so it must never change.
 pub(super) const SCAN_MARKER: &str = "_qr";
 
 /// Whether this parameter of a query is the [`SCAN_MARKER`]. Forms and some apps add a `=`.
@@ -38,7 +38,7 @@ pub(super) fn agent(headers: &HeaderMap) -> Agent {
     Agent::parse(headers.get(header::USER_AGENT).map_or(&b""[..], HeaderValue::as_bytes))
 }
 
-/// The scheme and host in `Referer`. A page between the click and the redirect keeps them in its form.
+/// The scheme and host in `Referer`. The password and confirmation pages pass them on in a hidden field.
 pub(super) fn origin(headers: &HeaderMap) -> Option<&str> {
     let url = headers.get(header::REFERER)?.to_str().ok()?;
     let host = url.find("://")? + "://".len();
@@ -46,7 +46,7 @@ pub(super) fn origin(headers: &HeaderMap) -> Option<&str> {
     Some(&url[..end.min(MAX_ORIGIN)])
 }
 
-/// Lets a request from such a form count for the site from which its visitor first came.
+/// Sets `Referer` to the origin that the password or confirmation page passed on, so the click counts for that site.
 pub(super) fn restore_origin(headers: &mut HeaderMap, origin: Option<&str>) {
     if let Some(origin) = origin.and_then(|origin| HeaderValue::from_str(origin).ok()) {
         headers.insert(header::REFERER, origin);

@@ -21,8 +21,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// as one.
 const MAX_CAUSES: usize = 32;
 
-/// Current failures, by the problem and the detail that clients receive. For a 503, the detail is a fixed text for each
-/// cause.
+/// Deduplicates the log lines of server errors, by the problem's kind and detail. For a 503, the detail is a fixed text
+/// for each cause.
 #[derive(Debug, Default)]
 pub struct Failures {
     outages: Mutex<HashMap<(ProblemKind, String), Outage>>,
@@ -32,9 +32,9 @@ pub struct Failures {
 /// Requests that failed for the same cause, with less than ten seconds between them.
 #[derive(Debug, Default)]
 struct Outage {
-    /// How many were not logged yet.
+    /// How many failed requests were not logged yet.
     unlogged: u64,
-    /// How many failed in total.
+    /// How many requests failed in total.
     failed: u64,
     /// Whether a request failed since the last report.
     is_ongoing: bool,

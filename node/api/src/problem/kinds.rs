@@ -7,7 +7,8 @@ use stint_model::ports::coordination::NamespaceReport;
 use super::{Problem, ProblemKind};
 
 impl Problem {
-    /// Makes a `namespace-differs` list the settings of the existing namespace, if a shape is involved.
+    /// Rewrites a `namespace-differs` to list the existing namespace's settings, if the existing or the requested
+    /// namespace is periodic or scrambled.
     pub(crate) fn showing_shape_of(self, existing: &NamespaceReport) -> Self {
         let (name, spec) = (&existing.status.name, &existing.status.spec);
         let settings = match &existing.shape {
@@ -34,7 +35,7 @@ impl Problem {
     }
 }
 
-/// The problem for a refusal of the allocators, if it is about a shape or a pattern.
+/// The problem for a refusal of the allocators, if it is about a periodic or scrambled namespace, or a pattern.
 pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
     let with = |kind, advice: &str| Problem::new(kind, format!("{refusal}; {advice}"));
     Some(match refusal {
@@ -53,7 +54,7 @@ pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
             format!(
                 "the allocators' time, about {}, is in another period than this node's clock; once all clocks are \
                  right, wait for 30 s, or run `stint cluster reset-time` if that time is in the future",
-                // The log sums up equal errors.
+                // Rounded to the minute, because the log only deduplicates errors with the same text.
                 UnixMs::from_clock(now_ms - now_ms % 60_000)
             ),
         ),

@@ -8,7 +8,7 @@ use stint_service::links::{HandOverRefusal, LinkError};
 
 use super::{Problem, ProblemKind};
 
-/// How many changes a problem names. The history has the others.
+/// How many of a link's latest changes the error `link-changed` lists.
 const NAMED_CHANGES: usize = 3;
 
 impl From<LinkError> for Problem {

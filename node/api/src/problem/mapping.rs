@@ -55,7 +55,7 @@ impl From<StoreError> for Problem {
             StoreError::Unavailable { .. } => {
                 Self::new(ProblemKind::Unavailable, "the database is not available; try again shortly")
             }
-            // With the operation in the detail, the first refusal of each one is logged.
+            // The log deduplicates by detail, so naming the operation logs each operation's first refusal.
             StoreError::Refused { operation, .. } => Self::new(
                 ProblemKind::DatabaseRefused,
                 format!(

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write as _};
 
-/// Clients choose their commands by the version of Redis. This is the first one with `HELLO`.
+/// The Redis version that Stint reports, by which clients choose their commands. 6.0 is the first with `HELLO`.
 pub(super) const VERSION: &str = "6.0.0";
 
 /// The answer to a command.
@@ -11,7 +11,7 @@ pub(super) enum Answer {
     Number(u64),
     Bytes(Vec<u8>),
     Null,
-    /// The start of an array: so many answers follow.
+    /// The header of an array with this many elements.
     Array(usize),
     Hello,
     /// The code by which clients recognize an error, and a message for people.

@@ -1,7 +1,7 @@
-//! What the words of a command mean.
+//! Parses a command's name and arguments.
 //!
-//! No command reads a counter, and none seems to write one. A program that computes its IDs from such an answer would
-//! repeat those of other programs.
+//! No command reads a counter or pretends to set it. A client that computed IDs from a counter's value would repeat the
+//! IDs of other clients.
 
 use stint_service::issue_ids::MAX_COUNT_IN_RANGES;
 
@@ -19,11 +19,11 @@ type Words<'a> = &'a [&'a [u8]];
 /// A command that Stint knows.
 pub(super) enum Command<'a> {
     OnKeys(OnKeys<'a>),
-    /// Its answer depends only on its words.
+    /// A command such as `PING`, whose reply is already known after parsing.
     Answered(Answer),
     Auth(&'a [u8]),
     Hello(Words<'a>),
-    /// The client tells the name of its library.
+    /// `CLIENT SETINFO LIB-NAME`, with the name of the client's library.
     Library(&'a [u8]),
     Multi,
     Exec,
@@ -31,7 +31,7 @@ pub(super) enum Command<'a> {
     Quit,
 }
 
-/// A command that needs an API key.
+/// A command on Redis keys, which stand for namespaces. It needs authentication.
 pub(super) enum OnKeys<'a> {
     Increment(Increment<'a>),
     Exists(Words<'a>),
@@ -51,13 +51,14 @@ pub(super) struct Increment<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
     Number,
-    /// Null if there is no such namespace.
+    /// An integer, or null if the namespace doesn't exist.
     NumberIfExists,
     Text,
 }
 
 impl<'a> Command<'a> {
-    /// An `Err` makes a transaction fail as a whole. As in Redis, a wrong argument only gives its own command an error.
+    /// Parses a command. `Err`, as for an unknown command, aborts an open transaction. As in Redis, an invalid argument
+    /// value fails only its own command, so it gives `Ok` with an error reply.
     pub(super) fn read(name: &[u8], arguments: Words<'a>) -> Result<Self, Answer> {
         let mut buffer = [0; 8];
         let known = uppercase(name, &mut buffer);
@@ -104,7 +105,7 @@ fn has(words: Words<'_>, keyword: &str) -> bool {
     words.iter().any(|word| is(word, keyword))
 }
 
-/// Empty if the name doesn't fit into `buffer`. That of every known command does.
+/// Upper-cases `name` into `buffer`. Returns `""` if the name is too long, and so can't be a known command.
 fn uppercase<'a>(name: &[u8], buffer: &'a mut [u8]) -> &'a str {
     let Some(buffer) = buffer.get_mut(..name.len()) else { return "" };
     buffer.copy_from_slice(name);
@@ -131,7 +132,7 @@ fn increment<'a>(key: &'a [u8], count: &[u8], form: Form) -> Command<'a> {
     }
 }
 
-/// Redis ignores the time to live if the key exists.
+/// Parses `SET … NX`. A TTL is validated and then ignored, as Redis does if the key exists.
 fn set_if_absent<'a>(key: &'a [u8], options: Words<'_>) -> Command<'a> {
     let others: Vec<&[u8]> = options.iter().copied().filter(|option| !is(option, "NX")).collect();
     let is_valid = match others[..] {
@@ -155,7 +156,7 @@ fn info() -> Answer {
     Answer::Bytes(text.into_bytes())
 }
 
-/// Why a command isn't carried out. Clients look for Redis' words "unknown command", and then do without it.
+/// The error for an unsupported command. Clients look for Redis' words "unknown command" to skip optional commands.
 fn refusal(known: &str, name: &[u8], arguments: Words<'_>) -> Answer {
     const ONLY_IDS: &str = "this is Stint, which only issues IDs, with INCR and INCRBY";
     let shown = |word: &[u8]| word[..word.len().min(MAX_SHOWN)].escape_ascii().to_string();

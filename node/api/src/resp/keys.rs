@@ -1,6 +1,6 @@
 //! Turns a Redis key into the name of a namespace, by the rule in `docs/ids/redis-protocol.md`.
 //!
-//! The rule must never change for a key that it accepts: the IDs of another namespace would repeat the key's own.
+//! The mapping of an accepted key must never change: with another namespace, the key would repeat its earlier IDs.
 
 use stint_idgen::allocator::NamespaceName;
 

@@ -1,7 +1,7 @@
-//! Lets the increments of a pipeline share a commit.
+//! Batches the increments of a pipeline into one commit.
 //!
-//! An increment of an ordered namespace also draws the IDs for the increments that have arrived behind it. The client
-//! has sent all of them by then, so their IDs are above all that were issued before, as the namespace promises.
+//! An increment of an ordered namespace also draws the IDs for the increments that are already in the input buffer. The
+//! order still holds: the client has sent these commands, so their IDs are above all IDs issued before it did.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -15,22 +15,23 @@ use super::keys::namespace_of;
 use super::request::parse;
 use crate::problem::Problem;
 
-/// The most ordered namespaces for which a connection waits at once.
+/// The maximum number of ordered namespaces from which one connection draws concurrently.
 pub(super) const NAMESPACES_AT_ONCE: usize = 64;
 
-/// The last ID of an increment, or why it has none.
+/// The result of an increment: the highest ID that it received, or its error.
 pub(super) type Drawn = Result<u64, Box<Problem>>;
 
 /// The increments of one namespace.
 struct Increments {
     /// `None` if the namespace isn't known to be ordered.
     stride: Option<u64>,
-    /// The place of each increment among the commands, and its number of IDs.
+    /// For each increment: its index in the pipeline, and how many IDs it asks for.
     counts: Vec<(usize, u64)>,
 }
 
-/// Draws IDs for the `first` increment and the commands that are `following` it. Returns an item for each command up to
-/// the first that may change the connection, such as `AUTH`. A command with `None` must run by itself.
+/// Draws IDs in one batch for the `first` increment and the buffered commands `following` it. Stops at a command that
+/// may change the connection's state, such as `AUTH`. Returns an item per command, where `None` means that the command
+/// wasn't batched and must run normally.
 pub(super) async fn draw_ahead(
     ids: &IssueIds,
     sender: &Identity,
@@ -44,7 +45,7 @@ pub(super) async fn draw_ahead(
             let new =
                 |namespace: &NamespaceName| Increments { stride: ids.stride_if_ordered(namespace), counts: Vec::new() };
             let increments = by_namespace.entry(namespace).or_insert_with_key(new);
-            // With a stride, `INCRBY` is an error.
+            // Don't batch an `INCRBY` of several IDs if the stride is above 1: it must fail on its own.
             if increments.stride.is_some_and(|stride| count == 1 || stride == 1 && count > 0) {
                 increments.counts.push((results.len(), count));
             }
@@ -60,7 +61,8 @@ pub(super) async fn draw_ahead(
     results
 }
 
-/// Returns nothing if the sum is refused, because the rest of a quota may be enough for the first increments.
+/// Draws the IDs for all `counts` at once, and splits them between the increments. If the total is refused, returns an
+/// empty list so that the increments run singly: the remaining quota may still cover the first of them.
 async fn draw(
     ids: &IssueIds,
     sender: &Identity,

@@ -19,9 +19,9 @@ const HTTP: &str = "Protocol error: this port is for the Redis protocol, and not
 /// One command, as it was sent.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Request<'a> {
-    /// Its name and arguments. An empty line has none.
+    /// The command's name and arguments. Empty for an empty line.
     pub(super) words: Vec<&'a [u8]>,
-    /// The part of the input that it took.
+    /// The command's raw bytes in the input.
     pub(super) bytes: &'a [u8],
 }
 
@@ -33,7 +33,7 @@ pub(super) fn parse(input: &[u8]) -> Result<Option<Request<'_>>, &'static str> {
 }
 
 fn array(input: &[u8]) -> Result<Option<Request<'_>>, &'static str> {
-    // The parser would recurse into nested arrays, and reserve memory for each. So it gets one word at a time.
+    // Decode one element at a time, because `decode_range` would recurse into nested arrays and allocate for each.
     let Some(end) = input.windows(2).position(|pair| pair == b"\r\n") else { return Ok(None) };
     let count: NonZeroU8 = str::from_utf8(&input[1..end]).ok().and_then(|text| text.parse().ok()).ok_or(MALFORMED)?;
     let (mut words, mut rest) = (Vec::new(), &input[end + 2..]);
@@ -52,7 +52,7 @@ fn array(input: &[u8]) -> Result<Option<Request<'_>>, &'static str> {
 fn inline(input: &[u8]) -> Result<Option<Request<'_>>, &'static str> {
     let end = input.iter().position(|&byte| byte == b'\n');
     let line = &input[..end.unwrap_or(input.len())];
-    // A client that begins a TLS handshake shouldn't have to wait for a timeout.
+    // Refuse binary data at once, so that a client that begins a TLS handshake doesn't wait for a timeout.
     if line.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()) {
         return Err(MALFORMED);
     }

@@ -23,17 +23,17 @@ use super::request::Request;
 use super::transaction::{Draws, Execution, Transaction, TransactionMemory};
 use crate::problem::{Failures, Problem, ProblemKind};
 
-/// How the names of the libraries begin that read an integer into a JavaScript number.
+/// Name prefixes of the client libraries that parse integers as JavaScript numbers, and so round large IDs.
 const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];
-/// The highest integer that they read exactly. node-redis adds the code of a digit before it subtracts 48, that of `0`.
+/// The highest integer that the JavaScript clients parse exactly. It is 48 below 2^53, because node-redis adds a
+/// digit's ASCII code before it subtracts 48 (`'0'`).
 const MAX_UNROUNDED: u64 = (1 << 53) - 48;
 
 /// What the commands of all connections use. The public port has the same use cases.
 #[derive(Debug)]
 pub struct Commands {
-    /// Issues IDs.
     pub ids: IssueIds,
-    /// Finds out whose API key a password is.
+    /// Looks up the API key that a client sends as its Redis password.
     pub callers: IdentifyCallers,
     /// Limits how often a client may send a wrong password.
     pub limits: RateLimits,
@@ -50,9 +50,9 @@ const INCREMENTS: Work<'_> = Work { purpose: Purpose::Ids, method: "INCR", name:
 /// Where an increment gets its IDs.
 enum Source<'a> {
     Transaction(&'a mut Draws),
-    /// An earlier command of the pipeline has drawn them.
+    /// An earlier command of the pipeline has already drawn the IDs.
     Drawn(Drawn),
-    /// It draws them itself. These bytes have arrived behind it.
+    /// The increment draws its own IDs. The bytes are the buffered commands after it, which may join its batch.
     Pipeline(&'a [u8]),
 }
 
@@ -68,7 +68,7 @@ pub(super) struct Session<'a> {
     rounds: bool,
     transaction: Option<Transaction<'a>>,
     execution: Option<Execution<'a>>,
-    /// The IDs that were drawn ahead: an item for each of the next commands.
+    /// Prefetched results for the next commands of the pipeline, in order. `None` for a command that wasn't batched.
     drawn: VecDeque<Option<Drawn>>,
     /// Reused for the namespace of each increment, to save an allocation.
     name_buffer: String,
@@ -120,12 +120,12 @@ impl<'a> Session<'a> {
                 let answer = self.run(command, source).await;
                 return self.write(answer, output);
             }
-            // All commands of a transaction have the same API key, and one version of the protocol.
+            // The API key and the protocol version must not change during a transaction.
             (Ok(Command::Auth(_) | Command::Hello(_)), Some(_)) => {
                 Answer::error("ERR", "Command not allowed inside a transaction")
             }
             (Ok(_), Some(transaction)) => match transaction.queue(request.bytes, &self.commands.transactions) {
-                // The command is counted when it runs.
+                // Bypass `self.write`, because the metrics count the command when `EXEC` runs it.
                 Ok(()) => return Answer::Status("QUEUED").write(self.protocol, output),
                 Err(refusal) => refusal,
             },
@@ -157,7 +157,7 @@ impl<'a> Session<'a> {
             self.commands.failures.note(INCREMENTS, &problem, "resp", None);
             let code = match problem.kind() {
                 ProblemKind::Forbidden => "NOPERM",
-                // Clients know this as "not now", and many try again by themselves.
+                // Clients treat `LOADING` as a temporary error, and many retry by themselves.
                 kind if kind.status() == 503 => "LOADING",
                 _ => "ERR",
             };
@@ -211,7 +211,7 @@ impl<'a> Session<'a> {
 
     async fn run_on_keys(&mut self, command: OnKeys<'_>, source: Source<'_>) -> Result<Answer, Problem> {
         let Some(key) = self.key else { return Ok(not_signed_in()) };
-        // The key is checked each time, because connections last longer than keys do.
+        // The API key is checked for each command, because it may be revoked or expire while the connection is open.
         let Some(sender) = self.commands.callers.identify(key).await? else {
             self.key = None;
             return Ok(Answer::error("NOAUTH", "the API key was revoked"));
@@ -225,7 +225,7 @@ impl<'a> Session<'a> {
                 }
                 Ok(Answer::Number(found))
             }
-            // Without a namespace, this is an error. Redis would create the key, and start it at the client's value.
+            // Fails if the namespace doesn't exist, whereas Redis would create the key with the client's value.
             OnKeys::SetIfAbsent(key, unchanged) => {
                 self.commands.ids.prepare(&sender, &namespace_of(key, String::new())?).await?;
                 Ok(unchanged)
@@ -255,12 +255,12 @@ impl<'a> Session<'a> {
         };
         self.name_buffer = namespace.into();
         self.commands.failures.tracker.succeeded(INCREMENTS);
-        // A string is what these libraries return anyway if they were told not to round.
+        // Send an ID as a string if a JavaScript client would round it. Their lossless modes return strings anyway.
         let as_text = form == Form::Text || (self.rounds && last > MAX_UNROUNDED);
         Ok(if as_text { Answer::Bytes(last.to_string().into_bytes()) } else { Answer::Number(last) })
     }
 
-    /// Draws IDs that may need waiting, and returns the last one.
+    /// The slow path of an increment, which may wait for the allocators. Returns the highest ID that was drawn.
     async fn draw(
         &mut self,
         sender: &Identity,
@@ -278,7 +278,7 @@ impl<'a> Session<'a> {
         Ok(ids.increment(sender, namespace, count).await?)
     }
 
-    /// Fails for a namespace that `sender` may not use, whether it exists or not.
+    /// Whether the key's namespace exists. Fails if `sender` may not use the namespace, whether it exists or not.
     async fn exists(&self, sender: &Identity, key: &[u8]) -> Result<bool, Problem> {
         let Ok(namespace) = namespace_of(key, String::new()) else { return Ok(false) };
         match self.commands.ids.prepare(sender, &namespace).await.map_err(Problem::from) {

@@ -22,9 +22,9 @@ use crate::problem::{Problem, ProblemKind};
 /// How many commands a transaction can have, and how many bytes.
 const MAX_COMMANDS: usize = 10_000;
 const MAX_BYTES: usize = 1 << 20;
-/// The bytes that each transaction has for itself, so that large ones can't crowd out small ones.
+/// The bytes that a transaction may queue without a permit, so that large transactions can't starve small ones.
 const OWN_BYTES: usize = 16 << 10;
-/// The bytes that all transactions of a node share beyond their own.
+/// The node's memory budget for what transactions queue beyond [`OWN_BYTES`].
 const SHARED_BYTES: usize = 32 << 20;
 
 /// The memory that large transactions share.
@@ -40,17 +40,17 @@ impl Default for TransactionMemory {
 /// The commands since `MULTI`.
 #[derive(Default)]
 pub(super) struct Transaction<'a> {
-    /// As they were sent.
+    /// The raw bytes of the queued commands.
     commands: Vec<u8>,
     count: usize,
     shared: Option<SemaphorePermit<'a>>,
     has_failed: bool,
 }
 
-/// A transaction after `EXEC`. It is answered in parts, like a pipeline, so its answer is never in memory as a whole.
+/// A transaction that is running after `EXEC`. Its replies are streamed, so they are never all in memory.
 pub(super) struct Execution<'a> {
     transaction: Transaction<'a>,
-    /// How many bytes of the commands were run.
+    /// The byte offset of the next command to run.
     done: usize,
     draws: Draws,
 }
@@ -62,7 +62,7 @@ pub(super) struct Draws {
 }
 
 enum Draw {
-    /// The sum of the increments, before the first of them has run.
+    /// Nothing is drawn yet. The transaction needs this many IDs of the namespace in total.
     Wanted(u64),
     /// The first ID that no increment has received yet.
     Drawn(u64),
@@ -72,7 +72,7 @@ enum Draw {
 }
 
 impl<'a> Transaction<'a> {
-    /// Keeps a command for `EXEC`. The error is the limit that was reached.
+    /// Queues a command for `EXEC`. Fails with an error reply if a limit on size or memory is reached.
     pub(super) fn queue(&mut self, command: &[u8], memory: &'a TransactionMemory) -> Result<(), Answer> {
         if self.has_failed {
             return Ok(());
@@ -96,7 +96,7 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// Forgets all commands, also those that follow.
+    /// Aborts the transaction: queued and later commands are discarded, and `EXEC` fails.
     pub(super) fn fail(&mut self) {
         *self = Self { has_failed: true, ..Self::default() };
     }
@@ -175,7 +175,7 @@ impl Draws {
 }
 
 impl Draw {
-    /// Draws the IDs, if they are still wanted.
+    /// Draws all IDs that the transaction needs from this namespace. Later calls do nothing.
     async fn fill(&mut self, ids: &IssueIds, sender: &Identity, namespace: &NamespaceName) {
         let Self::Wanted(sum) = *self else { return };
         *self = match ids.increment(sender, namespace, sum).await {

@@ -18,7 +18,7 @@ use stint_api::http::state::Api;
 /// A page of the manual.
 #[derive(Clone, Copy)]
 struct Document {
-    /// The last segment of its path, and the name of its file.
+    /// The document's name in `/docs/{name}`, and its file name without `.md`.
     name: &'static str,
     title: &'static str,
     markdown: fn(&Manual) -> &'static str,
@@ -30,13 +30,12 @@ const DOCUMENTS: [Document; 3] = [
     Document { name: "database", title: "Postgres", markdown: |manual| manual.database },
 ];
 
-/// The template of the pages.
 #[derive(Template)]
 #[template(path = "manual.html")]
 struct ManualPage {
     layout: Layout,
     title: &'static str,
-    /// HTML from the program itself.
+    /// The rendered document. This HTML is trusted, because its Markdown is embedded in the binary.
     text: String,
 }
 
@@ -55,7 +54,7 @@ fn show(api: &Api, session: Option<&Session>, document: Document) -> Response {
     page(StatusCode::OK, &ManualPage { layout, title: document.title, text })
 }
 
-/// Converts a document. `base` is what the addresses of pages begin with.
+/// Renders Markdown as HTML. `base` is the site's path prefix, for links between documents.
 fn to_html(markdown: &str, base: &str) -> String {
     let mut events: Vec<_> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
     let anchors: Vec<_> = (0..events.len()).filter_map(|at| anchor(&events[at..])).collect();
@@ -82,7 +81,7 @@ fn to_html(markdown: &str, base: &str) -> String {
     text
 }
 
-/// The anchor of the heading with which these events begin, if they do. GitHub derives it from the title in this way.
+/// The GitHub-style anchor of the heading at the start of `events`. `None` if no heading starts there.
 fn anchor(events: &[Event<'_>]) -> Option<String> {
     let Some(Event::Start(Tag::Heading { .. })) = events.first() else { return None };
     let title = events.iter().take_while(|event| !matches!(event, Event::End(TagEnd::Heading(_))));
@@ -94,7 +93,7 @@ fn anchor(events: &[Event<'_>]) -> Option<String> {
     Some(words.collect::<String>().chars().filter(kept).collect::<String>().replace(' ', "-"))
 }
 
-/// Where a link leads. `None` if it leads to a file that isn't part of the program.
+/// The URL for a Markdown link. `None` if it points to a file that isn't embedded in the binary.
 fn address(link: &str, base: &str) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());

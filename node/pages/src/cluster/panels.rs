@@ -1,4 +1,4 @@
-//! The tables of the page: one for each kind of server, with what is wrong first.
+//! The tables of `/ui/cluster`: one for each kind of server, with unhealthy servers first.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) enum Level {
     Good,
 }
 
-/// A table.
+/// The table for one kind of server, such as the allocators.
 #[derive(Debug)]
 pub(super) struct Panel {
     pub(super) title: &'static str,

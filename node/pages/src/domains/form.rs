@@ -41,7 +41,7 @@ pub(super) struct DomainForm {
     pub(super) name: String,
     /// The numbers of the chosen teams.
     pub(super) team: Vec<i64>,
-    /// Not empty if only these teams can use the domain.
+    /// Not empty if only the teams in `team` can use the domain.
     pub(super) only_some: String,
     pub(super) closed: String,
     pub(super) home_url: String,
@@ -54,16 +54,16 @@ pub(super) struct DomainForm {
     pub(super) seen: String,
     /// Set if this is the form that adds another host.
     pub(super) other_host: Option<String>,
-    /// The other host whose button for removing was pressed.
+    /// The additional host to remove from the domain. Empty unless its button was pressed.
     pub(super) remove_host: String,
-    /// The host whose preview the form has shown.
+    /// The host for which the operator has already seen the preview of affected links.
     pub(super) previewed: String,
-    /// The choice below that preview: `yes`, `no`, or none.
+    /// Whether the new host inherits the first domain's link names: `yes`, `no`, or empty if not chosen yet.
     pub(super) inherits: String,
-    /// The names to check in the preview, and whether the button for that was pressed.
+    /// Link names that the preview checks for collisions. `check` isn't empty if the operator has asked for the check.
     pub(super) names: String,
     pub(super) check: String,
-    /// The file that was chosen before the form came back, in Base64.
+    /// The logo from the previous submission in Base64, so that it survives when the form is shown again.
     kept_logo: String,
     /// The chosen file. Empty if there is none.
     #[serde(skip)]
@@ -72,9 +72,9 @@ pub(super) struct DomainForm {
 
 /// What somebody else has changed since a form was opened.
 pub(super) struct Conflict {
-    /// The labels of these fields.
+    /// The labels of the fields that somebody else has changed.
     pub(super) changed: String,
-    /// Those that the operator has changed too.
+    /// The labels of the fields that both the operator and somebody else have changed, to different values.
     pub(super) contested: String,
 }
 
@@ -100,7 +100,7 @@ impl DomainForm {
         Self { seen: json!(form.values()).to_string(), ..form }
     }
 
-    /// The form for hosts, together with the one for this domain's settings.
+    /// Keeps the inputs for adding a host, and fills all other inputs from the domain's stored settings.
     pub(super) fn with_settings_of(self, domain: &ShortDomain) -> Self {
         let Self { other_host, inherits, names, .. } = self;
         Self { other_host, inherits, names, ..Self::of(domain) }
@@ -116,8 +116,8 @@ impl DomainForm {
             .map(Clone::clone)
     }
 
-    /// Gives the fields that the operator has left alone the values that the domain has now. Returns a conflict if the
-    /// domain has changed since the form was opened, unless it has all that the operator wants.
+    /// A three-way merge: fields that the operator hasn't edited get the domain's current values. Returns a conflict if
+    /// the domain has changed since the form was opened, unless the submitted values equal the current values.
     pub(super) fn rebase(&mut self, domain: &ShortDomain) -> Option<Conflict> {
         let current = Self::of(domain);
         let seen: [String; LABELS.len()] = serde_json::from_str(&self.seen).ok()?;
@@ -148,12 +148,12 @@ impl DomainForm {
         (!changed.is_empty() && typed != now).then_some(Conflict { changed, contested })
     }
 
-    /// The chosen file for a hidden field, because a browser can't show it again. Empty unless it is a valid logo.
+    /// The uploaded logo in Base64 for a hidden field, because a file input can't be prefilled. Empty if it is invalid.
     pub(super) fn logo_to_keep(&self) -> String {
         if Logo::new(&self.logo).is_ok() { STANDARD.encode(&self.logo) } else { String::new() }
     }
 
-    /// Whether the host inherits names, if the operator has chosen that after its preview.
+    /// Whether `host` inherits the first domain's link names. `None` until the operator has chosen in the preview.
     pub(super) fn choice_for(&self, host: &DomainName) -> Option<bool> {
         let is_final = self.previewed == host.as_str() && self.check.is_empty() && !self.inherits.is_empty();
         is_final.then(|| self.inherits == "yes")
@@ -166,7 +166,7 @@ impl DomainForm {
         parse_field("host", typed.strip_prefix("https://").unwrap_or(typed).trim_end_matches('/'))
     }
 
-    /// Reads a form that was made for this session.
+    /// Reads the multipart form, and checks its CSRF token.
     pub(super) async fn read(api: &Arc<Api>, request: Request, session: &Session) -> Result<Self, Problem> {
         let malformed = |cause: String| Problem::new(ProblemKind::MalformedBody, cause);
         let (parts, body) = request.into_parts();

@@ -1,4 +1,5 @@
-//! The step before a host is added: what is in its way, and the choice whether it inherits names.
+//! The confirmation step before a host is added. It shows the affected links, and asks whether the host inherits the
+//! first domain's link names.
 
 use std::collections::HashMap;
 
@@ -17,13 +18,14 @@ const SHOWN: usize = 30;
 pub(super) struct Preview {
     pub(super) host: DomainName,
     pub(super) found: HostPreviewResponse,
-    /// How many names the operator has entered.
+    /// How many link names the operator has entered to check for collisions.
     pub(super) checked: usize,
     teams: HashMap<OwnerId, String>,
 }
 
 impl Preview {
-    /// The preview of a new domain, or of another host `of` this one. `names` has those that the operator has entered.
+    /// Previews adding `host` as a new domain, or as another host of the domain `of`. `names` has the link names to
+    /// check for collisions, separated by commas or spaces.
     pub(super) async fn load(
         api: &Api,
         operator: &Permit<Administer>,

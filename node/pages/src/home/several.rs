@@ -8,7 +8,7 @@ use crate::link_form::unwrapped;
 
 /// After these characters, a URL is a part of the one before it, as in `?next=https://…` or `git+https://…`.
 const EMBEDDING: [char; 5] = ['=', '?', '#', ':', '+'];
-/// Its URLs end with the URL of the page that they show.
+/// The Wayback Machine, whose URLs end with the archived page's URL and must not be split.
 const ARCHIVE: &str = "web.archive.org/";
 
 /// The URLs in the text.
@@ -31,7 +31,7 @@ pub(super) fn split(text: &str) -> Vec<String> {
     urls.iter().map(|url| url.trim_end_matches([',', ';', ' ']).trim_end_matches(" .").to_owned()).collect()
 }
 
-/// After a path, a word such as `report.pdf` is the rest of a file's name, and no domain.
+/// Whether `word` starts a new URL. After a URL with a path, `report.pdf` counts as part of a file name, not as a host.
 fn begins_url(word: &str, is_after_path: bool) -> bool {
     (!is_after_path || word.contains('/') || word.starts_with("www."))
         && word.trim_end_matches([',', ';']).parse::<TargetUrl>().is_ok_and(|url| url.is_web())

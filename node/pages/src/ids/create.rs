@@ -33,9 +33,9 @@ pub(super) struct NewNamespace {
     pub(super) int53: Option<String>,
     /// Whether IDs must rise in the order of the requests.
     pub(super) ordered: Option<String>,
-    /// Whether IDs must also never be skipped.
+    /// Whether IDs must be ordered and avoid gaps.
     pub(super) compact: Option<String>,
-    /// Whether it needs no pause after a restore.
+    /// Set if the admin confirms that the namespace never existed, so it needn't start paused after a restore.
     pub(super) never_existed: Option<String>,
     pub(super) digits: String,
     pub(super) period: String,
@@ -45,7 +45,7 @@ pub(super) struct NewNamespace {
 
 /// One of the forms, as the page shows it.
 pub(super) struct CreateForm {
-    /// The value of its field `kind`, and the end of the IDs of its elements.
+    /// The value of the form's field `kind`, which is also the suffix of its HTML `id` attributes.
     pub(super) kind: &'static str,
     pub(super) title: &'static str,
     pub(super) values: NewNamespace,
@@ -92,7 +92,7 @@ impl NewNamespace {
         })
     }
 
-    /// All forms. The one that was sent has these values, and the refusal.
+    /// The four creation forms. The submitted form keeps its values and shows `refusal`. The others are empty.
     pub(super) fn forms(&self, refusal: Option<&str>) -> Vec<CreateForm> {
         let all = [
             (FormKind::Counter, "counter", "New namespace"),

@@ -61,7 +61,7 @@ pub(super) fn describe(shape: &Shape) -> String {
     }
 }
 
-/// The time to which the rest of a periodic namespace belongs.
+/// The current period of a periodic namespace, such as "today".
 pub(super) fn current_period(shape: &Shape) -> Option<&'static str> {
     shape.periodic().map(|periodic| match periodic.unit {
         PeriodUnit::Day => "today",

@@ -12,7 +12,7 @@ use stint_service::decode_ids::{DecodedId, IdState, Trace};
 pub(super) struct Origin {
     pub(super) title: String,
     pub(super) block: Option<Block>,
-    /// Names and values.
+    /// Labels and values to display, such as `("Status", "Given out")`.
     pub(super) facts: Vec<(&'static str, String)>,
 }
 
@@ -57,7 +57,7 @@ impl Origin {
         origin
     }
 
-    /// For a scrambled ID, `id` and `run` are counters.
+    /// Describes an ID in a granted block. In a scrambled namespace, `id` and `run` are the counters before scrambling.
     fn granted(id: u64, grant: &GrantRecord, run: IdRun, state: IdState) -> Self {
         let node = if grant.label.is_empty() { "a node that is gone" } else { &grant.label };
         // Very old records have no time.

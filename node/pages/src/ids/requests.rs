@@ -23,7 +23,7 @@ pub(super) struct Wanted {
     pub(super) format: Format,
 }
 
-/// How to write them.
+/// The output format of IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Format {
@@ -35,13 +35,13 @@ pub(super) enum Format {
 /// IDs that were drawn.
 #[derive(Debug)]
 pub(super) struct Drawn {
-    /// How many there are, and from where.
+    /// A heading such as "5 new IDs from orders".
     pub(super) title: String,
     /// One line for each ID or range.
     pub(super) text: String,
 }
 
-/// A new quota for a namespace. Without a number, there is none.
+/// The form that changes a namespace's quota. An empty `quota` removes the limit.
 #[derive(Debug, Deserialize)]
 pub(super) struct NewQuota {
     pub(super) namespace: String,
@@ -55,7 +55,6 @@ impl Default for Wanted {
 }
 
 impl Wanted {
-    /// Draws the IDs.
     pub(super) async fn draw(&self, api: &Api, sender: &Identity) -> Result<Drawn, Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
         let runs = api.ids.issue(sender, &namespace, self.count, self.format == Format::Ranges).await?;
@@ -107,7 +106,6 @@ pub(super) async fn find_origin(api: &Api, sender: &Identity, namespace: &str, i
 }
 
 impl NewQuota {
-    /// Sets the quota.
     pub(super) async fn set(&self, api: &Api, admin: &Permit<Administer>) -> Result<(), Problem> {
         let namespace = namespace_name("namespace", self.namespace.clone())?;
         let change = NamespaceChange { quota: Some(whole_number("quota", &self.quota)?), ..NamespaceChange::default() };

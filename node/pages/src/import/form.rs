@@ -30,7 +30,7 @@ const MAX_UNPACKED: u64 = 16 << 20;
 /// A submitted form.
 #[derive(Default)]
 pub(super) struct Upload {
-    /// The file, or else the pasted list.
+    /// The content of the uploaded file, or else the pasted list.
     pub(super) input: Bytes,
     /// The pasted list, if this is the first step.
     pub(super) list: String,
@@ -41,7 +41,7 @@ pub(super) struct Upload {
     pub(super) confirmed: String,
 }
 
-/// How to read the input. An empty value leaves that to the reader.
+/// The user's settings for parsing the input. An empty value means the default, or automatic detection.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Choices {
@@ -52,15 +52,15 @@ pub(super) struct Choices {
     pub(super) time_zone: String,
     pub(super) sheet: String,
     pub(super) site: String,
-    /// Not empty if rows change the team's links with their names.
+    /// Not empty if a row updates the team's existing link with the same name.
     pub(super) update: String,
-    /// The short domain for links whose host isn't one.
+    /// The default short domain, for rows whose own host isn't a short domain of this site.
     pub(super) domain: String,
     /// The name of the column with the targets.
     pub(super) target: String,
     /// The names of the columns, percent-encoded, because browsers change line breaks in forms.
     column: Vec<String>,
-    /// What each of them becomes.
+    /// For each entry of `column`, the link field that the column is imported as.
     becomes: Vec<String>,
 }
 
@@ -72,7 +72,7 @@ struct Step {
 }
 
 impl Upload {
-    /// Reads a form that was made for this session.
+    /// Reads the multipart form, and checks its CSRF token.
     pub(super) async fn read(api: &Arc<Api>, parts: Parts, body: Body, session: &Session) -> Result<Self, Problem> {
         let media_type = content_type(&parts.headers);
         if media_type.as_deref() != Some("multipart/form-data") {
@@ -114,7 +114,7 @@ impl Upload {
         Ok(if upload.input.len() > MAX_INPUT { Err(too_large()) } else { Ok((upload, fields)) })
     }
 
-    /// What is wrong with the first step.
+    /// The error message if the input is missing or empty, or if there is both a file and a pasted list.
     pub(super) fn mistake(&self) -> Option<&'static str> {
         match (self.file_name.is_empty(), self.input.trim_ascii().is_empty()) {
             (true, true) => Some("Choose a file, or paste a list."),
@@ -129,7 +129,7 @@ impl Upload {
         STANDARD.encode(&self.input)
     }
 
-    /// The same whenever this input is imported, so that a row creates one link even if it is read in another way.
+    /// A hash of only the input and the sheet, so that importing again with other settings creates no duplicates.
     pub(super) fn idempotency_key(&self) -> String {
         let hash = Sha256::new_with_prefix(Sha256::digest(&self.input)).chain_update(self.choices.sheet.trim());
         format!("upload-{}", hex::encode(&hash.finalize()[..16]))
@@ -137,7 +137,7 @@ impl Upload {
 }
 
 impl Choices {
-    /// The options for the reader, or what to change.
+    /// Converts the form's settings to the import reader's options. `Err` is a message for the user.
     pub(super) fn options(&self, mut domains: Domains) -> Result<Options, String> {
         let given = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
         let time_zone = given(&self.time_zone).map(|name| time_zone::find(&name)).transpose();
@@ -176,7 +176,7 @@ impl Choices {
         })
     }
 
-    /// The fields of a form that makes the same choices.
+    /// The non-empty settings, as names and values of form fields.
     pub(super) fn fields(&self) -> Vec<(&'static str, &str)> {
         let Self {
             format,
@@ -210,7 +210,7 @@ impl Choices {
         fields.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name, value.as_str())).collect()
     }
 
-    /// Differs if the input would be read in another way.
+    /// A hash of the settings, to detect that they have changed since the preview.
     pub(super) fn fingerprint(&self) -> String {
         let choices = serde_json::to_vec(&self.fields()).expect("texts and lists are valid JSON");
         hex::encode(&Sha256::digest(choices)[..8])

@@ -14,10 +14,9 @@ use super::reading::{ReadFailure, Reading, advice, in_own_words, notes, reason, 
 const EXAMPLES: usize = 5;
 /// How many columns, and how many refused rows, are listed.
 pub(super) const LISTED: usize = 100;
-/// A column with a longer name is listed, but can't be given another field.
+/// The longest column name, in bytes, that the user can map to a link field. Longer names are only listed.
 const LONGEST_NAME: usize = 300;
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "import_preview.html")]
 pub(super) struct PreviewPage {
@@ -26,23 +25,23 @@ pub(super) struct PreviewPage {
     domains: Domains,
     /// Why the import can't begin, and what to do.
     doubts: Vec<String>,
-    /// Whether one of them needs a setting, and not the choice of a field.
+    /// Whether any of the `doubts` needs an import setting, instead of a column mapping.
     needs_setting: bool,
     found: Option<Found>,
 }
 
-/// What the input has.
+/// A summary of the parsed input, for the preview.
 struct Found {
     source: String,
-    /// What the numbers of rows count.
+    /// The heading above the row numbers, such as "Line".
     unit: String,
     links: u64,
     refused: u64,
-    /// How many of the refused rows get a link that lacks a name.
+    /// How many of the refused rows still get a link, but not with all requested names.
     incomplete: u64,
     updated: u64,
     returned: u64,
-    /// All deleted links that come back, and then the first that change.
+    /// Line numbers and descriptions: all deleted links that would be restored, then the first [`LISTED`] updates.
     changes: Vec<(u64, String)>,
     examples: Vec<Example>,
     columns: Vec<Column>,
@@ -60,11 +59,11 @@ struct Example {
 }
 
 struct Column {
-    /// Empty if it is too long for the form.
+    /// The column's name in the input. Empty if it is longer than [`LONGEST_NAME`].
     name: String,
     shown: String,
     field: Field,
-    /// Whether the visitor has chosen the field.
+    /// Whether the user has mapped the column to `field`, instead of the automatic detection.
     is_chosen: bool,
     is_suggested: bool,
     samples: Vec<String>,
@@ -150,7 +149,7 @@ impl Found {
     }
 }
 
-/// The first links, each with the names of all its rows.
+/// The first [`EXAMPLES`] links. Rows with the same first name are merged into one example.
 fn examples<'a>(rows: impl Iterator<Item = &'a Row>) -> Vec<Example> {
     let mut examples: Vec<Example> = Vec::new();
     for example in rows.filter_map(Example::new) {
@@ -189,7 +188,7 @@ impl Example {
     }
 }
 
-/// The names in a request. Those on a further domain begin with its host.
+/// The names of an imported link. On an additional short domain, they look like `go.example.com/sale`.
 fn names(link: &Record) -> Vec<String> {
     let host = link.get("domain").and_then(Value::as_str).map(|host| readable(host) + "/").unwrap_or_default();
     link.link_names().map(|name| shown(&format!("{host}{name}"))).collect()

@@ -26,9 +26,9 @@ pub(super) struct Reading {
     pub(super) options: Options,
     pub(super) layout: Layout,
     pub(super) rows: Vec<Row>,
-    /// What would become of each row. A skipped one has no outcome.
+    /// The predicted outcome of each row. `None` for a skipped row.
     pub(super) outcomes: Vec<Option<Outcome>>,
-    /// See [`Preview`].
+    /// Ambiguities in the input, which the user must resolve before the import can begin.
     pub(super) doubts: Vec<Stop>,
     pub(super) suggested: Vec<(String, Field)>,
 }
@@ -37,11 +37,11 @@ pub(super) struct Reading {
 pub(super) enum ReadFailure {
     TooLarge,
     Unreadable {
-        /// A sentence.
+        /// The error message for the user, as a full sentence.
         cause: String,
         names_setting: bool,
     },
-    /// The visitor has to choose how to read it.
+    /// The input is ambiguous, so the user has to choose how to parse it.
     Unclear(Box<Stop>),
 }
 
@@ -51,7 +51,7 @@ impl Reading {
         let options =
             choices.options(domains).map_err(|cause| ReadFailure::Unreadable { cause, names_setting: true })?;
         let options = Options { now: Some(now), ..options };
-        // Only this has limits, so it comes first.
+        // `preview` has no size limits, so first let `rows` refuse an input that is too large.
         match rows(input, &options) {
             Ok(_) | Err(ReadFailure::Unclear(_)) => {}
             Err(failure) => return Err(failure),
@@ -133,7 +133,7 @@ pub(super) fn advice(remedy: &Remedy) -> String {
     }
 }
 
-/// What the links don't keep as it was, and what else isn't imported.
+/// Notes for the user about data that the import changes or drops.
 pub(super) fn notes(summary: &Summary, layout: &Layout) -> Vec<String> {
     let remarks = layout.remarks.iter().map(|remark| remark.worded(as_settings));
     let notes = remarks.chain(summary.routes()).chain(summary.notes(layout.unit, as_settings));
@@ -163,7 +163,7 @@ const fn as_settings(hint: Hint) -> &'static str {
     }
 }
 
-/// The reader and the API quote as in a terminal.
+/// Replaces the backticks in messages of the import reader and the API with typographic quotation marks.
 pub(super) fn with_quotation_marks(text: &str) -> String {
     let quotes = std::iter::once("").chain(["“", "”"].into_iter().cycle());
     quotes.zip(text.split('`')).flat_map(<[&str; 2]>::from).collect()

@@ -25,7 +25,6 @@ use super::reading::{MAX_ROWS, Reading, notes, reason, shown};
 /// How many new links the page shows.
 const SHOWN_LINKS: usize = 20;
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "import_results.html")]
 pub(super) struct ResultsPage {
@@ -37,7 +36,7 @@ pub(super) struct ResultsPage {
     /// The first short URLs, with their targets.
     links: Vec<(String, String)>,
     refusals: Vec<(u64, String)>,
-    /// How many rows may succeed at another attempt, and why the first one didn't.
+    /// How many rows failed temporarily (429 or 5xx) and can be retried, and the error of the first such row.
     postponed: Option<(u64, String)>,
     /// The table with all results, in Base64.
     table: String,
@@ -63,7 +62,8 @@ pub(super) async fn import(
         }
         results[at] = Some(outcome(&reading.rows[at], result));
     }
-    // The file was imported before, for example to another domain. A name alone keeps a link from being made twice.
+    // These rows were imported before with other settings, such as another domain. Retry them with a new idempotency
+    // key: they have an alias, which already prevents duplicates.
     let new_key = hex::encode(random_128(&*api.entropy));
     let made = create_rows(api, creator.clone(), new_key, request_id, &refused_as_repeats).await;
     for ((at, _), result) in refused_as_repeats.into_iter().zip(made) {
@@ -94,7 +94,7 @@ pub(super) async fn import(
     ResultsPage { layout, upload, summary, unit, notes, links, refusals, postponed, table }
 }
 
-/// Corrects the outcomes of a reading with what the server's links and settings say. Nothing is changed.
+/// Refines the predicted outcomes with a dry run against the existing links and the server's settings.
 pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &RequestId, reading: &mut Reading) {
     let unit = reading.layout.unit;
     // A row that the server refuses takes no name, so duplicates are found only after the server has answered.
@@ -113,7 +113,7 @@ pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &Reque
     }
 }
 
-/// Gives the rows that have a link their names on other domains.
+/// Creates the siblings of each imported row: the links for the row's names on other short domains.
 async fn create_siblings(
     api: &Arc<Api>,
     creator: Creator,
@@ -122,7 +122,7 @@ async fn create_siblings(
     rows: &[Row],
     outcomes: &mut [Option<Outcome>],
 ) {
-    // Each keeps its number when the import is repeated, whichever rows have a link by then.
+    // A sibling's number is part of its idempotency key, so it must not depend on which other rows succeeded.
     let mut siblings = Vec::new();
     for (index, row) in
         rows.iter().enumerate().filter(|(index, _)| outcomes[*index].as_ref().is_some_and(Outcome::has_link))

@@ -33,7 +33,6 @@ use crate::qr::Look;
 
 const SAVED: &str = "/settings#done";
 
-/// The template of the page.
 #[derive(Template)]
 #[template(path = "link_settings.html")]
 struct SettingsPage {
@@ -43,25 +42,25 @@ struct SettingsPage {
     conflict: Option<Conflict>,
     version: i64,
     history: LinkHistory,
-    /// Whether the visitor may choose the colour of the link's team.
+    /// Whether the user may set the default colour of the team's QR codes.
     may_choose_color: bool,
-    /// For operators: the link's team, the other teams, and the one to which it couldn't be handed.
+    /// The name of the link's team. Only operators see it, and can hand the link to one of `other_teams`.
     team: Option<String>,
     other_teams: Vec<String>,
     chosen_team: String,
 }
 
-/// Why a save or an action was refused: somebody else was faster.
+/// An edit conflict: somebody else has changed the link since the form was opened.
 struct Conflict {
-    /// What they did.
+    /// The changes since the form was opened.
     events: Vec<Event>,
     /// Whether the form has values that the visitor has typed.
     has_edits: bool,
-    /// The labels of the fields that both have changed.
+    /// The labels of the fields that both the user and somebody else have changed.
     contested: String,
 }
 
-/// The version on which a refused action was based, as in the address of the page.
+/// The query `?seen=3`: the outdated link version because of which an action was refused.
 #[derive(Deserialize)]
 pub(super) struct Seen {
     seen: Option<i64>,
@@ -73,7 +72,7 @@ pub(super) struct OwnerForm {
     owner: String,
 }
 
-/// Who looks at the page.
+/// The context of one request for the settings page.
 struct Visit<'a> {
     api: &'a Api,
     session: &'a Session,
@@ -107,7 +106,7 @@ pub(super) async fn save(
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, true).await;
     };
-    // Pages of earlier releases have days in UTC. `change` refuses times in an unknown zone.
+    // Forms from earlier releases send no zone, and mean UTC. `LinkForm::change` refuses times in an unknown zone.
     let utc = Zone(TimeZone::UTC);
     let visit = Visit { api: &api, session: &session, zone: utc.unless(&form.zone).unwrap_or(utc) };
     let current = visit.form(&link);
@@ -156,7 +155,7 @@ pub(super) async fn hand_over(
     Ok(page(problem.kind().status(), &SettingsPage { chosen_team: form.owner, ..shown }))
 }
 
-/// Makes a colour that of all the team's QR codes. The page says if it can't be used.
+/// Sets the default colour of the team's QR codes. For an invalid colour, the settings page shows the error.
 pub(super) async fn choose_color(
     State(api): State<Arc<Api>>,
     Name(code): Name,
@@ -199,11 +198,11 @@ impl Visit<'_> {
         })
     }
 
-    /// Shows what has changed since the form was opened, and a form from which a save loses nobody's work.
+    /// Handles an edit conflict: shows what has changed since the form was opened, and a form that merges both edits.
     async fn refuse_stale(&self, link: &Link, form: LinkForm) -> Result<Response, Problem> {
         let (seen, current) = (form.version.unwrap_or(link.version - 1), self.form(link));
         let (mut form, contested) = form.rebase(current.clone());
-        // A target that was pasted with its campaign is shown without it once it is saved.
+        // The form shows a saved target without its UTM parameters. Do the same for a pasted copy, to compare them.
         if form.url.trim() == link.content_or_blank().url.as_str() {
             form.url.clone_from(&current.url);
         }

@@ -4,11 +4,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use stint_model::domain::target_url::{TargetUrl, around_query};
 
 const NAMES: [&str; 5] = ["utm_campaign", "utm_source", "utm_medium", "utm_term", "utm_content"];
-/// Braces stay, because advertising platforms look for placeholders such as `{{campaign.name}}`.
+/// The characters to percent-encode. Braces stay, for advertising platforms' placeholders such as `{{campaign.name}}`.
 const RESERVED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'{').remove(b'}');
 
-/// The URL without these parameters, and their values. One that a field can't show stays in the URL.
+/// Splits a URL into the URL without UTM parameters, and their values in the order of [`NAMES`]. A parameter that a
+/// text input can't hold, such as invalid UTF-8, stays in the URL.
 pub(super) fn split(url: &str) -> (String, [String; 5]) {
     let (mut values, (path, query, fragment)) = (<[String; 5]>::default(), around_query(url));
     let mut take = |parameter: &str| {
@@ -23,7 +24,7 @@ pub(super) fn split(url: &str) -> (String, [String; 5]) {
     (if is_plain { url.to_owned() } else { with_query(path, &others, fragment) }, values)
 }
 
-/// The URL with those values that aren't empty. They replace the URL's own.
+/// Adds the non-empty UTM `values` to the URL, replacing parameters with the same names.
 pub(super) fn join(url: &str, values: [&str; 5]) -> String {
     let given: Vec<_> = NAMES.into_iter().zip(values).filter(|(_, value)| !value.is_empty()).collect();
     if given.is_empty() || url.is_empty() {
@@ -40,18 +41,18 @@ pub(super) fn join(url: &str, values: [&str; 5]) -> String {
     )
 }
 
-/// The target for a form in which `url` and the fields `typed` have replaced `old_url` and `old`.
+/// Builds the target from the submitted `url` and UTM fields `typed`. `old_url` and `old` are their initial values.
 ///
-/// A parameter that was pasted with the URL wins over a field that wasn't edited. If it is the campaign's name, all
-/// such fields belong to the old campaign, and are left out.
+/// A UTM parameter that was pasted with the URL overrides an unedited field. A pasted `utm_campaign` drops all unedited
+/// fields, because they belong to the old campaign.
 pub(super) fn target(url: &str, typed: [&str; 5], old_url: &str, old: [&str; 5]) -> String {
     let is_pasted = |name| value_in(url, name).is_some_and(|value| Some(value) != value_in(old_url, name));
     let yields = |at: usize| typed[at] == old[at] && (is_pasted(NAMES[0]) || is_pasted(NAMES[at]));
     join(url, std::array::from_fn(|at| if yields(at) { "" } else { typed[at] }))
 }
 
-/// The target of a rule, after the link's campaign has changed from `old` to `new`. It keeps the values that are its
-/// own. It stays as it is if it names another campaign, or leads to an app, which has its own syntax.
+/// Updates a rule's target after the link's UTM values have changed from `old` to `new`. Values that the rule overrides
+/// are kept. The URL stays unchanged if it has another `utm_campaign`, or is an app's URL with its own syntax.
 pub(super) fn follow(url: &str, old: &[String; 5], new: &[String; 5]) -> String {
     let (rest, own) = split(url);
     let is_own = |at: usize| !own[at].is_empty() && own[at] != old[at];

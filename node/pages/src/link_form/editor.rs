@@ -1,4 +1,4 @@
-//! The form as a page shows it: with its choices, and with what is wrong in the page's own words.
+//! The view model of the link form: its values, its options, and its error message.
 
 use stint_api::http::error::Problem;
 use stint_api::http::html::format::sentence;
@@ -16,14 +16,14 @@ pub(crate) struct Editor {
     pub(crate) zone: Zone,
     /// The hosts among which the visitor can choose.
     pub(crate) domains: Vec<Choice>,
-    /// Whether it makes a link, instead of changing one.
+    /// Whether the form creates a link, instead of editing an existing link.
     pub(crate) is_new: bool,
     pub(crate) has_password: bool,
     pub(crate) knows_countries: bool,
     /// The setting `http.redirect_status`.
     pub(crate) default_status: u16,
 
-    /// The field that can't be used, and what to change.
+    /// The name of the invalid input, and its error message.
     pub(crate) error: Option<(String, String)>,
 }
 
@@ -63,12 +63,12 @@ impl Editor {
         Ok(())
     }
 
-    /// What to change in a field, if its value can't be used.
+    /// The error message for this input, if it is invalid.
     pub(crate) fn error_in(&self, field: &str) -> Option<&str> {
         self.error.as_ref().filter(|(wrong, _)| wrong == field).map(|(_, advice)| advice.as_str())
     }
 
-    /// The same for any part of the row with this number, which begins with 1.
+    /// The error message for any input of the rule with this number, counted from 1.
     pub(crate) fn error_in_row(&self, number: impl std::fmt::Display) -> Option<&str> {
         let (field, advice) = self.error.as_ref().filter(|(field, _)| field.starts_with("rules"))?;
         let index = field.split(['[', ']']).nth(1).and_then(|index| index.parse::<usize>().ok()).unwrap_or(0);
@@ -82,12 +82,12 @@ impl Editor {
             .any(|text| !text.is_empty())
     }
 
-    /// Whether the fields for other targets are in use.
+    /// Whether to expand the section with the redirect rules.
     pub(crate) fn shows_rules(&self) -> bool {
         self.form.more == "rules" || self.rows.iter().any(|row| !row.url.is_empty() || row.is_begun())
     }
 
-    /// Whether anything but the target was entered or asked for.
+    /// Whether to expand the options: the user has filled in more than the target, or has asked for more fields.
     pub(crate) fn shows_options(&self) -> bool {
         let has_value = self.form.clone().values().into_iter().skip(1).any(|(_, value)| !value.is_empty());
         has_value || self.shows_rules() || !self.form.more.is_empty() || !self.form.password.is_empty()

@@ -33,7 +33,7 @@ pub(crate) struct Row {
     pub(crate) devices: String,
     pub(crate) languages: String,
     pub(crate) countries: String,
-    /// Only the API sets these. The form keeps them.
+    /// When the rule begins to apply. Only the API sets `from` and `until`, and the form passes them through.
     pub(crate) from: String,
     pub(crate) until: String,
 }
@@ -45,19 +45,19 @@ impl Row {
         Self { url: url.to_string(), devices, languages, countries, from, until }
     }
 
-    /// The devices to choose from, with their names. The row's own are always among them.
+    /// The values and labels of the device `<select>`. The rule's current value is always included.
     pub(crate) fn choices(&self) -> Vec<(&str, &str)> {
         let own = DEVICES.iter().all(|(value, _)| *value != self.devices).then_some((&*self.devices, &*self.devices));
         DEVICES.into_iter().chain(own).collect()
     }
 
-    /// When it applies, if not always.
+    /// The rule's period as "from … until …". Empty if the rule always applies.
     pub(crate) fn when(&self) -> String {
         let words = |(word, at): (&str, &String)| Some(format!("{word} {}", time(at.parse::<UnixMs>().ok()?)));
         [("from", &self.from), ("until", &self.until)].into_iter().filter_map(words).collect::<Vec<_>>().join(" ")
     }
 
-    /// Whether something was chosen or typed in it, but no target.
+    /// Whether the user has entered a condition in this row, but no target.
     pub(super) fn is_begun(&self) -> bool {
         let is_as_offered = self.devices.is_empty() || OFFERED.contains(&&*self.devices);
         self.url.is_empty() && !(is_as_offered && self.languages.is_empty() && self.countries.is_empty())
@@ -81,7 +81,7 @@ impl LinkForm {
                 until: cell(&self.rule_until),
             }
         };
-        // One more than allowed, so that the link's own limit refuses the form.
+        // Keep one row above the limit, so that validation refuses too many rules instead of silently dropping them.
         (0..self.rule_url.len().min(MAX_RULES + 1)).map(row).collect()
     }
 
@@ -89,8 +89,8 @@ impl LinkForm {
         self.rows().into_iter().filter(|row| !row.url.is_empty()).collect()
     }
 
-    /// The rows as they are saved, if the link's target changes from `old` to `new`: with its campaign, unless the
-    /// visitor wants them as they are.
+    /// The rules to save when the link's target changes from `old` to `new`. Their targets get the UTM parameters of
+    /// `new`, unless `rules_as_typed` is set.
     pub(super) fn rows_to_save(&self, old: &str, new: &str) -> Vec<Row> {
         let (mut rows, (_, old), (_, new)) = (self.filled_rows(), campaign::split(old), campaign::split(new));
         if self.rules_as_typed.is_empty() {

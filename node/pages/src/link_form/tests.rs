@@ -1,4 +1,4 @@
-//! What the form asks for.
+//! Tests of how the link form is converted to create and update requests.
 
 use serde_json::{Value, json};
 use stint_idgen::Key;

@@ -7,7 +7,8 @@ use stint_model::domain::timestamp::UnixMs;
 
 use super::wrong;
 
-/// Without a time, a link works for the whole day.
+/// The start or the end of a link's validity. A date without a time means 00:00 for `Start`, and 23:59:59.999 for
+/// `End`.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Moment {
     Start,
@@ -29,7 +30,7 @@ impl Moment {
         (local.date().to_string(), if is_usual { String::new() } else { local.strftime("%H:%M").to_string() })
     }
 
-    /// The moment in these fields, as the API expects it.
+    /// Converts the inputs for the day and the time to RFC 3339. `None` if both are empty.
     pub(super) fn read(self, day: &str, time: &str, zone: &Zone) -> Result<Option<String>, Problem> {
         let ((field, usual), day, time) = (self.field_and_usual_time(), day.trim(), time.trim());
         if day.is_empty() {

@@ -36,11 +36,11 @@ pub(super) struct ActionForm {
     action: Action,
     #[serde(default)]
     code: Vec<String>,
-    /// Given if all links that match the list are meant instead.
+    /// Set if the action applies to all links that match the list's filter, instead of the links in `code`.
     all: Option<String>,
-    /// When the page that asks counted them. Newer links aren't meant.
+    /// When the confirmation page counted the matching links, in Unix milliseconds. Newer links are left alone.
     counted_at: Option<i64>,
-    /// Given if only the links that went to the bin last are meant: when the first of them did.
+    /// If set, only links that were deleted at or after this time are restored. In Unix milliseconds.
     deleted_since: Option<i64>,
     /// The name of the team that gets the links.
     #[serde(default)]
@@ -53,14 +53,14 @@ pub(super) struct ActionForm {
     reason: String,
     /// Given if links are disabled for legal reasons.
     legal: Option<String>,
-    /// Given if the visitor has seen the page that asks.
+    /// Set if the form comes from the confirmation page.
     confirmed: Option<String>,
     /// The query of the list, or of the bin, to return to.
     #[serde(default)]
     list: String,
-    /// If the form is on the page of the only selected link: the name in its address.
+    /// If the form is on a single link's page: the link's name in `/ui/links/{name}`.
     single: Option<String>,
-    /// The version that this page showed.
+    /// The link's version when its page was opened, to detect a concurrent change.
     version: Option<i64>,
 }
 
@@ -117,7 +117,7 @@ impl ActionForm {
         (is_risky || self.code.len() > ticked) && self.confirmed.is_none()
     }
 
-    /// The value and the text of the action's button, and what a link is afterwards.
+    /// The action's form value, button label and past participle.
     const fn words(&self) -> (&'static str, &'static str, &'static str) {
         match self.action {
             Action::Tag => ("tag", "Tag", "tagged"),
@@ -137,20 +137,21 @@ impl ActionForm {
             let page: String = form_urlencoded::byte_serialize(page.as_bytes()).collect();
             return format!("{base}/ui/links/{page}/settings");
         }
-        // The text comes from the browser, and not every character can be in an address.
+        // Re-encode the query string, because it comes from the browser and may not be valid in a URL.
         let list = form_urlencoded::parse(self.list.as_bytes());
         let page = if self.action == Action::Restore { "bin" } else { "links" };
         format!("{base}/ui/{page}?{}", Serializer::new(String::new()).extend_pairs(list).finish())
     }
 
-    /// Stops at a code that may be a guess, and when the server fails.
+    /// Applies the action to each selected link. Stops at a server error, and at an unknown or foreign code, which
+    /// counts against the rate limit on guesses.
     async fn apply_to_all(&self, api: &Api, session: &Session) -> Result<Outcome, Problem> {
         let adjustment = self.adjustment()?;
         if adjustment.is_some() {
             session.permit::<ReadLinks>()?;
         }
-        // Each request may guess only one code, so those from the browser are tried one by one. A hand-over checks the
-        // owners of other links, which the next one can change.
+        // Codes from the browser run sequentially, so that a request can guess only one code. So do hand-overs, because
+        // each checks the owners of other links, which a concurrent hand-over could change.
         let at_once = if self.all.is_some() && self.action != Action::HandOver { AT_ONCE } else { 1 };
         let applying =
             stream::iter(0..self.code.len()).map(|at| self.apply(api, session, adjustment.as_ref(), &self.code[at]));
@@ -196,7 +197,7 @@ impl ActionForm {
             (None, _) => api.links.move_to_bin(code, self.version.map_or(Expected::Any, Expected::version), by).await,
         };
         match (applied, self.action) {
-            // A colleague was faster, or the form was sent twice.
+            // Already done, by somebody else or because the form was sent twice.
             (Err(LinkError::Deleted), Action::Delete) | (Err(LinkError::NotInBin), Action::Restore) => Ok(()),
             (applied, _) => applied.map_err(|error| refused(error, by.caller)),
         }

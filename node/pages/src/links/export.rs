@@ -36,10 +36,10 @@ const DOMAIN: &str = "domain";
 /// Tells Excel that the text is UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// Rows of the table, and the cursor of the next ones.
+/// A batch of CSV rows, and the cursor of the next batch.
 type Part = (Vec<u8>, Option<String>);
 
-/// Sends the table. It is read while it is sent, so it can be of any size. It is cut off if the session ends.
+/// Streams the links as CSV in batches, so the list can have any size. The download is aborted if the session ends.
 pub(super) async fn download(
     State(api): State<Arc<Api>>,
     session: Session,
@@ -47,7 +47,7 @@ pub(super) async fn download(
     request: Parts,
 ) -> Result<Response, Problem> {
     let place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
-    // The order by clicks changes while the table is read, so some links would be missing.
+    // Always sort by age: the order by clicks changes during the download, so some links would be skipped.
     let filter = Filter { sort: String::new(), ..filter };
     let has_domains = api.short_domains.newest().is_some();
     let (rows, next) = read(&api, &session, &filter, "", has_domains).await?;
@@ -117,13 +117,14 @@ fn cells(
         ("max_visits", shown(limit.map(|limit| limit.max))),
         ("visits", shown(limit.map(|limit| limit.visits))),
         ("disabled", shown(disabled.as_ref().map(Disabled::to_stored))),
-        // Without this, an import takes the last part of the short URL.
+        // Only needed for names with a slash, because an import otherwise takes the short URL's last segment.
         ("code", shown(code.contains('/').then_some(code))),
         ("has_options", shown((!options.is_empty()).then_some("yes"))),
     ]
 }
 
-/// The options. The hash of a password is only for those who may write links, so an import refuses such a link.
+/// The cells for the redirect options. Password hashes need the scope `links:write`, so there is only `has_password`,
+/// which makes an import refuse the row.
 fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
     let RedirectOptions {
         valid_from,
@@ -147,7 +148,7 @@ fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
 /// The other names that lead to the link.
 fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
     let former: Vec<_> = link.iter().flat_map(|link| &link.naming.former_codes).map(ToString::to_string).collect();
-    // On a further domain, an import keeps the code of a link's key only if it is named here.
+    // On an additional short domain, an import keeps the link's generated code only if `drawn_code` has it.
     let drawn =
         link.filter(|link| link.alias.is_some() || link.domain().is_some()).map(|link| api.code_of(link.key, None));
     [("former_codes", former.join(", ")), ("drawn_code", shown(drawn))]

@@ -1,4 +1,4 @@
-//! Which links a list has, as in the address of its page.
+//! The filter, order and cursor of the list of links, from the page's query string.
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -14,7 +14,7 @@ use url::form_urlencoded::Serializer;
 
 use crate::own_links;
 
-/// How many links are read at a time if many are needed.
+/// The batch size for reading many links: for exports, counts and bulk actions.
 pub(super) const MANY: usize = 1000;
 
 /// Which links to show. An empty field is the same as none.
@@ -22,7 +22,7 @@ pub(super) const MANY: usize = 1000;
 #[serde(default)]
 pub(super) struct Filter {
     pub(super) q: String,
-    /// A link has one of these, in any letter case.
+    /// A link matches if it has any of these tags, ignoring case.
     pub(super) tag: Vec<String>,
     /// The host of a short domain.
     pub(super) domain: String,
@@ -30,17 +30,17 @@ pub(super) struct Filter {
     /// `all` shows the links of all owners to an admin.
     pub(super) owner: String,
     pub(super) cursor: String,
-    /// The link that was just made.
+    /// The name of the link that was just created, which the page shows as the result.
     pub(super) made: String,
-    /// Not empty if the team had that link already.
+    /// Not empty if the link in `made` was reused instead of created.
     pub(super) existed: String,
 }
 
-/// A part of the list.
+/// One page of the list of links.
 pub(super) struct Found {
     /// The links, and how often each was clicked.
     pub(super) links: Vec<(Link, u64)>,
-    /// The cursor of the next part, if there is one.
+    /// The cursor of the next page, if there is one.
     pub(super) next: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl Filter {
     pub(super) fn parse(query: &str) -> Result<Self, Problem> {
         let refused = |detail: String| Problem::new(ProblemKind::InvalidQuery, detail);
         let mut filter: Self = serde_html_form::from_str(query).map_err(|error| refused(error.to_string()))?;
-        // Tags belong to an owner.
+        // Tags belong to one owner, so the list of all owners ignores the tag filter.
         let has_tags = !filter.is_for_all();
         filter.tag.retain(|tag| has_tags && !tag.trim().is_empty());
         if filter.tag.len() > MAX_TAGS { Err(refused(format!("choose at most {MAX_TAGS} tags"))) } else { Ok(filter) }
@@ -66,7 +66,7 @@ impl Filter {
         if self.is_for_all() { Whose::All } else { own_links(api, reader.caller) }
     }
 
-    /// The links from a cursor on. Without a cursor, these are the first ones.
+    /// Reads up to `limit` matching links after `cursor`. An empty cursor gives the first page.
     pub(super) async fn read(
         &self,
         api: &Api,
@@ -106,12 +106,12 @@ impl Filter {
         self.sort == "clicks" && self.q.trim().is_empty() && self.tag.is_empty()
     }
 
-    /// Whether only some links match.
+    /// Whether a search text, tag or domain is set.
     pub(super) fn narrows(&self) -> bool {
         !(self.q.trim().is_empty() && self.tag.is_empty() && self.domain.is_empty())
     }
 
-    /// The query of the page with the same filter that begins at this cursor.
+    /// The query string for this filter, with `cursor` as the start of the page.
     pub(super) fn query(&self, cursor: &str) -> String {
         let tags = self.tag.iter().map(|tag| ("tag", tag));
         let others = [("domain", &self.domain), ("sort", &self.sort), ("owner", &self.owner)];

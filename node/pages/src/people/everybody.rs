@@ -28,9 +28,9 @@ struct EverybodyPage {
     note: Option<Note>,
     rows: Vec<Row>,
     search: String,
-    /// How many people match it.
+    /// How many people match the search.
     found: usize,
-    /// How many of them the next page skips, if there is one.
+    /// The offset of the next page, if there is one.
     next: Option<usize>,
 }
 

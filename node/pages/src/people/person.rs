@@ -1,5 +1,5 @@
-//! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and end what they
-//! have made. Operators do that for anybody, in all teams.
+//! `/ui/people/{id}`: a team's admins change somebody's role, reset their password, or remove them and revoke their API
+//! keys, invitations and shared statistics. Operators do that for anybody, in all teams.
 
 use std::sync::Arc;
 
@@ -32,19 +32,19 @@ use crate::sharing;
 struct PersonPage {
     layout: Layout,
     member: Member,
-    /// Their roles. Only an operator sees those in other teams.
+    /// The person's roles. Only an operator sees the roles in other teams.
     rights: Vec<(&'static str, Option<Team>)>,
-    /// The other teams in which the visitor can change something about them.
+    /// The person's other teams, in which the signed-in operator can manage the person too.
     elsewhere: Vec<Team>,
     choices: Vec<Choice>,
     groups: Vec<Group>,
     is_cut: bool,
     is_sso_only: bool,
-    /// Why the last form has done nothing.
+    /// The error message if the submitted form was refused.
     refusal: Option<String>,
 }
 
-/// One kind of [`Access`].
+/// A section of the page with one kind of revocable [`Access`], such as the API keys that the person has made.
 struct Group {
     title: &'static str,
     help: &'static str,
@@ -58,7 +58,7 @@ struct AccessRow {
     is_ticked: bool,
 }
 
-/// The question before somebody gives up a rank that nobody else has.
+/// The confirmation page before the last operator, or a team's last admin, loses that role.
 #[derive(Template)]
 #[template(path = "person_last.html")]
 struct LastPage {
@@ -77,7 +77,7 @@ pub(super) struct ActionForm {
     confirmed: String,
     /// The version of the person that the page showed.
     seen: Option<String>,
-    /// The access that is ticked.
+    /// The IDs of the accounts, API keys, invitations and shared statistics that are ticked for revocation.
     end: Vec<String>,
 }
 
@@ -129,7 +129,7 @@ pub(super) async fn act(
             let shown = PersonPage::load(&api, &session, &by, id, &form.end).await?;
             Ok(page(StatusCode::CONFLICT, &PersonPage { refusal: Some(sentence(&error.to_string())), ..shown }))
         }
-        // The visitor may no longer see the list.
+        // Users who have demoted or removed themselves may have lost access to the list of people.
         Ok(_) if by.person == Some(id) && form.action != "end" => {
             Ok(Redirect::to(&format!("{}/ui/account", api.settings.base_path())).into_response())
         }
@@ -137,7 +137,8 @@ pub(super) async fn act(
     }
 }
 
-/// Ends what is ticked, and says what was done and what is left.
+/// Revokes the ticked items, and removes the person if `removal` is set. Returns a message that says what was revoked
+/// and what still works.
 async fn end(
     api: &Api,
     by: &Permit<ManageTeam>,
@@ -179,7 +180,7 @@ async fn reset(api: &Api, session: &Session, by: &Permit<ManageTeam>, member: Me
     if member.person.is_from_provider() {
         return Err(PeopleError::FromProvider);
     }
-    // An invitation of somebody who is in the team doesn't change their role.
+    // Inviting a member of the team only resets their password, so the role `Viewer` has no effect.
     send_invitation(api, session, by, member.person.address, Rank::Member(Role::Viewer)).await
 }
 
@@ -209,7 +210,7 @@ impl PersonPage {
     }
 }
 
-/// The kinds of access that the person has.
+/// Sorts a person's accounts, API keys, invitations and shared statistics into sections. Empty sections are dropped.
 fn groups(api: &Api, all: Vec<Access>, ticked: &[String]) -> Vec<Group> {
     let group = |title, help| Group { title, help, rows: Vec::new() };
     let mut groups = [

@@ -6,7 +6,7 @@ use stint_model::domain::statistics::calendar::{Calendar, Interval};
 use stint_model::domain::statistics::figures::Counts;
 use stint_model::domain::timestamp::UnixMs;
 
-/// The highest number of parts between the horizontal lines.
+/// The maximum number of steps on the y-axis.
 const MAX_PARTS: u64 = 6;
 /// About how many bars have a label below them.
 const LABELS: usize = 5;
@@ -14,10 +14,10 @@ const LABELS: usize = 5;
 /// A chart, ready to be drawn.
 #[derive(Debug)]
 pub(crate) struct Chart {
-    /// The horizontal lines: how far down they are, and the number beside them.
+    /// The horizontal grid lines: the offset from the top, and the label.
     pub(crate) lines: Vec<(String, String)>,
     pub(crate) bars: Vec<Bar>,
-    /// The texts below: their position from the left.
+    /// The labels of the x-axis: the offset from the left, and the text.
     pub(crate) labels: Vec<(String, String)>,
     /// The interval with the most clicks, for people who can't see the chart.
     pub(crate) summary: String,
@@ -26,17 +26,17 @@ pub(crate) struct Chart {
 /// The clicks of an interval.
 #[derive(Debug)]
 pub(crate) struct Bar {
-    /// Such as `8 Dec`.
+    /// The interval's label, such as `Tue 8 Dec`.
     pub(crate) name: String,
     pub(crate) people: String,
     pub(crate) bots: String,
     /// Whether the interval isn't over yet.
     pub(crate) is_current: bool,
-    /// The class that keeps its tooltip within the chart.
+    /// The CSS class that keeps the bar's tooltip within the chart.
     pub(crate) side: &'static str,
     /// The position and width of the bar.
     pub(crate) column: [String; 2],
-    /// How far down the two parts of the bar begin, and how long they are.
+    /// The offset from the top and the height of the bar's segment for people. `bots_part` is stacked on it.
     pub(crate) people_part: [String; 2],
     pub(crate) bots_part: [String; 2],
 }
@@ -57,7 +57,7 @@ impl Chart {
             bots: number(counts.bots),
             is_current: at + 1 == wide && calendar.end().timestamp().as_millisecond() > now.get(),
             side: ["early", "middle", "late"][usize::try_from(3 * at / wide).unwrap_or_default()],
-            // The bar has 14 of 20 parts of its area, and 3 on each side.
+            // The bar takes 14/20 of its column's width, with a margin of 3/20 on each side.
             column: [percent(20 * at + 3, 20 * wide), percent(14, 20 * wide)],
             people_part: [percent(all - counts.people, all), percent(counts.people, all)],
             bots_part: [percent(all - counts.people - counts.bots, all), percent(counts.bots, all)],
@@ -94,7 +94,7 @@ fn name(start: &Zoned, interval: Interval) -> String {
     start.strftime(format).to_string()
 }
 
-/// The smallest distance between lines that is easy to read, and how many such parts are needed to reach `highest`.
+/// The smallest round step for the y-axis, and how many steps are needed to reach `highest`.
 fn axis(highest: u64) -> (u64, u64) {
     let powers = std::iter::successors(Some(1_u64), |power| power.checked_mul(10));
     let steps = powers.flat_map(|power| [power, 2 * power, 5 * power / 2, 5 * power]);

@@ -1,4 +1,4 @@
-//! What the address of a page with statistics says: the period, the size of the bars, and which links are meant.
+//! The query parameters of statistics pages: the period, the chart's interval, and the filter for links.
 
 use jiff::Span;
 use jiff::civil::Date;
@@ -12,7 +12,7 @@ use stint_model::domain::timestamp::UnixMs;
 use url::form_urlencoded::Serializer;
 
 const ALL: &str = "all";
-/// The periods that can be chosen: their names in addresses and on the page, and their days.
+/// The preset periods: the value in the query, the label, and the number of days.
 const PERIODS: [(&str, &str, u16); 5] = [
     ("today", "Today", 1),
     ("7d", "7 days", 7),
@@ -21,7 +21,8 @@ const PERIODS: [(&str, &str, u16); 5] = [
     (ALL, "All", MAX_DAYS),
 ];
 const DEFAULT: (&str, &str, u16) = PERIODS[2];
-/// The sizes of bars: their names, for how many days they can be chosen, and up to how many they are the default.
+/// The chart's intervals. Each has a label, the shortest and longest period for which it is offered, and the longest
+/// period for which it is the default, in days.
 const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
     (Interval::Hour, "Hours", [1, MAX_DAYS_BY_HOUR as i32], 2),
     (Interval::Day, "Days", [1, 400], 92),
@@ -29,28 +30,29 @@ const BARS: [(Interval, &str, [i32; 2], i32); 4] = [
     (Interval::Month, "Months", [28, MAX_DAYS as i32], MAX_DAYS as i32),
 ];
 
-/// What to show, as in the address of the page. An empty field is the same as none, and unknown choices are ignored.
+/// The query parameters of a statistics page. An empty field counts as missing, and unknown values are ignored.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct StatisticsQuery {
     period: String,
-    /// The first and the last day. They come before `period`.
+    /// The first day. `from` and `until` override `period`.
     from: String,
     until: String,
     /// `hour`, `day`, `week` or `month`.
     by: String,
     /// The time zone, if it isn't the browser's.
     pub(crate) tz: String,
-    /// The list that shows all its rows.
+    /// The name of the list that is expanded to all its rows, such as `country`.
     pub(super) all: String,
-    /// How many of the team's shares the list leaves out, because they are newer.
+    /// The pagination offset in the list of the team's shared statistics.
     pub(crate) newer_shares: String,
     /// `csv` for a file.
     pub(super) format: String,
     pub(crate) campaign: String,
     /// Only links with this tag.
     pub(crate) tag: String,
-    /// Only links on the domain with this host. There are no sums for a tag on a domain, so a tag comes first.
+    /// Only links on the domain with this host. Ignored if `tag` is set, because no totals are stored for both
+    /// together.
     pub(crate) domain: String,
     /// `all` shows the links of all owners to an admin.
     pub(crate) owner: String,
@@ -60,7 +62,7 @@ pub(crate) struct StatisticsQuery {
 #[derive(Debug)]
 pub(crate) struct Period {
     pub(crate) calendar: Calendar,
-    /// What they are compared with, unless all are shown.
+    /// The previous period, for comparison. `None` for the period "All".
     pub(crate) before: Option<Calendar>,
     pub(crate) interval: Interval,
     pub(crate) zone: Zone,
@@ -68,7 +70,7 @@ pub(crate) struct Period {
     pub(crate) error: Option<&'static str>,
 }
 
-/// A choice of how the clicks are shown.
+/// A hyperlink that switches to another period or chart interval.
 #[derive(Debug)]
 pub(crate) struct View {
     pub(crate) title: &'static str,
@@ -93,7 +95,7 @@ impl StatisticsQuery {
         PERIODS.into_iter().find(|(name, ..)| *name == self.period).unwrap_or(DEFAULT)
     }
 
-    /// The days and bars that were chosen. "All" begins with `first_day`.
+    /// Resolves the chosen period and chart interval. The period "All" begins with `first_day`.
     pub(super) fn period(&self, api: &Api, own: &Zone, first_day: Option<Day>) -> Result<Period, Problem> {
         let (zone, zone_error) = match own.unless(&self.tz) {
             Ok(zone) => (zone, None),
@@ -134,7 +136,7 @@ impl StatisticsQuery {
         }
     }
 
-    /// The choices in the address, except for these.
+    /// The non-empty query parameters for the period and the filter, except for `names`.
     pub(crate) fn without(&self, names: &[&str]) -> Vec<(&'static str, &str)> {
         let Self { period, from, until, by, tz, all: _, newer_shares: _, format: _, campaign, tag, domain, owner } =
             self;
@@ -144,7 +146,7 @@ impl StatisticsQuery {
         all.filter(|(name, value)| !value.is_empty() && !names.contains(name)).collect()
     }
 
-    /// A query with the same choices, except for these. An empty value removes a choice.
+    /// The current query string with `changes` applied. An empty value removes a parameter.
     pub(crate) fn with(&self, changes: &[(&str, &str)]) -> String {
         let names: Vec<&str> = changes.iter().map(|(name, _)| *name).collect();
         let mut pairs = Serializer::for_suffix("?".to_owned(), 1);
@@ -161,7 +163,7 @@ impl StatisticsQuery {
         PERIODS.map(view).into()
     }
 
-    /// The sizes of bars that suit the period.
+    /// The chart intervals (hours, days, …) that are offered for a period of this length.
     pub(super) fn bars(&self, period: &Period) -> Vec<View> {
         let days = (period.calendar.last_date() - period.calendar.first_date()).get_days() + 1;
         let view = |(interval, title, ..): (Interval, _, _, _)| View {
@@ -174,12 +176,12 @@ impl StatisticsQuery {
 }
 
 impl Period {
-    /// Such as `20 to 26 December 2026`.
+    /// The period as text, such as `20 to 26 December 2026`.
     pub(crate) fn words(&self) -> String {
         in_words(&self.calendar)
     }
 
-    /// The same for the period before, such as `13 to 19 December 2026 until 09:00`.
+    /// The previous period as text, such as `13 to 19 December 2026 until 09:00`.
     pub(crate) fn words_before(&self) -> Option<String> {
         let before = self.before.as_ref()?;
         let until = before.ends_early().then(|| before.end().strftime(" until %H:%M").to_string());

@@ -14,7 +14,7 @@ use crate::names;
 
 /// How many rows a list shows at first.
 pub(super) const ROWS: usize = 5;
-/// How many it shows at most.
+/// How many rows an expanded list shows at most.
 pub(super) const ALL_ROWS: usize = 100;
 const PANELS: [(Kind, &str, &str); 12] = [
     (Kind::Code, "Codes that don’t exist", "Code"),
@@ -31,15 +31,15 @@ const PANELS: [(Kind, &str, &str); 12] = [
     (Kind::UtmContent, "Campaign contents", "utm_content"),
 ];
 
-/// The most frequent values of a kind.
+/// A table with the most frequent values of one dimension, such as countries.
 #[derive(Debug)]
 pub(crate) struct Panel {
     pub(crate) name: &'static str,
     pub(crate) title: &'static str,
-    /// What the values are.
+    /// The heading of the column with the values, such as "Country".
     pub(crate) column: &'static str,
     pub(crate) rows: Vec<Row>,
-    /// Whether the rows can lack clicks.
+    /// Whether the counts can be too low, because there were too many distinct values to store all.
     pub(crate) is_cut: bool,
     /// The text and address of a link to more rows, unless all are shown.
     pub(crate) more: Option<(String, String)>,
@@ -47,13 +47,13 @@ pub(crate) struct Panel {
 
 #[derive(Debug)]
 pub(crate) struct Row {
-    /// The parts between dots, where a long name can be broken.
+    /// The value's name, split at its dots, so that a long host can wrap there.
     pub(crate) name: Vec<String>,
     pub(crate) people: String,
     pub(crate) percent: u64,
 }
 
-/// The panels about which anything is known. `missing` has the codes that don't exist.
+/// All panels that have data. `missing` has the requests for codes that don't exist.
 pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) -> Vec<Panel> {
     // Every tracked click has a referrer, even if it is empty.
     let tracked = sum(&figures.values.ranking(Kind::Referrer, 0));
@@ -64,8 +64,8 @@ pub(super) fn all(figures: &Figures, missing: &Values, query: &StatisticsQuery) 
     PANELS.into_iter().filter_map(panel).collect()
 }
 
-/// All values of a kind, with those added up that people take for the same: `xmas` and `Xmas`, or the hosts of one site.
-/// The most frequent one names its group.
+/// Ranks the values of a kind, and merges equivalent values: `xmas` and `Xmas`, or the hosts of one site. Each merged
+/// group is named after its most frequent value.
 pub(super) fn grouped(values: &Values, kind: Kind) -> Ranking {
     let key = |value: &str| if is_utm(kind) { caseless(value) } else { shown_name(kind, value) };
     let (Ranking { top, others, is_cut }, mut groups) = (values.ranking(kind, usize::MAX), IndexMap::new());
@@ -77,7 +77,7 @@ pub(super) fn grouped(values: &Values, kind: Kind) -> Ranking {
     Ranking { top, others, is_cut }
 }
 
-/// A number of clicks, such as `39`, or `39+` if it can lack some.
+/// Formats a number of clicks as `39`, or as `39+` if it is only a lower bound.
 pub(super) fn figure(clicks: u64, is_cut: bool) -> String {
     number(clicks) + if is_cut { "+" } else { "" }
 }
@@ -117,7 +117,7 @@ impl Panel {
         let rest = match kind {
             Kind::Via => vec![("Other clicks", people.saturating_sub(known))],
             Kind::UtmSource if query.campaign().is_some() => vec![("No known source", people.saturating_sub(known))],
-            // Most clicks belong to no campaign.
+            // No row for the remaining clicks, because most clicks have no UTM parameters.
             _ if is_utm(kind) => Vec::new(),
             _ => {
                 vec![("Not recognised", tracked.saturating_sub(known)), ("Not tracked", people.saturating_sub(tracked))]
@@ -138,7 +138,7 @@ impl Panel {
     }
 }
 
-/// A value as people read it.
+/// A value's display name, such as "Germany" for the country `DE`.
 fn shown_name(kind: Kind, value: &str) -> String {
     match kind {
         Kind::Referrer if value.is_empty() => "No site: apps, mail, QR codes",

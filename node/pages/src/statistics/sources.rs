@@ -33,7 +33,7 @@ pub(super) fn source(host: &str) -> &str {
     known.map_or_else(|| if is_google(host) { "Google" } else { host }, |(name, _)| name)
 }
 
-/// Its search has a domain in each country, such as `google.de` and `google.co.uk`.
+/// Whether the host is Google Search, which has a domain in each country, such as `google.de` and `google.co.uk`.
 fn is_google(host: &str) -> bool {
     let is_country = |end: &str| end.trim_start_matches("com.").trim_start_matches("co.").len() == 2;
     host == "com.google.android.googlequicksearchbox"

@@ -1,4 +1,4 @@
-//! "Save as a table": all rows of a page's lists, added up as on the page.
+//! The CSV download "Save as a table": all rows of a statistics page's lists, grouped as on the page.
 
 use stint_api::http::state::Api;
 use stint_api::http::wire::stats_table::Table;

@@ -14,10 +14,10 @@ use super::{Audience, StatisticsQuery};
 const ABOUT: usize = 100;
 const ALL_CAMPAIGNS: usize = 500;
 
-/// The best of one kind.
+/// A ranking of links, tags or campaigns by clicks.
 #[derive(Debug)]
 pub(crate) struct TopList {
-    /// Its name in addresses.
+    /// The list's name in the query parameter `all`, such as `links`.
     pub(crate) name: &'static str,
     pub(crate) title: &'static str,
     pub(crate) rows: Vec<TopRow>,
@@ -31,30 +31,30 @@ pub(crate) struct TopList {
 #[derive(Debug)]
 pub(crate) struct TopRow {
     pub(crate) name: String,
-    /// What a link is about.
+    /// For a link: its title, or else its target.
     pub(crate) about: Option<String>,
-    /// The address of its own statistics.
+    /// The URL of the statistics of this link, tag or campaign.
     pub(crate) address: Option<String>,
     pub(crate) clicks: String,
-    /// Its clicks in percent of those in the first row.
+    /// This row's clicks as a percentage of the first row's clicks.
     pub(crate) percent: u64,
     pub(crate) change: Option<Change>,
 }
 
-/// How a number differs from that of the period before.
+/// How a figure has changed since the previous period.
 #[derive(Debug)]
 pub(crate) struct Change {
     pub(crate) before: String,
     /// Such as `+17%`. Empty if there was nothing before.
     pub(crate) percent: String,
-    /// The class for its colour.
+    /// The CSS class that colours the change: `good`, `bad` or `muted`.
     pub(crate) class: &'static str,
 }
 
 /// The name, description and address of a row.
 type Label = (String, Option<String>, Option<String>);
 
-/// Whether the figures of the period, and those of the period before, can lack clicks.
+/// Whether the figures of the current and the previous period can be too low, because not all campaigns were stored.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Cuts {
     pub(super) now: bool,
@@ -67,7 +67,7 @@ impl Cuts {
         Self { now: is_cut(figures), before: earlier.is_some_and(is_cut) }
     }
 
-    /// Only two exact figures get a percentage.
+    /// Compares two figures. The percentage is left out if either figure is only a lower bound.
     pub(super) fn change(self, now: u64, before: u64) -> Change {
         if self.now || self.before {
             Change { before: figure(before, self.before), percent: String::new(), class: "muted" }
@@ -93,7 +93,7 @@ impl Change {
     }
 }
 
-/// The lists that have any rows.
+/// The rankings of links, tags and campaigns. Empty rankings are left out.
 pub(super) fn lists(
     api: &Api,
     query: &StatisticsQuery,

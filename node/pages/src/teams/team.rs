@@ -35,7 +35,7 @@ struct TeamPage {
     against_removal: Option<String>,
     /// The name in the form.
     name: String,
-    /// Why the last form has done nothing.
+    /// The error message if the submitted form was refused.
     refusal: Option<String>,
 }
 
@@ -45,7 +45,7 @@ pub(super) struct ActionForm {
     action: Action,
     #[serde(default)]
     name: String,
-    /// The name that the page showed.
+    /// The team's name when the form was opened, to detect a concurrent change.
     seen: Option<String>,
 }
 
@@ -80,7 +80,7 @@ pub(super) async fn act(
         }
         (Action::Rename, Err(_)) => Err(PeopleError::UnfitName),
         (Action::Remove, _) => match api.people.remove_team(&by, id).await {
-            // The session can't stay in it.
+            // The session's current team was removed, so switch to the team `admin`.
             Ok(_) if id == by.caller.owner => {
                 return Ok(continue_session(&api, &session, &session.credential.in_team(Team::admin()), PATH));
             }

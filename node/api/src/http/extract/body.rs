@@ -49,11 +49,11 @@ pub async fn read_body(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<
     within(api.settings.request_timeout / 2, collect(api, &mut body, limit)).await
 }
 
-/// The same for a form with a file, which may take longer.
+/// Reads the body of a file upload, of at most `limit` bytes. The timeout is longer than for other bodies.
 pub async fn read_upload(api: &IdApi, mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
     let whole = within(UPLOAD_TIME, collect(api, &mut body, limit)).await;
     if whole.as_ref().is_err_and(|problem| problem.kind() == ProblemKind::BodyTooLarge) {
-        // A browser that can't send the rest shows a network error instead of the answer.
+        // Drain the body: a browser that can't finish its upload shows a network error instead of the response.
         let dropping = async { while let Some(Ok(_)) = body.frame().await {} };
         let _ = tokio::time::timeout(api.settings.request_timeout / 2, dropping).await;
     }
@@ -78,7 +78,8 @@ async fn collect(api: &IdApi, body: &mut Body, limit: usize) -> Result<Vec<u8>, 
         if length > limit {
             return Err(Problem::new(ProblemKind::BodyTooLarge, format!("send at most {limit} bytes")));
         }
-        // A body that doesn't fit is still read, but not kept: a client that can't send it may never see the answer.
+        // If the sender has no memory left, the rest is read and discarded: a client that can't finish sending may
+        // never see the response.
         total_weight += weight(&piece);
         whole = whole.and_then(|mut whole: Vec<u8>| {
             charge_body(&api.capacity.memory, total_weight)?;
@@ -105,7 +106,7 @@ pub fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     })
 }
 
-/// The same JSON with whole floating-point numbers as integers, unless they are so large that they may have been
+/// Rewrites whole floats in JSON as integers (`60.0` becomes `60`), unless they are so large that they may have been
 /// rounded. All other text stays, so that the parser still sees repeated fields.
 fn with_integers(mut json: &str) -> String {
     let mut result = String::with_capacity(json.len());
@@ -187,7 +188,7 @@ fn refuse_json(error: serde_path_to_error::Error<serde_json::Error>) -> Problem 
     if !inner.is_data() {
         return Problem::new(ProblemKind::MalformedBody, message);
     }
-    // The position is of no use once the field is named.
+    // Cut off serde's "at line 1 column 9", because the problem names the field.
     let detail: String = message.split(" at line ").next().unwrap_or(&message).chars().take(LONGEST_DETAIL).collect();
     // If a field is missing or repeated, only the message names it, in backquotes.
     let named = if path == "." { message.split('`').nth(1).map(str::to_owned) } else { Some(path) };

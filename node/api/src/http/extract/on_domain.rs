@@ -1,4 +1,5 @@
-//! `?domain=HOST` after the name of a link. The name is replaced by the code of the link's key, which needs no domain.
+//! Handles `?domain=HOST` after a link's name, by replacing the name with the link's generated code, which is unique
+//! across domains.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub(crate) struct OnDomain {
     domain: Option<String>,
 }
 
-/// A name that finds the same link without the request's query.
+/// Resolves `name` on the domain in `?domain=` to the link's generated code. On the first domain, returns `name`.
 pub(super) async fn unique_name(parts: &mut Parts, api: &Arc<Api>, name: String) -> Result<String, Problem> {
     let query = parts.uri.query().unwrap_or_default().as_bytes();
     let host = form_urlencoded::parse(query).find(|(name, _)| name == "domain").map(|(_, host)| host.into_owned());

@@ -30,9 +30,8 @@ pub const SMALL_FORM: usize = 16 << 10;
 /// or repeated, such as checkboxes, are a `Vec` with `#[serde(default)]`.
 #[derive(Debug)]
 pub struct CheckedForm<T> {
-    /// Who submitted it.
+    /// The session that submitted the form.
     pub session: Session,
-    /// Its fields.
     pub form: T,
 }
 
@@ -60,20 +59,22 @@ impl<T: DeserializeOwned> FromRequest<Arc<Api>> for CheckedForm<T> {
     }
 }
 
-/// The answer to a form that needs a session, and has none. It keeps what was entered, if it can.
+/// The response to a form that was submitted without a session: a page that keeps the entered values if possible, or
+/// else a redirect to the sign-in page.
 pub async fn signed_out(api: &Api, request: &Parts, body: Body) -> Response {
     let fields = read_fields(api, &request.headers, body, LARGEST_FORM).await.unwrap_or_default();
     hold(api, request, &fields, None).unwrap_or_else(|| sign_in_first(api, request))
 }
 
-/// The same if the form wasn't made for this session.
+/// The refusal for a form whose CSRF token doesn't belong to `session`. It keeps the entered values if possible. `None`
+/// if the token matches.
 pub fn refuse_other_session(api: &Api, request: &Parts, fields: &[u8], session: &Session) -> Option<Response> {
     let problem = check_token(fields, session).err()?;
     Some(hold(api, request, fields, Some(session)).unwrap_or_else(|| problem.into_response()))
 }
 
-/// Refuses a form that another site submits on behalf of its visitors. Programs don't say where a form comes from, and
-/// other sites can't misuse them like this.
+/// Refuses cross-site form submissions (CSRF). Requests without `Sec-Fetch-Site` and `Origin` pass: they come from
+/// programs, which other sites can't control.
 pub fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem> {
     if is_from_own_page(headers, &api.settings.public_url) == Some(false) {
         return Err(Problem::new(
@@ -84,7 +85,7 @@ pub fn refuse_other_sites(api: &Api, headers: &HeaderMap) -> Result<(), Problem>
     Ok(())
 }
 
-/// Refuses a form that wasn't made for this session.
+/// Refuses a form whose CSRF token doesn't belong to this session.
 pub fn check_token(fields: &[u8], session: &Session) -> Result<(), Problem> {
     let Token { csrf } = parse_fields(fields)?;
     if csrf.as_bytes().ct_eq(session.csrf.as_bytes()).into() {

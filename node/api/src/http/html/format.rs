@@ -34,7 +34,7 @@ pub fn rounded(count: u64) -> String {
 pub fn span(span: Duration) -> String {
     const UNITS: [(u64, &str); 4] = [(365 * 86_400, "years"), (86_400, "days"), (3_600, "hours"), (60, "minutes")];
     let seconds = span.as_secs();
-    // Only from two on, a unit is precise enough.
+    // Use the largest unit that fits at least twice: "1 hour" would be too imprecise for 119 minutes.
     match UNITS.into_iter().find(|(unit, _)| seconds >= 2 * unit) {
         Some((unit, name)) => format!("{} {name}", number(seconds / unit)),
         None if seconds == 1 => "1 second".to_owned(),

@@ -14,13 +14,13 @@ use super::session::Session;
 use crate::http::sessions::is_from_own_page;
 use crate::http::state::Api;
 
-/// More than any page has. Each field makes the answer longer than it is itself.
+/// More fields than any form has. The limit prevents amplification, because each field is echoed with HTML around it.
 const MAX_FIELDS: usize = 500;
 /// The password of a link. It is asked for again, because no page shows a password.
 const PASSWORD: &str = "password";
-/// The passwords of an account. Their form has nothing else to keep.
+/// The fields of the form that changes an account's password. That form is never held: it has nothing else to keep.
 const SECRETS: [&str; 2] = ["old", "new"];
-/// What was confirmed in one team may mean other links in the next, so the page that asks does so again.
+/// Fields that aren't held. The user must confirm again, because the new session may be in a team with other links.
 const DROPPED: [&str; 3] = ["csrf", "confirmed", "counted_at"];
 
 #[derive(Template)]
@@ -31,8 +31,8 @@ struct HeldForm {
     has_password: bool,
 }
 
-/// The page that keeps these fields. `session` is the one that has replaced the form's. `None` if the form wasn't
-/// opened in a session, or can't be kept.
+/// Renders a page from which the form's `fields` can be submitted again. `session` is the browser's new session, if
+/// any. `None` if the form wasn't opened in a session, or can't be kept.
 pub fn hold(api: &Api, request: &Parts, fields: &[u8], session: Option<&Session>) -> Option<Response> {
     let mut fields: Vec<_> = form_urlencoded::parse(fields)
         .take(MAX_FIELDS + 1)

@@ -63,9 +63,9 @@ pub struct Layout {
     pub(crate) section: Section,
     /// The name of the person or the API key that has signed in.
     pub signed_in: Option<String>,
-    /// The name of the team for which they work.
+    /// The name of the session's current team.
     pub team: String,
-    /// The other teams in which they have a role.
+    /// The other teams in which the signed-in person has a role.
     pub other_teams: Vec<Team>,
     /// Whether a person has signed in, and not an API key.
     pub is_person: bool,
@@ -82,7 +82,7 @@ pub struct Layout {
 /// A page in the navigation.
 pub struct MenuItem {
     pub title: &'static str,
-    /// Its path below `base`.
+    /// The page's path, relative to [`Layout::base`].
     pub path: &'static str,
     pub is_current: bool,
 }
@@ -171,7 +171,7 @@ fn other_teams(session: &Session) -> Vec<Team> {
     teams.filter(|team| team.id != session.identity.caller.owner).cloned().collect()
 }
 
-/// The response with a page.
+/// Renders a template as a response with the security headers.
 pub fn page(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(html) => (status, HEADERS, html).into_response(),

@@ -51,7 +51,8 @@ struct Confirm<'a> {
     layout: Layout,
     /// The site from which the visitor came.
     origin: Option<&'a str>,
-    /// The form replaces the query, so it must contain the campaign, and the parameters that the link passes on.
+    /// The query parameters that the form must repeat, because submitting it replaces the query: UTM parameters, the
+    /// marker of QR scans, and anything that the link forwards.
     parameters: Vec<(String, String)>,
 }
 
@@ -63,7 +64,7 @@ struct Message<'a> {
     text: String,
     /// The address that the visitor opened, if there is no such link.
     address: Option<String>,
-    /// Whether the front page is the one on which links are made.
+    /// Whether this domain's front page has the form for creating links. Only the first domain's does.
     has_form: bool,
     request_id: &'a str,
 }
@@ -106,7 +107,8 @@ pub(crate) fn confirm(
     before_redirect(page(StatusCode::OK, &Confirm { layout: layout(api, domain), origin, parameters }))
 }
 
-/// Sends a visitor to a page that the operator has chosen. This is never permanent, because a link may get the address.
+/// Redirects to a page that the operator has configured. The status is always 302, because a new link may take the
+/// requested path later.
 pub fn send_to(url: &TargetUrl) -> Response {
     (StatusCode::FOUND, [(header::LOCATION, url.as_str()), (header::CACHE_CONTROL, "no-store")]).into_response()
 }
@@ -147,7 +149,7 @@ pub(crate) fn problem(
     });
     let session = session.and_then(KnownSession::get);
     let (title, text) = match words(problem) {
-        // On its own pages, a team isn't the one to whom the link was sent.
+        // The visitors' advice "Ask the sender" makes no sense for signed-in users, so they get the problem's detail.
         (title, _) if kind == ProblemKind::LinkDeleted && session.is_some() => (title, sentence(problem.detail())),
         // The usual title speaks of an API key.
         (_, text) if kind == ProblemKind::Forbidden && session.is_some_and(|session| session.person.is_some()) => {
@@ -181,7 +183,7 @@ pub fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
     domain.settings.home_url.as_ref().map_or_else(plain, send_to)
 }
 
-/// The frame for visitors. A further domain has its own name and logo, and no path before its pages.
+/// The layout of pages for visitors. An additional short domain has its own name and logo, and no path prefix.
 fn layout(api: &IdApi, domain: Option<&ShortDomain>) -> Layout {
     let mut layout = Layout::new(api, None, Section::None);
     if let Some(domain) = domain {
@@ -202,7 +204,7 @@ fn words(problem: &Problem) -> (&'static str, String) {
         ProblemKind::LinkNotActive => ("This link doesn’t work yet", sentence(problem.detail())),
         ProblemKind::TargetBlocked => ("This link is blocked", "It leads to a site that may be harmful.".to_owned()),
         ProblemKind::LinkDeleted => ("This link was deleted", ASK.to_owned()),
-        // Its owner may have written the detail.
+        // The detail is shown verbatim, because the link's owner may have written it.
         ProblemKind::LinkDisabled => ("This link is switched off", problem.detail().to_owned()),
         ProblemKind::LinkBlocked => ("This link is blocked for legal reasons", problem.detail().to_owned()),
         kind => (kind.title(), sentence(problem.detail())),

@@ -1,7 +1,7 @@
-//! What a form tells the page to which it leads, such as a new secret. The page shows it once, so reloading neither
+//! Flash messages ("notes"): a text or a new secret that is shown once, on the page after a form. Reloading neither
 //! submits the form again nor shows the secret again.
 //!
-//! A note travels in an encrypted cookie, and never in an address, which proxies would log.
+//! A note travels in an encrypted cookie, and never in a URL, which proxies would log.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -18,15 +18,15 @@ use crate::http::sessions::{cookies, to_bytes};
 use crate::http::state::IdApi;
 
 const COOKIE: &str = "stint_note";
-/// How long a note waits for its page.
+/// How long the cookie with a flash message is valid.
 const LIFETIME: Duration = Duration::from_mins(1);
 
-/// What was done. A cookie has room for one name or address in the text.
+/// A flash message that confirms what a form did. To fit into a cookie, the text may quote only one name or address.
 #[derive(Serialize, Deserialize)]
 pub struct Note {
     /// A sentence for the visitor.
     pub text: String,
-    /// What the visitor must copy now.
+    /// A new API key or invitation link, which is shown only once.
     pub secret: Option<String>,
 }
 
@@ -39,7 +39,7 @@ impl Note {
         Self { text, secret: None }
     }
 
-    /// Leads to the page at `path`, which shows the note to this session only.
+    /// Redirects to `path`, with this note in a cookie that only this session can open.
     pub fn send_to(&self, api: &IdApi, session: &Session, path: &str) -> Response {
         let content = to_bytes(&(now(api).plus(LIFETIME), &session.csrf, self));
         let sealed = api.sessions.as_ref().map(|sessions| sessions.notes.seal(content)).unwrap_or_default();
@@ -64,7 +64,7 @@ impl SealedNote {
         (now(api) < end && csrf == session.csrf).then_some(note)
     }
 
-    /// Makes the browser forget the note when it gets this page, which is the one at `path`.
+    /// Adds a header to `page` that deletes the note's cookie for `path`.
     pub fn clear(self, api: &IdApi, path: &str, mut page: Response) -> Response {
         if let (Some(_), Ok(cleared)) = (self.0, HeaderValue::try_from(cookie(api, COOKIE, "", path, 0))) {
             page.headers_mut().append(header::SET_COOKIE, cleared);

@@ -26,7 +26,7 @@ pub struct Session {
     pub identity: Arc<Identity>,
     /// The person, unless the visitor has signed in with an API key.
     pub person: Option<Arc<Person>>,
-    /// What the cookie contains.
+    /// The API key's hash, or the person and team, from the session cookie.
     pub credential: Credential,
     /// When the session ends.
     pub end: UnixMs,
@@ -35,7 +35,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// The visitor, if they have the right that a use case asks for.
+    /// Proof that the signed-in user has the right `R`, or else the error `forbidden`.
     pub fn permit<R: Right>(&self) -> Result<Permit<R>, Problem> {
         Ok(Permit::new(Arc::clone(&self.identity))?)
     }
@@ -47,14 +47,14 @@ impl Session {
 pub(crate) struct KnownSession(Arc<OnceLock<Session>>);
 
 impl KnownSession {
-    /// Attaches itself to a request for a page under `/ui/`. The error pages of all others have no menu.
+    /// Adds an empty slot for the session to a request under `/ui/`. `None` for other paths, whose error pages have no
+    /// menu.
     pub(crate) fn attach<B>(request: &mut Request<B>) -> Option<Self> {
         let known = request.uri().path().starts_with("/ui/").then(Self::default)?;
         request.extensions_mut().insert(known.clone());
         Some(known)
     }
 
-    /// The session, if it is known.
     pub(crate) fn get(&self) -> Option<&Session> {
         self.0.get()
     }
@@ -83,8 +83,8 @@ impl FromRequestParts<Arc<Api>> for Session {
     }
 }
 
-/// Leads to the sign-in page, and from there back to the page with this address. If a form was submitted, the visitor
-/// reads that nothing was saved.
+/// Redirects to the sign-in page, which returns to the requested URL afterwards. If a form was submitted, the sign-in
+/// page says that nothing was saved.
 pub fn sign_in_first(api: &Api, request: &Parts) -> Response {
     let page = request.uri.path_and_query().map_or("/", PathAndQuery::as_str);
     let next: String = byte_serialize(page.as_bytes()).collect();

@@ -1,4 +1,4 @@
-//! The visitor's time zone. A script puts the browser's into a cookie. Without scripts, people choose one in a list.
+//! The visitor's time zone. A script stores the browser's zone in a cookie. Without scripts, people choose from a list.
 
 use std::convert::Infallible;
 use std::sync::LazyLock;
@@ -15,12 +15,12 @@ use crate::http::sessions::cookies;
 const COOKIE: &str = "stint_zone";
 const REGIONS: [&str; 8] = ["Africa", "America", "Asia", "Atlantic", "Australia", "Europe", "Indian", "Pacific"];
 
-/// A time zone with a name. From a request, it is the browser's, or else UTC.
+/// An IANA time zone. As an extractor, it reads the browser's zone from a cookie, and falls back to UTC.
 #[derive(Clone, Debug)]
 pub struct Zone(pub TimeZone);
 
 impl Zone {
-    /// The zone that a field names, or this one if the field is empty.
+    /// The time zone called `name`, or `self` if `name` is empty.
     pub fn unless(&self, name: &str) -> Result<Self, UnknownTimeZone> {
         if name.is_empty() { Ok(self.clone()) } else { time_zone::find(name).map(Self) }
     }
@@ -29,12 +29,12 @@ impl Zone {
         self.0.iana_name().unwrap_or("UTC")
     }
 
-    /// A moment as clocks show it there.
+    /// Converts a timestamp to the local time in this zone.
     pub fn at(&self, moment: UnixMs) -> Zoned {
         Timestamp::from_millisecond(moment.get()).unwrap_or(Timestamp::MAX).to_zoned(self.0.clone())
     }
 
-    /// The names of the other zones, for a list in which this one is chosen.
+    /// The names of all other time zones, as options of a `<select>`.
     pub fn others(&self) -> impl Iterator<Item = &'static String> {
         static ALL: LazyLock<Vec<String>> = LazyLock::new(|| {
             let is_place = |name: &String| name.split_once('/').is_some_and(|(region, _)| REGIONS.contains(&region));

@@ -1,5 +1,4 @@
-//! Passes rows in the API's format to the use case for many links, and counts and keeps its outcomes. Bulk requests and
-//! the import page both do that.
+//! Creates links from rows in the API's format, and counts the outcomes. Bulk requests and the import page share this.
 
 use std::sync::Arc;
 
@@ -25,8 +24,8 @@ use crate::http::state::{Api, RequestId};
 use crate::http::wire::links::CreateLinkRequest;
 use crate::http::wire::links::mode::ModeRequest;
 
-/// What a row weighs at least. With this, an owner's share has room for all rows that are created at the same time, and
-/// all shares together fit into the queue for new links.
+/// The minimum number of bytes charged for a row. It is low enough that an owner's memory limit covers all rows that
+/// are created concurrently, and high enough that the rows of all senders fit into the queue for new links.
 const LEAST_WEIGHT: usize = 8 << 10;
 
 pub(crate) type Outcome = bulk::Outcome<Arc<Problem>>;
@@ -40,10 +39,10 @@ pub(crate) struct LinkDraft {
 /// The link of an imported row. In a dry run, a new link has no code or short URL.
 #[derive(Default)]
 pub struct Made {
-    /// Its alias, or its code if it has none.
+    /// The link's alias, or its code if it has none.
     pub code: String,
     pub short_url: String,
-    /// Whether it is new. For a repeated row, whether it was new the first time.
+    /// Whether the link is new. For a retried row, whether the first attempt created the link.
     pub created: bool,
     pub update: Update,
 }
@@ -85,7 +84,7 @@ impl Draft for LinkDraft {
     }
 }
 
-/// Returns the outcomes in the order of the rows, and what is left of the sender's allowance.
+/// Creates the rows' links. Returns the outcomes in the order of the rows, and what is left of the sender's rate limit.
 pub(crate) async fn create_all(
     api: &Api,
     creator: Creator,
@@ -103,7 +102,7 @@ pub(crate) async fn create_all(
         }
         bulk::Outcome::Failed(problem) => {
             count(&api.link_metrics, Err(&problem));
-            // Rows that fail because of the server usually have the same cause.
+            // Log only the first server error, because the other rows usually fail for the same reason.
             if problem.kind().status().is_server_error() && !std::mem::replace(&mut has_logged, true) {
                 let work = Work { purpose: Purpose::NewLinks, method: "POST", name: BULK };
                 api.failures.note(work, &problem, request_id, TraceContext::current().as_ref());

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use crate::http::error::{Problem, ProblemKind};
 
-/// How many bytes the errors of one request may take with their own details. That is enough for about 10,000.
+/// The memory budget for the detailed errors of one bulk request, in bytes. It is enough for about 10,000 errors.
 const DETAILED: usize = 4 << 20;
 /// The bytes that an error takes besides its texts.
 const OVERHEAD: usize = 256;
 
-/// The errors so far. Equal ones are kept once.
+/// The errors of one bulk request, deduplicated.
 #[derive(Debug, Default)]
 pub(super) struct Refusals {
     known: HashMap<(ProblemKind, Option<String>, String), Arc<Problem>>,
@@ -18,14 +18,14 @@ pub(super) struct Refusals {
 }
 
 impl Refusals {
-    /// Keeps an error. If there are too many different ones, it gets the general explanation of its kind as its detail.
+    /// Interns an error. Once the memory budget is spent, a new error's detail is replaced by a general explanation.
     pub(super) fn keep(&mut self, problem: Problem) -> Arc<Problem> {
         let (kind, field) = (problem.kind(), problem.invalid_field().map(str::to_owned));
         let exact = (kind, field.clone(), problem.detail().to_owned());
         if self.bytes < DETAILED || self.known.contains_key(&exact) {
             return self.insert(exact, || problem);
         }
-        // The names of unknown fields can all differ too.
+        // Field names need a budget too, because each row can have a different unknown field.
         let field = field.filter(|field| {
             self.bytes < DETAILED + DETAILED / 8 || self.known.contains_key(&(kind, Some(field.clone()), String::new()))
         });

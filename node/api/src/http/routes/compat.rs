@@ -37,31 +37,31 @@ pub(crate) fn routes() -> Router<Arc<Api>> {
     shlink::routes().route(yourls::PATH, get(yourls::answer).post(yourls::answer))
 }
 
-/// Charges the request to its sender, now that this is known.
+/// Unwraps the result of a token check, and charges the request's memory to the token's owner.
 fn accept(found: Result<Holder, TokenError>) -> Result<Holder, Problem> {
     let holder = found?;
     account::identify(holder.caller().owner);
     Ok(holder)
 }
 
-/// Refuses an address that has guessed too often.
+/// Refuses an IP address that has sent too many unknown codes or API keys.
 fn admit(api: &Api, request: &Parts) -> Result<(), Problem> {
     request.extensions.get::<Sender>().map_or(Ok(()), |Sender(sender)| Ok(api.clients.limits.admit(*sender)?))
 }
 
-/// The same before a request whose answer reveals whether a link exists. Admins needn't guess.
+/// Applies the rate limit on guesses to a request that reveals whether a link exists. Admins are exempt.
 fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Problem> {
     if holder.caller().scopes.allow(Scope::Admin) { Ok(()) } else { admit(api, request) }
 }
 
-/// The link with this name on a domain, if the holder may read it.
+/// The link with this name on a domain, if the token's `holder` may read it.
 async fn find(api: &Api, request: &Parts, holder: &Holder, names: NameSet, name: &str) -> Result<Link, Problem> {
     admit_guess(api, request, holder)?;
     let reader = holder.reader()?;
     links::find(api, &unique_name(api, holder, names, name).await?, &reader).await
 }
 
-/// A name that finds the same link without its domain.
+/// Resolves a name on an additional short domain to the link's generated code, which is unique across domains.
 async fn unique_name(api: &Api, holder: &Holder, names: NameSet, name: &str) -> Result<String, Problem> {
     if names == NameSet::FIRST {
         return Ok(name.to_owned());
@@ -84,7 +84,7 @@ async fn clicks(api: &Api, holder: &Holder, link: &Link) -> Result<u64, Problem>
     Ok(api.stats.totals(&reader, std::slice::from_ref(link)).await?.into_values().sum())
 }
 
-/// Takes one link from the allowance of the holder's key.
+/// Counts one new link against the rate limit of the holder's API key.
 async fn take_one(api: &Api, holder: &Holder, author: Author) -> Result<Option<Allowance>, Problem> {
     let limits = &api.clients.limits;
     Ok(Creator::new(limits, author, Credential::key(holder.key())).take_one(limits).await?)
@@ -97,14 +97,15 @@ fn with_allowance(mut response: Response, allowance: Option<&Allowance>) -> Resp
     response
 }
 
-/// Makes a title fit. Programs send that of a web page, which their user can't change, so it must not cost the link.
+/// Truncates a title and replaces its control characters. Clients send the target page's title, which their user can't
+/// edit, so an invalid title must not fail the request.
 fn fit_title(text: &str) -> Option<String> {
     let spaced = text.trim().chars().map(|c| if c.is_control() { ' ' } else { c });
     let title: String = spaced.take(MAX_TITLE_LENGTH).collect();
     Some(title).filter(|title| !title.trim().is_empty())
 }
 
-/// Completes an answer. If it is or becomes a problem, `wording` writes it.
+/// Adds the security headers, and attaches `wording`, which formats any error of the handler or the middleware.
 fn finish(
     outcome: Result<Response, Problem>,
     wording: impl Fn(&Problem) -> Option<Response> + Send + Sync + 'static,
@@ -114,7 +115,7 @@ fn finish(
     response
 }
 
-/// The URL of the request can contain a token, and the answer users' text.
+/// Disables caching, referrers and MIME sniffing: the URL can contain a token, and the body can contain users' text.
 fn protect(mut response: Response) -> Response {
     for (name, value) in [
         (header::CACHE_CONTROL, "no-store"),

@@ -34,7 +34,7 @@ pub(crate) async fn file(
         Problem::new(ProblemKind::Internal, "the documentation can't be shown").caused_by(source)
     })?;
     let file = file.ok_or_else(|| Problem::new(ProblemKind::NotFound, "the documentation has no such page"))?;
-    // A node that serves only IDs has no pages.
+    // Add a link back to the front page, unless the node serves only IDs and so has no front page.
     let is_page = file.content_type.starts_with("text/html") && api.sessions.is_some();
     let content = if is_page { with_way_back(&api, &file.bytes).into_bytes().into() } else { file.bytes };
     Ok((PROTECTION, [(header::CONTENT_TYPE, file.content_type)], content))

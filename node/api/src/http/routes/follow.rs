@@ -42,13 +42,13 @@ use crate::http::visitors::{agent, is_scan_marker, named_country, origin, profil
 /// Only the visitor's browser may store the redirect, and it must ask each time whether it is still valid. So a changed
 /// target takes effect immediately.
 const REVALIDATE: HeaderValue = HeaderValue::from_static("private, no-cache");
-/// Each visit counts, so no response may come from a cache.
+/// For responses that must never be cached, such as redirects of links with a visit limit or a password.
 const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 /// The value 1 means that the proxy in front may send this request more than once (RFC 8470).
 const EARLY_DATA: HeaderName = HeaderName::from_static("early-data");
-/// The query that the button on the page for a limited link adds to the URL.
+/// The query parameter with which a visitor confirms following a link that has a visit limit.
 const CONTINUE: &str = "continue=1";
-/// The beginning of the parameter in which that page passes on the site from which the visitor came.
+/// The query parameter in which the confirmation page passes on the visitor's original referrer.
 const CONTINUE_FROM: &str = "continue_from=";
 /// The header in which programs send the password of a link.
 const PASSWORD: HeaderName = HeaderName::from_static("x-link-password");
@@ -186,7 +186,7 @@ pub(crate) fn from_memory(api: &Api, uri: &Uri, headers: &HeaderMap, peer: IpAdd
     };
     let redirect = Redirect::new(api, to, true).ok()?;
     if api.clients.limits.depend_on_address() {
-        // Each node counts visitors in its own memory, so this never has to wait.
+        // The rate limits for visitors are kept in the node's memory, so `admit` completes without waiting.
         let sender = Sender(Client::at(api.clients.address(peer, headers)));
         admit(api, Some(Extension(sender))).now_or_never()?.ok()?;
     }
@@ -222,7 +222,7 @@ async fn answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Re
     retry_if_changed(|| try_answer(api, request, password)).await
 }
 
-/// `None` if the link has changed in the meantime.
+/// One attempt to follow or preview a link. `None` if the link has changed meanwhile, and the caller must retry.
 async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Result<Option<Response>, Problem> {
     let path = request.uri.path().trim_start_matches('/');
     let bare = trim_punctuation(path);
@@ -232,7 +232,7 @@ async fn try_answer(api: &Api, request: &Parts, password: Option<&str>) -> Resul
     let host = hosts::requested(api, &request.uri, &request.headers, peer(request));
     let located = api.resolve.locate_at(&api.short_domains, host, name).await.inspect_err(|_| count(api, None))?;
     let rest = located.as_ref().and_then(|located| located.rest_at).map_or("", |at| &path[at..]);
-    // In a path that is passed on, such as `/wiki/C++`, a plus has no meaning.
+    // In a forwarded path, such as `/wiki/C++`, a final plus doesn't ask for a preview.
     let is_preview = previewed.is_some() && rest.is_empty();
     let now = UnixMs::from_clock(api.clock.unix_ms());
     let name = percent_decode_str(name).decode_utf8_lossy();
@@ -283,7 +283,7 @@ impl Attempt<'_> {
     /// Counts the visit, and redirects to `url`. `None` if the link has changed.
     async fn redirect(&self, link: Arc<Link>, tier: Tier, url: &TargetUrl) -> Result<Option<Response>, Problem> {
         let Self { api, request: Parts { method, uri, headers, .. }, .. } = self;
-        // Bots don't get the redirect of a limited link, because they would follow it.
+        // If a link has a visit limit, bots get the confirmation page, so that they don't use up visits.
         let may_use_up = link.content.as_ref().is_some_and(|content| content.limit.is_none())
             || is_confirmed(uri)
             || link.options().password_hash.is_some()
@@ -346,7 +346,7 @@ impl Attempt<'_> {
     fn miss(&self, missed: &Follow) -> Problem {
         if !self.is_preview {
             count(self.api, Some(missed));
-            // Scanners request names such as `wp-login.php` all day, which would displace people's typing errors.
+            // Skip names like `wp-login.php`: scanners would push people's typos out of the missing-code statistics.
             if *missed == Follow::Missing && !self.name.contains(['.', '/']) && self.name.parse::<Alias>().is_ok() {
                 let host = self.api.short_domains.of_request(self.host).map(|domain| format!("{}/", domain.host));
                 self.record(Target::Missing((host.unwrap_or_default() + self.name).into()), "");
@@ -373,12 +373,12 @@ fn peer(request: &Parts) -> Option<IpAddr> {
     request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip())
 }
 
-/// Whether the visitor has pressed the button on the page for a limited link.
+/// Whether the visitor has pressed the button on the confirmation page of a link with a visit limit.
 fn is_confirmed(uri: &Uri) -> bool {
     uri.query().is_some_and(|query| query.split('&').any(|pair| pair == CONTINUE))
 }
 
-/// The site from which a visitor came before they pressed that button.
+/// The visitor's original referrer, which the confirmation page passes on in `continue_from`.
 fn confirmed_from(uri: &Uri) -> Option<String> {
     let query = uri.query().filter(|_| is_confirmed(uri))?;
     let pair = query.split('&').find(|pair| pair.starts_with(CONTINUE_FROM))?;
@@ -390,10 +390,11 @@ fn record(api: &Api, visit: Visit<'_>, headers: &HeaderMap, uri: &Uri, peer: Opt
     let sender = || peer.map(|peer| api.clients.address(peer, headers));
     let country = named_country(api, headers, peer);
     let profile = if visit.is_person { profile(headers, uri.query(), sender(), country) } else { None };
-    // Without a profile, the short URL's own campaign isn't counted, but it still replaces that of the target.
+    // UTM parameters in the short URL override the target's. They aren't recorded for an untracked visitor (no
+    // profile), so that click has no campaign at all.
     let is_replaced = profile.is_none() && uri.query().is_some_and(|query| query.contains("utm_"));
     let target_query = if is_replaced { "" } else { visit.target_query };
-    // The `User-Agent` of a profile is looked at later, while no visitor waits.
+    // If there is a profile, bots are detected later in the background, so the redirect needn't parse `User-Agent`.
     let is_person = visit.is_person && (profile.is_some() || agent(headers).kind == AgentKind::Person);
     let is_scan = uri.query().is_some_and(|query| query.split('&').any(is_scan_marker));
     api.clicks.record(Visit { target_query, is_person, is_scan, profile, ..visit });

@@ -21,7 +21,7 @@ use crate::http::error::{Problem, ProblemBody};
 use crate::http::extract::{Authenticated, JsonBody, namespace_name};
 use crate::http::state::IdApi;
 
-/// Writing more IDs than this takes milliseconds.
+/// Serializing more IDs than this takes milliseconds, so longer lists need a permit for CPU-heavy work.
 const SHORT_LIST: u64 = 10_000;
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
@@ -169,8 +169,8 @@ pub(crate) async fn answer(
     Ok(respond(JSON, if is_quick { write() } else { Box::pin(api.capacity.compute(write)).await? }, spare))
 }
 
-/// hyper reuses the response's table of headers for the next request. So with the request's table as `spare`, no new
-/// one is allocated.
+/// Builds a response. Pass the request's header map as `spare`: hyper recycles the response's map for the next request,
+/// so no map is allocated.
 fn respond(content_type: HeaderValue, body: Vec<u8>, mut spare: HeaderMap) -> Response {
     spare.clear();
     spare.insert(header::CONTENT_TYPE, content_type);

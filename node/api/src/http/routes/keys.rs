@@ -24,8 +24,7 @@ use crate::http::state::Api;
 
 /// For how many seconds a rotated key keeps working by default.
 const DEFAULT_GRACE_S: u32 = 86_400;
-/// Owners that exist from the start. A key belongs to one of them only if the request names it as the owner, not
-/// because the key has the same name.
+/// Owners that always exist. A new API key gets one of them only through an explicit `owner`, never through its name.
 const BUILT_IN_OWNERS: [&str; 2] = ["anonymous", "admin"];
 
 /// A request for an API key.

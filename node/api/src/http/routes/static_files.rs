@@ -11,7 +11,7 @@ use crate::http::error::{Problem, ProblemKind};
 use crate::http::hosts;
 use crate::http::state::IdApi;
 
-/// A file. Browsers can keep it if its address contains the current version.
+/// Serves a static file. Browsers may cache it for a year if `?v=` has the current version.
 pub(crate) async fn file(
     State(api): State<Arc<IdApi>>,
     name: Result<Path<String>, PathRejection>,
@@ -21,7 +21,7 @@ pub(crate) async fn file(
     let brand = of_domain.as_ref().unwrap_or(&api.settings.brand);
     let name = name.map_or_else(|_| String::new(), |name| name.0);
     let file = brand.file(&name).ok_or_else(|| Problem::new(ProblemKind::NotFound, "there is no such file"))?;
-    // During an update, the page may come from a node with other files.
+    // During a rolling upgrade, the page may come from a node with another version of this file.
     let is_current = request.uri().query().and_then(|query| query.strip_prefix("v=")) == Some(brand.version.as_str());
     let headers = [
         (header::CONTENT_TYPE, file.media_type),

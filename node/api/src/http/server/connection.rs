@@ -79,7 +79,7 @@ impl Connections {
     /// Serves a connection until it ends. An error only ends the connection: the client disconnected, was too slow, or
     /// doesn't speak HTTP.
     async fn serve(&self, stream: TcpStream, peer: SocketAddr) {
-        // Responses are small, so none should wait until the previous one is acknowledged.
+        // Turn off Nagle's algorithm, so that a small response doesn't wait for the previous response's ACK.
         if stream.set_nodelay(true).is_err() {
             return;
         }

@@ -17,11 +17,12 @@ use futures_util::task::AtomicWaker;
 const POLLING: u8 = 1;
 const WOKEN: u8 = 2;
 
-/// The wakes of one connection. Until [`OwnWakes::start_catching`], it costs nothing, so redirects don't pay for it.
+/// Intercepts a connection's wake-ups of its own task. It is inactive until [`OwnWakes::start_catching`], so redirects
+/// don't pay for it.
 #[derive(Debug, Default)]
 pub(super) struct OwnWakes(OnceLock<(Arc<Catcher>, Waker)>);
 
-/// Stands between the connection and its task.
+/// A waker that only sets a flag while the connection is being polled, and otherwise wakes the task.
 #[derive(Debug, Default)]
 struct Catcher {
     state: AtomicU8,
@@ -29,7 +30,7 @@ struct Catcher {
 }
 
 impl OwnWakes {
-    /// Takes effect with the next poll.
+    /// Starts to intercept wake-ups, from the next poll on.
     pub(super) fn start_catching(&self) {
         self.0.get_or_init(|| {
             let catcher = Arc::<Catcher>::default();
@@ -37,7 +38,7 @@ impl OwnWakes {
         });
     }
 
-    /// Polls the connection, at most twice. One that wakes itself again wants to let other tasks run.
+    /// Polls the connection, and once more if it woke itself. A second self-wake is treated as a real yield.
     pub(super) fn poll<F: Future>(&self, mut connection: Pin<&mut F>, context: &mut Context<'_>) -> Poll<F::Output> {
         let Some((catcher, waker)) = self.0.get() else { return connection.poll(context) };
         catcher.task.register(context.waker());
@@ -82,8 +83,8 @@ mod tests {
         }
     }
 
-    /// Runs a connection that wakes itself in its first `own` polls. Returns the number of its polls, the wakes of
-    /// its task until then, and those after a wake from outside.
+    /// Polls a connection that wakes itself in its first `own` polls. Returns the number of polls, and how often the
+    /// task was woken before and after one external wake-up.
     fn run(own: u8) -> (u8, u8, u8) {
         let (task, wakes) = (Arc::<Task>::default(), OwnWakes::default());
         wakes.start_catching();

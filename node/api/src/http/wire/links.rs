@@ -140,7 +140,7 @@ impl CreateLinkRequest {
         Self { url, ..Self::default() }
     }
 
-    /// The request for a link that is empty but for this change.
+    /// A create request with the fields that `change` sets, and defaults for the rest.
     pub fn from_change(change: UpdateLinkRequest) -> Self {
         let UpdateLinkRequest {
             url,
@@ -181,13 +181,14 @@ impl CreateLinkRequest {
         }
     }
 
-    /// The same from a form, which asks before other names get a new target. A separate link is never a reused one.
+    /// Marks a request as coming from a web form, which reclaims a deleted link only if the user lists all its names.
+    /// `is_separate` forbids reusing an existing link.
     #[must_use]
     pub fn by_person(self, is_separate: bool) -> Self {
         Self { is_by_person: true, reuse: is_separate.then_some(false), ..self }
     }
 
-    /// The request as bytes. They are equal for requests that ask for the same.
+    /// The canonical JSON that is hashed for `Idempotency-Key`. Equivalent requests have equal bytes.
     pub(crate) fn canonical(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("strings, numbers and lists are always valid JSON")
     }
@@ -210,7 +211,7 @@ impl CreateLinkRequest {
         self.validate_on(domain, author, idempotency)
     }
 
-    /// All names that the link would have, unless it has too many and is refused.
+    /// All names that the link would have. Lists above the limit are truncated, because validation refuses them anyway.
     pub(crate) fn names(&self) -> Vec<&str> {
         let further = self.restore.iter().flat_map(|restore| {
             restore.drawn_code.iter().chain(restore.former_codes.iter().flatten().take(max_former_codes(true)))
@@ -380,7 +381,7 @@ impl DisabledBody {
 
 fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
     let given = given.unwrap_or_default();
-    // The exact limit depends on the link and the sender.
+    // Only an upper bound is checked here. The exact limit on names depends on the link and the sender.
     if given.len() > max_former_codes(true) {
         let detail = format!("a link can have at most {} other or former names", max_former_codes(false));
         return Err(Problem::field(ProblemKind::InvalidAlias, "other_names", detail));
@@ -394,7 +395,7 @@ fn other_names(given: Option<Vec<String>>) -> Result<Vec<Alias>, Problem> {
     given.iter().map(parse).collect()
 }
 
-/// The hash of a request is stored for a day, and is fast to compute. So it must not depend on a password.
+/// Serializes a password as `true`. The request's SHA-256 is stored for a day, and would be easy to brute-force.
 fn hide<T, S: Serializer>(_: &T, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_bool(true)
 }

@@ -35,7 +35,7 @@ pub async fn on_domain(api: &Api, host: Option<&str>) -> Result<OnDomain, Proble
     }
 }
 
-/// The position in a cursor of the bin.
+/// Decrypts a pagination cursor for the list of deleted links (the bin).
 pub fn position(api: &Api, cursor: Option<&str>) -> Result<Option<ListPosition>, Problem> {
     let unknown = || Problem::new(ProblemKind::InvalidQuery, "this `cursor` is unknown; begin with the first page");
     cursor.map(|cursor| api.cursors.open(cursor).ok_or_else(unknown)).transpose()
@@ -46,7 +46,7 @@ pub fn parse_logo(image: &[u8]) -> Result<Logo, Problem> {
     Logo::new(image).map_err(|error| Problem::field(ProblemKind::InvalidField, "logo", error.to_string()))
 }
 
-/// The host in a path. It is empty if it isn't UTF-8, and no domain has that.
+/// The host in a path parameter. Invalid UTF-8 gives an empty string, which matches no domain.
 pub fn in_path(host: Result<Path<String>, PathRejection>) -> String {
     host.map(|host| host.0).unwrap_or_default()
 }

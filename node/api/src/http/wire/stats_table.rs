@@ -16,16 +16,16 @@ const HEADERS: [(HeaderName, &str); 4] = [
     (header::CACHE_CONTROL, "no-store"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
-/// The mark in front tells Excel that the text is UTF-8.
+/// The header row. Its byte order mark tells Excel that the text is UTF-8.
 const TITLES: &[u8] = "\u{feff}group,value,people,bots,visitors\n".as_bytes();
 const WRITABLE: &str = "memory can always be written";
 
-/// A table with a row for each interval, and then for each value.
+/// A CSV file with a row for each time interval, followed by a row for each referrer, country and so on.
 #[derive(Debug)]
 pub struct Table(Writer<Vec<u8>>);
 
 impl Table {
-    /// Begins with the intervals.
+    /// A table with the header and one row for each time interval.
     pub fn new(calendar: &Calendar, interval: Interval, figures: &Figures) -> Self {
         let mut table = WriterBuilder::new().quote_style(QuoteStyle::Always).from_writer(TITLES.to_vec());
         for (start, counts) in calendar.starts().iter().zip(&figures.intervals) {
@@ -37,7 +37,7 @@ impl Table {
         Self(table)
     }
 
-    /// Adds the clicks with a value of a group. `None` stands for all values without a row of their own.
+    /// Adds a row, such as the clicks for the `value` `DE` in the `group` `country`. `None` is written as `(others)`.
     pub fn add_value(&mut self, group: &str, value: Option<&str>, people: u64) {
         let value = match value {
             None => "(others)".to_owned(),
@@ -47,7 +47,7 @@ impl Table {
         self.0.write_record([group, &value, &people.to_string(), "", ""]).expect(WRITABLE);
     }
 
-    /// Adds a note for each of these kinds that had too many values to keep all.
+    /// Adds a warning for each of `kinds` (referrer, country, …) whose list of values was truncated.
     pub fn note_cuts(&mut self, figures: &Figures, kinds: impl IntoIterator<Item = Kind>) {
         for kind in kinds.into_iter().filter(|kind| figures.values.is_cut(*kind)) {
             self.add_note(&format!("{} had too many values to keep all, so each can lack clicks.", kind.name()));

@@ -1,4 +1,4 @@
-//! The page that asks before links are disabled, deleted or handed over, or more are changed than the list showed.
+//! The confirmation page for disabling, deleting or handing over links, and for changing more links than were ticked.
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -14,14 +14,14 @@ use super::{Action, ActionForm};
 use crate::bin::{receiving_teams, team_names};
 use crate::links::links;
 
-/// How many of all links that match are named.
+/// How many links the page lists as examples if all matching links are selected.
 const NAMED: usize = 10;
 
 #[derive(Template)]
 #[template(path = "links_ask.html")]
 struct AskPage {
     layout: Layout,
-    /// The short URLs as people write them.
+    /// The short URLs of the selected links, without their scheme.
     names: Vec<String>,
     /// Such as `3,180 links`.
     count: String,

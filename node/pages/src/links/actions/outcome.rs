@@ -13,7 +13,7 @@ use super::ActionForm;
 use super::selection::name_of;
 use crate::links::links;
 
-/// How many links that failed are named: on the page, and in the text of an error.
+/// How many failed links the result page lists. An error message quotes only [`QUOTED`].
 const LISTED: usize = 100;
 const QUOTED: usize = 5;
 
@@ -31,9 +31,9 @@ struct FailedPage {
     layout: Layout,
     /// Such as `2 links weren’t tagged`.
     heading: String,
-    /// What became of the others.
+    /// A sentence about the links that succeeded, such as `60 links were tagged.`
     others: Option<String>,
-    /// The short URLs as people write them, and the reasons.
+    /// The short URL and the error message of each failed link.
     failures: Vec<(String, String)>,
     unlisted: u64,
     back: String,

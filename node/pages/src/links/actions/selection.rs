@@ -1,4 +1,4 @@
-//! Which links an action is about: all that a list or the bin has, and what people call them.
+//! Resolves "select all" in the list or the bin to link codes, and codes to short URLs for display.
 
 use indexmap::IndexSet;
 use stint_api::http::error::{Problem, ProblemKind};
@@ -17,19 +17,20 @@ use crate::own_links;
 
 /// How many links that match a list can be changed at once.
 const MAX_SELECTED: usize = 10_000;
-/// Links that one sender deletes with less time between them were deleted together, in milliseconds.
+/// Deletions by the same user that are less than this many milliseconds apart count as one bulk deletion.
 const TOGETHER: i64 = 2000;
 
-/// The links that went to the bin last, in one go.
+/// The most recent bulk deletion in the bin.
 pub(super) struct LastDeletion {
     pub(super) count: usize,
     pub(super) by: Option<String>,
-    /// When the first of them was deleted.
+    /// When the first link of this bulk deletion was deleted.
     pub(super) since: UnixMs,
 }
 
 impl ActionForm {
-    /// Selects the links on all pages. Also returns the last deletion, if the bin has older links too.
+    /// Fills `code` with all links that match the filter. For a restore, also returns the most recent bulk deletion,
+    /// unless that covers the whole selection.
     pub(super) async fn select_all(&mut self, api: &Api, session: &Session) -> Result<Option<LastDeletion>, Problem> {
         self.counted_at.get_or_insert(UnixMs::from_clock(api.clock.unix_ms()).get());
         let filter = Filter::parse(&self.list)?;
@@ -52,7 +53,8 @@ impl ActionForm {
         Ok(None)
     }
 
-    /// The bin can't be narrowed down, so of a very full one, this takes the links that were deleted last.
+    /// Selects the restorable links in the bin. The bin has no filters, so above [`MAX_SELECTED`] this takes the most
+    /// recently deleted links instead of failing.
     async fn select_in_bin(
         &mut self,
         api: &Api,
@@ -85,7 +87,7 @@ impl ActionForm {
     }
 }
 
-/// The short URL of a link as people write it, and whether it was deleted. One that is gone for good has only its code.
+/// A link's short URL without its scheme, and whether the link is deleted. A link that is erased is named by `code`.
 pub(super) async fn name_of(api: &Api, session: &Session, code: &str) -> Result<(String, bool), Problem> {
     let reader = session.permit()?;
     let link = match find(api, code, &reader).await {

@@ -33,14 +33,14 @@ use crate::http::new_links;
 use crate::http::state::Api;
 use crate::problem::links::refused;
 
-/// The version of Shlink whose answers these are. Clients read it to decide what they can send.
+/// The version of Shlink that this API emulates. Clients read it to decide what they can send.
 const VERSION: &str = "5.1.5";
 /// `findIfExists` looks at this many of the newest links that contain the target.
 const MAX_COMPARED: usize = 1000;
 
 pub(super) fn routes() -> Router<Arc<Api>> {
     let unversioned = Router::new().route("/rest/health", get(health)).route("/rest/{*path}", any(left_out));
-    // Shlink answers in the same way under all three.
+    // Shlink behaves the same under all three version prefixes.
     ["/rest/v1", "/rest/v2", "/rest/v3"].into_iter().fold(unversioned, |router, base| {
         router
             .route(&format!("{base}/health"), get(health))
@@ -94,7 +94,8 @@ async fn create_or_find(api: &Api, holder: &Holder, author: Author, given: &Give
     Ok((Arc::unwrap_or_clone(created.link), created.created))
 }
 
-/// The oldest link that has all given values. `reuse` can't find it, because Shlink's links pass on the query.
+/// Implements `findIfExists`: the oldest link that has all given values. Stint's `reuse` can't do this, because it
+/// skips links with options, and Shlink's links set `forward_query`.
 async fn find_existing(api: &Api, reader: &Permit<ReadLinks>, given: &Given) -> Result<Option<Link>, Problem> {
     let wanted = given.wanted()?;
     let search = Some(given.slug()?.unwrap_or_else(|| wanted.url.to_string()));
@@ -121,7 +122,7 @@ async fn shorten(State(api): State<Arc<Api>>, request: Request) -> Response {
         let holder = accept(api.tokens.in_url(token).await)?;
         let author = holder.shortener()?;
         let allowance = take_one(&api, &holder, author).await?;
-        // Only a key that may write links can give them options.
+        // `forwardQuery` is on only if the API key has the scope `links:write`, which link options need.
         let given = Given::of_url(query.get("longUrl"), holder.author().is_ok());
         let (link, _) = create_or_find(&api, &holder, author, &given).await?;
         let accepted = request.headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()?.split(',').next());
@@ -174,7 +175,7 @@ async fn authenticate(api: &Api, request: &Parts) -> Result<Holder, Problem> {
     accept(api.tokens.in_header(key).await)
 }
 
-/// The parameters that one of the operations has. Shlink ignores all others.
+/// The query parameters that the supported operations use. All others are ignored, as in Shlink.
 fn query(request: &Parts) -> HashMap<String, String> {
     let pairs = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes()).into_owned();
     pairs.filter(|(name, _)| ["apiKey", "longUrl", "format", "domain"].contains(&name.as_str())).collect()

@@ -1,6 +1,6 @@
 //! `/yourls-api.php`: the API of YOURLS 1.10, as on a server that allows several short URLs for one long URL.
 //!
-//! A link can have this path as its alias. Requests that aren't [calls](is_call) are its visits.
+//! A link can have this path as its alias, so requests that aren't [API calls](is_call) follow that link.
 
 mod output;
 mod params;
@@ -33,7 +33,7 @@ use crate::http::state::Api;
 
 /// The path of the API.
 pub(crate) const PATH: &str = "/yourls-api.php";
-/// The versions of YOURLS and of its database whose answers these are.
+/// The versions of YOURLS and of its database schema that this API emulates.
 const VERSION: &str = "1.10.5";
 const DB_VERSION: &str = "507";
 const NOT_FOUND: &str = "Error: short URL not found";
@@ -83,7 +83,7 @@ async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> R
     let named = async {
         let (names, name) = name_in(api, params, called_names);
         let found = find(api, request, &holder, names, &name).await;
-        // A team can have links on a domain on which it can't create any. Its new ones are on the first domain.
+        // If the team can't create links on the called domain, its new links go to the first domain. Look there too.
         let (of_new_links, _) = name_in(api, params, own.map_or(NameSet::FIRST, |_| called_names));
         if found.as_ref().is_err_and(is_not_found) && of_new_links != names {
             return find(api, request, &holder, of_new_links, &name).await;
@@ -108,7 +108,7 @@ async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> R
     Ok(format.write(output))
 }
 
-/// The token is the signature, is hashed in it, or is the password of any user name.
+/// Accepts a token in three ways: as `signature`, hashed with `timestamp` as `signature`, or as `password`.
 async fn authenticate(api: &Api, request: &Parts, params: &Params) -> Result<Holder, Problem> {
     match (params.get("signature"), params.get("timestamp"), params.get("password")) {
         ("", _, "") => Err(Problem::new(ProblemKind::Unauthorized, "send the token of an API key as `signature`")),
@@ -130,7 +130,7 @@ async fn shorten(
     let (url, alias) = (params.get("url"), Some(params.get("keyword")).filter(|keyword| !keyword.is_empty()));
     let author = if alias.is_some() { holder.author() } else { holder.shortener() }?;
     let allowance = take_one(api, holder, author).await?;
-    // YOURLS refuses its own short URLs. With `reuse`, Stint would return their links.
+    // YOURLS refuses to shorten its own short URLs. Stint does so only without `reuse`, so turn that off for them.
     let is_own = url.parse::<TargetUrl>().is_ok_and(|url| api.targets.own_host.matching_host(&url).is_some());
     let (host, label) = (domain.map(|it| &it.host), fit_title(params.get("title")));
     let body = json!({ "url": url, "alias": alias, "domain": host, "title": label, "reuse": !is_own });
@@ -166,7 +166,7 @@ fn expand(api: &Api, link: &Link) -> Output {
     Output::ok(fields, url)
 }
 
-/// The parameter `shorturl` is a short URL, or only the name on the `called` domain.
+/// The domain and link name in the parameter `shorturl`, which is a full short URL or a name on the `called` domain.
 fn name_in(api: &Api, params: &Params, called: NameSet) -> (NameSet, String) {
     let given = params.get("shorturl");
     let in_url = given.parse().ok().and_then(|url| api.targets.own_host.name_in(&url));
@@ -174,7 +174,8 @@ fn name_in(api: &Api, params: &Params, called: NameSet) -> (NameSet, String) {
     (names, percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// The further domain whose host was called, and that host's names. YOURLS has no parameter for this.
+/// The additional short domain in the request's `Host`, and the set of link names that this host serves. YOURLS has no
+/// parameter for the domain.
 fn called_domain(api: &Api, request: &Parts) -> (Option<Arc<ShortDomain>>, NameSet) {
     let peer = request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
     let host = hosts::requested(api, &request.uri, &request.headers, peer);
@@ -196,7 +197,7 @@ fn abbreviate(text: &str) -> String {
     if text.chars().count() > 60 { text.chars().take(55).chain("[...]".chars()).collect() } else { text.to_owned() }
 }
 
-/// A problem in the words of YOURLS. `name` is that of the link which was asked for.
+/// Formats a problem as a YOURLS error. `name` is the requested link's name.
 fn refusal(problem: &Problem, params: &Params, name: &str) -> Output {
     let (action, fields) = (params.get("action"), Fields::default());
     let (status, fields, simple) = if problem.kind() == ProblemKind::Unauthorized {
@@ -237,7 +238,7 @@ fn refusal_to_shorten(problem: &Problem, keyword: &str) -> Output {
         .with("message", message)
         .with("errorCode", status.as_str())
         .with("statusCode", status.as_str());
-    // Plugins ignore the status, and would take any text for the short URL.
+    // The plain-text body stays empty: plugins ignore the status, and would take any text for the short URL.
     Output { status, fields, simple: String::new() }
 }
 

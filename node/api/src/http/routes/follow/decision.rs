@@ -11,8 +11,8 @@ use stint_model::domain::timestamp::UnixMs;
 use crate::http::error::ProblemKind;
 use crate::http::visitors::is_prefetch;
 
-/// A request that has passed the rules that need no link. They come before a link is read, because a refused request
-/// doesn't count as a guess.
+/// Proof that a request has passed the checks that need no link. They run before the lookup: a refused request doesn't
+/// count as a guess, so it must not reveal whether the link exists.
 #[derive(Clone, Copy)]
 pub(super) struct Screened(());
 
@@ -21,7 +21,7 @@ pub(super) struct Screened(());
 pub(super) enum Wish {
     /// Only the redirect: it is a GET or HEAD of the link's name.
     Redirect,
-    /// It asks for a preview, has a longer path, or sends a form.
+    /// The request asks for a preview, has a path after the link's name, or submits a password form.
     More,
 }
 
@@ -30,7 +30,7 @@ pub(super) enum Wish {
 pub(super) enum Decision<'a> {
     /// Redirect to this target. The browser may store the response.
     Redirect(&'a TargetUrl),
-    /// The link leads to this target, but its options, its limit or the wish can change the response.
+    /// The link leads to this target, but its options, its visit limit or [`Wish::More`] can change the response.
     Depends(&'a TargetUrl),
     /// The link leads to a blocked domain.
     Blocked,
@@ -39,10 +39,10 @@ pub(super) enum Decision<'a> {
 }
 
 impl Screened {
-    /// Checks a request. `previewed` is the path before the plus, if it ends with one.
+    /// Refuses prefetches of redirects. If the path ends with `+`, `previewed` is the path without the `+`.
     #[inline]
     pub(super) fn new(headers: &HeaderMap, previewed: Option<&str>) -> Result<Self, ProblemKind> {
-        // Previews are allowed, but after a slash, the plus may belong to a path that is passed on.
+        // Previews may be prefetched. But in `/wiki/C++`, the plus may be part of a forwarded path.
         if is_prefetch(headers) && previewed.is_none_or(|name| name.contains('/')) {
             return Err(ProblemKind::PrefetchRefused);
         }

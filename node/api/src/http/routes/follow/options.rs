@@ -15,7 +15,7 @@ use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
 use crate::http::visitors::{agent, is_scan_marker, named_country, origin};
 
-/// Refuses the visitor if the link has a password, and `given` is another one.
+/// Refuses the visitor if the link has a password, and `given` is missing or wrong.
 pub(super) async fn check_password(
     api: &Api,
     request: &Parts,
@@ -46,7 +46,8 @@ pub(super) async fn check_password(
     Err(problem.coming_from(origin(&request.headers)))
 }
 
-/// Where a link to `url` sends this visitor. `rest` is the path after the link's name. `None` if it can't be passed on.
+/// The final target for this visitor, after applying rules and forwarding. `rest` is the path after the link's name.
+/// `None` if `rest` can't be forwarded, for example because it contains `..`.
 pub(super) fn destination(
     api: &Api,
     request: &Parts,
@@ -66,8 +67,8 @@ pub(super) fn destination(
     forward(url, rest, query.split('&').filter(|parameter| !is_from_page(parameter) && !is_scan_marker(parameter)))
 }
 
-/// The query in which the statistics find the campaign of a visitor who is sent to `url`. Unless the target of a
-/// rule names a campaign, it is followed by the link's own, because the first value of each parameter counts.
+/// The query from which the statistics read the UTM parameters of a visitor who is sent to `url`. If a rule's target
+/// has no `utm_campaign`, the main target's parameters are appended as defaults: the first value of a name wins.
 pub(super) fn counted_query<'a>(link: &Link, url: &'a TargetUrl) -> Cow<'a, str> {
     if link.options().rules.is_empty() || url.query().split('&').any(|it| it.starts_with("utm_campaign=")) {
         return url.query().into();

@@ -20,7 +20,7 @@ use crate::http::error::Problem;
 use crate::http::html::format::without_scheme;
 use crate::http::html::layout::page;
 
-/// Parts of the crawlers' `User-Agent`, in lower case. No search engine, and no browser inside an app, sends one.
+/// Lower-case substrings of the preview crawlers' `User-Agent`. None matches a search engine or an in-app browser.
 const CRAWLERS: [&str; 13] = [
     "discordbot",
     "linkedinbot",
@@ -65,13 +65,14 @@ fn is_crawler(agent: &str) -> bool {
     is_mastodon || agent.starts_with("whatsapp") || CRAWLERS.iter().any(|crawler| agent.contains(crawler))
 }
 
-/// Keeps the preview and the redirect apart, even in a proxy that overrides `Cache-Control`.
+/// Adds `Vary: User-Agent`, so that even a proxy that overrides `Cache-Control` never mixes up preview and redirect.
 pub(super) fn vary_by_agent(response: &mut Response) {
     response.headers_mut().append(header::VARY, HeaderValue::from_static("User-Agent"));
 }
 
 impl Attempt<'_> {
-    /// `rest` is the path after the link's name. `None` if the link has changed.
+    /// Renders the Open Graph page for a crawler. `rest` is the path after the link's name. `None` if the link has
+    /// changed meanwhile.
     pub(super) async fn social_preview(
         &self,
         link: Arc<Link>,
@@ -90,7 +91,7 @@ impl Attempt<'_> {
         let is_blocked =
             |image: &ImageUrl| matches!(self.api.targets.check(image.url()), Err(TargetRefusal::Blocked(_)));
         let image = image.filter(|_| !link.options().social.image.as_ref().is_some_and(is_blocked));
-        // A network can send its readers to `og:url`, so that keeps the path and the campaign that were shared.
+        // Social networks may send readers to `og:url`, so it must include the shared URL's path and query.
         let query = self.request.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         let url = format!("{}{rest}{query}", self.api.encoded_short_url(link.domain(), &code));
         let title = title.unwrap_or(without_scheme(&short_url));

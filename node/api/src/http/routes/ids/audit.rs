@@ -50,7 +50,7 @@ pub(crate) struct AuditParams {
 struct Specs(HashMap<NamespaceName, NamespaceSpec>);
 
 impl Specs {
-    /// Converts a record to a line. The spec of a namespace that was created since is in that namespace's own record.
+    /// Converts a record to a line of JSON. Also remembers the spec in a `Namespace` record, for later grants.
     fn line(&mut self, record: AuditRecord) -> String {
         if let AuditEvent::Namespace { name, spec } = &record.event {
             self.0.insert(name.clone(), *spec);
@@ -94,7 +94,7 @@ async fn open(
     params: &AuditParams,
     end: impl Future<Output = ()> + Send + 'static,
 ) -> Result<Response, CoordinationError> {
-    // Reads the specs first. Namespaces that are created later have records that are still to come.
+    // Read the specs before the records. A namespace that is created afterwards has its spec in the stream.
     let namespaces = allocator.status().await?.namespaces;
     let specs = Specs(namespaces.into_iter().map(|namespace| (namespace.name, namespace.spec)).collect());
     let records = allocator.audit(params.after, params.follow).await?;

@@ -18,7 +18,8 @@ use crate::http::routes::namespaces::named;
 use crate::http::state::IdApi;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
-/// Whoever sends a body or a query probably wants more than one ID, and must not think that they have received more.
+/// The advice for requests with a body or query. They are refused, because the client probably wants several IDs, and
+/// must not assume that it got them.
 const USE_THE_OTHER_ROUTE: &str = "for several IDs or another format, use POST /api/v1/ids";
 
 /// Get one ID as text

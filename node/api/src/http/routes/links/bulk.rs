@@ -32,10 +32,10 @@ use crate::http::wire::links::CreateLinkRequest;
 
 /// The maximum number of rows in one request.
 const MAX_ROWS: usize = 100_000;
-/// The longest `Idempotency-Key`: each row has its own, which is this one, `#` and the row's index.
+/// The longest `Idempotency-Key` of a bulk request. It leaves room for each row's suffix, such as `#99999`.
 const LONGEST_IDEMPOTENCY_KEY: usize = 248;
 
-/// The body as it arrives.
+/// Reads the rows of a bulk request while its body arrives.
 struct BodyReader {
     api: Arc<Api>,
     party: Party,
@@ -43,7 +43,7 @@ struct BodyReader {
     pace: Pace,
     /// Splits the body into rows. `None` after the last row.
     rows: Option<Rows>,
-    /// Rows that have arrived and are not taken yet. An error is always the last.
+    /// Complete rows that wait to be parsed. An error can only be the last item.
     ready: VecDeque<Result<Vec<u8>, Problem>>,
 }
 
@@ -124,7 +124,7 @@ impl BodyReader {
             .map(|(number, draft)| Row { number, draft: if number < MAX_ROWS { draft } else { Err(too_many()) } })
     }
 
-    /// The next row. This waits until there is memory for it, and reads nothing more until then.
+    /// Parses the next row. While it waits for a memory permit, no more of the body is read (backpressure).
     async fn next(&mut self) -> Option<Result<(LinkDraft, Share), Problem>> {
         while self.ready.is_empty()
             && let Some(mut rows) = self.rows.take()

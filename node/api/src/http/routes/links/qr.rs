@@ -27,7 +27,7 @@ use crate::http::wire::parameters::{DEFAULT_MARGIN, MAX_MARGIN};
 const DEFAULT_SIZE: u32 = 512;
 const MIN_SIZE: u32 = 32;
 const MAX_SIZE: u32 = 2048;
-/// The image changes when the link is renamed.
+/// Caches must revalidate the image, because it changes when the link is renamed.
 const REVALIDATE: HeaderValue = HeaderValue::from_static("no-cache");
 
 /// The properties of the image.

@@ -18,11 +18,11 @@ use crate::http::error::Problem;
 use crate::http::state::Api;
 use crate::http::streams::stay_open;
 
-/// How often the number is read.
+/// How often the click total is polled.
 const READ_EVERY: Duration = Duration::from_secs(1);
-/// The stream ends then, because people may have signed out in another window. Browsers connect again by themselves.
+/// A stream's maximum duration, because the user may have signed out in another window. Browsers reconnect.
 const LONGEST: Duration = Duration::from_mins(10);
-/// nginx would keep events until it has several kilobytes.
+/// Turns off nginx's buffering, which would hold events back until there are several kilobytes.
 const UNBUFFERED: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
 

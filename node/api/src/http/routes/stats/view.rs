@@ -22,11 +22,11 @@ const DEFAULT_DAYS: u16 = 30;
 const DEFAULT_LIMIT: usize = 10;
 const MAX_LIMIT: usize = 1000;
 const MAX_TOP_LINKS: usize = 100;
-/// The groups that have the links and the tags with the most clicks.
+/// The values of the parameter `group` that ask for the top links and the top tags.
 const LINKS: &str = Kind::Code.name();
 const TAGS: &str = "tag";
 
-/// Valid parameters.
+/// The validated parameters of a request for statistics.
 pub(crate) struct StatsView {
     request: ReportRequest,
     interval: Interval,
@@ -35,7 +35,7 @@ pub(crate) struct StatsView {
     tops: Vec<&'static str>,
     limit: usize,
     campaign: Option<String>,
-    /// Whether all clicks of a tag's present links were asked for.
+    /// Whether the request has `tagged=now`: all clicks of the links that have the tag now.
     wants_current_links: bool,
     pub(crate) format: StatsFormat,
 }
@@ -45,7 +45,7 @@ fn refused(detail: impl Into<String>) -> Problem {
 }
 
 impl StatsParams {
-    /// The clicks that are meant.
+    /// The links whose clicks are counted, according to `owner`, `domain` and `tag`.
     pub(super) async fn selection(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
         let (whose, domain) = (whose(self.owner.as_deref())?, on_domain(api, self.domain.as_deref()).await?);
         let Some(tag) = &self.tag else { return Ok(Selection::links(reader, whose, domain)?) };
@@ -60,7 +60,7 @@ impl StatsParams {
         Ok(if self.tagged == Some(Tagged::Now) { api.stats.with_current_links(tag).await? } else { tag })
     }
 
-    /// The same, if their total is cheap enough to be read every second.
+    /// The selection for a live stream. Refuses filters whose total is too expensive to read every second.
     pub(super) async fn watched(&self, api: &Api, reader: &Permit<ReadLinks>) -> Result<Selection, Problem> {
         if self.tag.is_some() && self.tagged == Some(Tagged::Now) {
             return Err(refused("`tagged=now` can't be watched; leave it out"));
@@ -79,12 +79,12 @@ impl StatsParams {
         Ok(())
     }
 
-    /// Refuses the parameter `domain`, unless it says which link is meant.
+    /// Refuses the parameter `domain`, which the statistics of missing codes don't support.
     pub(super) fn refuse_domain(&self) -> Result<(), Problem> {
         self.domain.as_ref().map_or(Ok(()), |_| Err(refused("`domain` can't be used here; each code says its host")))
     }
 
-    /// Whether more is wanted than the clicks on each day.
+    /// Whether a link's statistics need the detailed field `period`, besides the clicks per day.
     pub(crate) const fn wants_period(&self) -> bool {
         self.interval.is_some() || self.group.is_some() || self.campaign.is_some()
     }
@@ -114,7 +114,7 @@ impl StatsParams {
         calendar.ok_or_else(|| refused("use days between the years 1970 and 9999"))
     }
 
-    /// The period and what to show of it.
+    /// Validates the parameters for the period, the groups and the format.
     pub(crate) fn view(&self, api: &Api) -> Result<StatsView, Problem> {
         let interval = self.interval.map_or(Interval::Day, Interval::from);
         let calendar = self.calendar(api, interval)?;
@@ -164,7 +164,6 @@ impl StatsView {
         Ok(table)
     }
 
-    /// Reads the statistics.
     pub(crate) async fn read(&self, api: &Api, of: &Selection) -> Result<StatsResponse, Problem> {
         let Report { period: figures, top, .. } = self.report(api, of).await?;
         let calendar = &self.request.period;

@@ -27,8 +27,8 @@ fn null_removes_every_field_except_the_target_and_the_names() {
     }
 }
 
-/// Their hash is stored with an `Idempotency-Key`. If it changed, a request that is repeated after an upgrade would get
-/// 422.
+/// The hash of the canonical bytes is stored with an `Idempotency-Key`. If the bytes changed, a request that is retried
+/// after an upgrade would get 422.
 #[test]
 fn the_bytes_of_a_request_never_change() {
     let start = r#"{"url":"u","alias":null,"expires_at":null,"max_visits":null,"title":null,"tags":null,"#;

@@ -1,4 +1,4 @@
-//! Problems in the words of Shlink. Those that it doesn't have, such as a rate limit, keep Stint's words.
+//! Problems in Shlink's error format. Errors that Shlink doesn't have, such as a rate limit, keep Stint's format.
 
 use axum::Json;
 use axum::http::{StatusCode, header};

@@ -1,5 +1,5 @@
-//! Translates Shlink's requests into Stint's, and links into Shlink's JSON. An option that Stint can't honour is
-//! refused, unless the link is as safe without it. Unknown fields are ignored, as in Shlink.
+//! Translates Shlink's requests into Stint's, and links into Shlink's JSON. An unsupported option is refused, unless
+//! ignoring it is harmless. Unknown fields are ignored, as in Shlink.
 
 use axum::body::Body;
 use axum::http::HeaderMap;
@@ -18,7 +18,7 @@ use crate::http::routes::compat::fit_title;
 use crate::http::state::Api;
 use crate::http::wire::links::{CreateLinkRequest, UpdateLinkRequest};
 
-/// Shlink's fields, and Stint's for the same.
+/// Pairs of a field's name in Shlink and its name in Stint.
 const FIELDS: [(&str, &str); 8] = [
     ("longUrl", "url"),
     ("customSlug", "alias"),
@@ -101,7 +101,7 @@ impl Given {
         self.text("domain")
     }
 
-    /// The custom slug after its prefix, with `-` for spaces.
+    /// The requested alias: `pathPrefix` followed by `customSlug`, with `-` for spaces.
     pub(super) fn slug(&self) -> Result<Option<String>, Problem> {
         match (self.text("pathPrefix")?, self.text("customSlug")?) {
             (Some(_), None) => Err(invalid("pathPrefix", "generated codes have no prefix; set `customSlug` as well")),
@@ -128,7 +128,7 @@ impl Given {
         }
         let mut fields = Map::new();
         for (theirs, ours) in FIELDS.into_iter().filter(|(theirs, _)| self.0.contains_key(*theirs)) {
-            // Null removes these values, and leaves the others as they are.
+            // Null clears the dates, the visit limit and the title. For the other fields, null means "no change".
             let (value, null_removes) = match theirs {
                 "customSlug" => continue,
                 "validSince" | "validUntil" => (self.time(theirs)?.into(), true),
@@ -157,7 +157,7 @@ impl Given {
         self.get(name).map(|value| parse(value).ok_or_else(|| invalid(name, "use a whole number"))).transpose()
     }
 
-    /// A time in RFC 3339. Without a time zone it is in UTC, and a date alone is its beginning.
+    /// Completes the field `name` to an RFC 3339 time. The default zone is UTC, and a bare date means midnight.
     fn time(&self, name: &str) -> Result<Option<String>, Problem> {
         let complete = |text: &str| {
             let mut completed = ["", "Z", "T00:00:00Z"].into_iter().map(|end| format!("{text}{end}"));
@@ -178,7 +178,7 @@ impl Wanted {
             && self.max_visits.is_none_or(|max| limit.is_some_and(|limit| limit.max.unsigned_abs() == max))
             && self.forward_query.is_none_or(|wanted| wanted == options.forward_query)
             && (self.tags.is_empty() || self.tags == *tags)
-            // Shlink's JSON couldn't say that visitors don't get through.
+            // Skip disabled, protected and blocked links, because Shlink's JSON has no fields for these states.
             && disabled.is_none()
             && options.password_hash.is_none()
             && !api.targets.blocks(link)

@@ -35,7 +35,7 @@ pub(super) enum Value {
 pub(super) enum Format {
     Xml,
     Json,
-    /// A call of the function with this name.
+    /// JSONP with this callback name.
     Jsonp(String),
     Simple,
 }
@@ -75,7 +75,7 @@ fn escape(character: char, xml: &mut String) {
         '&' => xml.push_str("&amp;"),
         '<' => xml.push_str("&lt;"),
         '>' => xml.push_str("&gt;"),
-        // XML has no way to write most of these.
+        // XML can't represent most control characters, even as entities.
         '\0'..' ' | '\u{fffe}' | '\u{ffff}' => xml.push(char::REPLACEMENT_CHARACTER),
         _ => xml.push(character),
     }

@@ -10,7 +10,7 @@ use url::form_urlencoded;
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::extract::content_type;
 
-/// All other parameters are ignored, as in YOURLS.
+/// The parameters that are read. All others are ignored, as in YOURLS.
 const NAMES: [&str; 16] = [
     "action",
     "signature",
@@ -59,7 +59,7 @@ impl Params {
         self.0.get(name).map_or("", String::as_str)
     }
 
-    /// Whether these are the parameters of a call. A `password` alone is that of a link.
+    /// Whether the request is an API call. A `password` alone isn't: it comes from the form of a protected link.
     pub(super) fn is_call(&self) -> bool {
         ["action", "signature", "username"].iter().any(|name| self.0.contains_key(name))
     }

@@ -15,7 +15,7 @@ use super::{date, title};
 use crate::http::error::{Problem, ProblemKind};
 use crate::http::state::Api;
 
-/// What these actions answer as plain text.
+/// The response of the statistics actions if the format is plain text.
 pub(super) const NOT_SIMPLE: &str = "Need either XML or JSON format for stats";
 /// `stats` reads one page of a list, which has at most this many links.
 const MAX_LINKS: usize = 1000;
@@ -47,7 +47,7 @@ pub(super) async fn of_links(api: &Api, reader: &Permit<ReadLinks>, params: &Par
     Ok(success(fields.with("stats", totals(api, reader).await?)))
 }
 
-/// Links and their clicks in the order of `filter`: the first `count` at least, if there are so many.
+/// Links with their clicks, sorted as YOURLS's `filter` says. Returns at least `count` links if that many exist.
 async fn sorted(
     api: &Api,
     reader: &Permit<ReadLinks>,
@@ -68,7 +68,7 @@ async fn sorted(
         _ => {
             let page = api.lists.list_by_clicks(reader, Whose::Own, OnDomain::Any, None, count).await?;
             links = page.links.into_iter().map(|(link, clicks)| (link, clicks.unsigned_abs())).collect();
-            // That list has no links without clicks.
+            // The list by clicks omits links that were never clicked, so append the newest of those.
             if page.next.is_none() {
                 let listed: HashSet<_> = links.iter().map(|(link, _)| link.key).collect();
                 let newest = newest(api, reader, count).await?;
@@ -104,7 +104,7 @@ async fn totals(api: &Api, reader: &Permit<ReadLinks>) -> Result<Fields, Problem
     Ok(Fields::default().with("total_links", links).with("total_clicks", clicks))
 }
 
-/// Stint doesn't store the address from which a link was created.
+/// A link in YOURLS's format. `ip` is empty, because Stint doesn't store the creator's address.
 fn describe(api: &Api, link: &Link, clicks: u64) -> Fields {
     Fields::default()
         .with("shorturl", api.short_url(link.domain(), &api.code(link)))

@@ -116,7 +116,7 @@ struct LeaseBody {
 }
 
 impl AuditLine {
-    /// Converts a record. It contains IDs if `spec` knows the namespace.
+    /// Converts an audit record. A grant lists IDs besides its counters only if `spec` finds the namespace.
     pub(super) fn new<'a>(record: AuditRecord, spec: impl Fn(&NamespaceName) -> Option<&'a NamespaceSpec>) -> Self {
         let event = match record.event {
             AuditEvent::Namespace { name, spec } => namespace(name, &spec),

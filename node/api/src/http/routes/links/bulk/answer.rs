@@ -55,7 +55,7 @@ pub(crate) struct BulkResult {
 #[error("the client reads the response too slowly")]
 struct TooSlow;
 
-/// Encodes the results while they are sent. The request keeps its place until then, because the results are in memory.
+/// Streams the results as JSON. The bulk request's `permit` is held until the end, because the results are in memory.
 pub(super) fn answer(
     api: Arc<Api>,
     shape: Shape,
@@ -90,7 +90,7 @@ pub(super) fn answer(
             let result = BulkResult::new(&api, index, outcome, excess, &id);
             text.push_str(&serde_json::to_string(&result).expect("strings and numbers are always valid JSON"));
         }
-        // This runs again when the client has read the previous pieces.
+        // This closure runs when the client has read the previous chunk, so the time between calls shows its speed.
         let now = api.clock.monotonic();
         let waited = now.saturating_sub(std::mem::replace(&mut asked_at, now));
         if transfer.keeps_up(waited, text.len()) { Ok(text) } else { Err(TooSlow) }

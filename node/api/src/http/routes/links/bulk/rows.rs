@@ -14,13 +14,10 @@ pub(super) enum Shape {
 /// Why no more rows can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum RowError {
-    /// A row is larger than allowed.
     #[error("a row is larger than {0} bytes; it and those after it were not read")]
     TooLarge(usize),
-    /// The body is not a valid JSON array.
     #[error("the body is not a JSON array of objects, such as [{{\"url\": \"https://example.com/\"}}]")]
     NotAnArray,
-    /// The body ended in the middle of a row or array.
     #[error("the body ended before it was complete")]
     CutShort,
 }
@@ -39,7 +36,7 @@ pub(super) struct Rows {
 enum Place {
     /// Before the array's bracket.
     Start,
-    /// Where a row may begin. After a comma, one must.
+    /// Between rows. `must` is true after a comma, where another row must follow.
     Between { must: bool },
     /// In a row, `depth` brackets deep.
     Inside { depth: u32, text: Text },

@@ -27,7 +27,6 @@ pub(super) enum DrawingError {
     /// The text doesn't fit into any QR code of that level.
     #[error("the text is too long for a QR code")]
     TooLong {
-        /// The encoder's error.
         #[source]
         source: QrError,
     },
@@ -37,10 +36,8 @@ pub(super) enum DrawingError {
         /// The smallest possible size, in pixels.
         least: u32,
     },
-    /// The encoder failed.
     #[error("the PNG image can't be encoded")]
     Encode {
-        /// Its error.
         #[source]
         source: EncodingError,
     },
@@ -59,7 +56,7 @@ impl Drawing {
         Ok(Self { width, modules, color: DarkColor::default(), margin: DEFAULT_MARGIN })
     }
 
-    /// The same in another colour, and with another quiet zone.
+    /// Sets the colour and the width of the quiet zone.
     pub(super) fn with(self, color: DarkColor, margin: u32) -> Self {
         Self { color, margin, ..self }
     }
