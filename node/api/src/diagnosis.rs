@@ -18,9 +18,9 @@ pub struct Diagnosis {
     pub summary: String,
     /// Which servers may fail without harm. `null` if there are findings.
     pub spare: Option<String>,
-    /// The node that has looked. `null` if `stint doctor` has tried the connections itself.
+    /// The node that made the diagnosis. `null` if `stint doctor` has tried the connections itself.
     pub node: Option<String>,
-    /// What the node offers.
+    /// Whether redirects, new links and IDs work on this node.
     pub uses: Vec<Usage>,
     /// Everything that is wrong, the most important first.
     pub findings: Vec<Advice>,
@@ -35,16 +35,16 @@ pub enum Verdict {
     Fail,
 }
 
-/// Something that people do with Stint.
+/// The status of one function of Stint: redirects, new links or IDs.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Usage {
     /// `redirects`, `new-links` or `ids`.
     pub name: &'static str,
-    /// The same for people.
+    /// The display name, such as `New links`.
     pub title: &'static str,
     /// `warn` if only some requests work.
     pub status: Verdict,
-    /// The status for people.
+    /// The status as display text, such as `Works`.
     pub text: String,
 }
 

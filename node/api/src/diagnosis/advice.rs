@@ -22,7 +22,7 @@ pub struct Advice {
     pub kind: &'static str,
     /// What is wrong.
     pub fact: String,
-    /// The error or the numbers that show it. It may be empty.
+    /// The error message or the figures behind the finding. It may be empty.
     pub detail: String,
     /// The next step.
     pub action: String,

@@ -46,7 +46,7 @@ pub(crate) struct ClusterResponse {
     audit_violations: u64,
     /// How far the group's time is ahead of its members' clocks, in milliseconds. Worker leases begin this much too late.
     time_ahead_ms: u64,
-    /// Why the trial commit for this status has failed, although there is a leader. Nodes then get no new IDs.
+    /// The error of the test commit that this request made, if it failed despite a leader. Nodes then get no new IDs.
     commit_error: Option<String>,
     /// The namespaces, by name.
     namespaces: Vec<NamespaceResponse>,
@@ -70,9 +70,9 @@ pub(crate) struct MemberResponse {
     lag: Option<u64>,
     /// How far its clock is ahead of the majority's, in milliseconds. Null if it doesn't respond.
     clock_offset_ms: Option<i64>,
-    /// Whether its data may lack entries, and doesn't count until it has caught up.
+    /// Whether the member may have lost log entries. Its data doesn't count until it has caught up.
     recovering: bool,
-    /// Whether it responds, but takes no entries.
+    /// Whether the member responds, but accepts no new log entries.
     stuck: bool,
 }
 

@@ -103,7 +103,7 @@ pub(crate) struct CreateKeyResponse {
 /// The token of an API key.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct TokenResponse {
-    /// The signature for the API of YOURLS, and an API key for that of Shlink.
+    /// The token. Send it as `signature` to the YOURLS API, or as the API key to the Shlink API.
     #[schema(example = "00000002-5c3d-49a1-8f0e-7b64d2c81e95")]
     token: String,
 }

@@ -151,7 +151,7 @@ pub(crate) struct NamespaceResponse {
     /// The pattern that its name matches, such as `tickets.*`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pattern: Option<String>,
-    /// Whether it grants no IDs, because a restore has left open which ones were issued.
+    /// Whether the namespace issues no IDs, because it is unknown after a restore which IDs were already issued.
     paused: bool,
     /// The lowest ID that a node can still receive, or `limit` if there is none. For a scrambled namespace, it is
     /// a counter.
@@ -160,13 +160,13 @@ pub(crate) struct NamespaceResponse {
     left: u64,
     /// How many IDs nodes have received.
     granted: u64,
-    /// How many of them belong to running nodes.
+    /// How many of the granted IDs belong to running nodes.
     live: u64,
-    /// How many of them were issued.
+    /// How many of the granted IDs were issued.
     used: u64,
-    /// How many of them will never be issued, because their node has stopped.
+    /// How many of the granted IDs will never be issued, because their node has stopped.
     returned: u64,
-    /// How many of them belonged to nodes that were lost. They were issued, or never will be.
+    /// How many of the granted IDs belonged to nodes that were lost. They were issued, or never will be.
     lost: u64,
 }
 

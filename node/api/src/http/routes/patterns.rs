@@ -72,7 +72,7 @@ pub(crate) struct CreatePatternRequest {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct UpdatePatternRequest {
-    /// How many namespaces it may have. With 0, no new one begins. Existing ones stay.
+    /// How many namespaces the pattern may have. With 0, it creates no more, but existing namespaces stay.
     #[schema(maximum = 10_000)]
     max_namespaces: Option<u32>,
     /// The lowest ID at which new namespaces begin. It can only be raised: a lower number changes nothing.
@@ -81,12 +81,12 @@ pub(crate) struct UpdatePatternRequest {
     /// that any of them has issued, or with `highest_ids`.
     #[serde(default)]
     resume: bool,
-    /// The highest ID in use of up to 100 namespaces, by name. Each resumes above its own. The others stay paused until
-    /// a request has `floor` or `complete`.
+    /// Maps up to 100 namespaces to their highest ID in use. Each namespace resumes above that ID. Unlisted namespaces
+    /// stay paused until a request has `floor` or `complete`.
     #[serde(default)]
     highest_ids: BTreeMap<String, u64>,
-    /// Declares that this request and earlier ones have named all namespaces that issued IDs. The others then begin at
-    /// the pattern's floor, which doesn't rise.
+    /// Declares that `highest_ids`, in this and earlier requests, has listed all namespaces that issued IDs. Unlisted
+    /// namespaces then begin at the pattern's floor, which doesn't rise.
     #[serde(default)]
     complete: bool,
 }
@@ -102,7 +102,7 @@ pub(crate) struct PatternResponse {
     namespaces: u32,
     #[serde(flatten)]
     settings: CounterBody,
-    /// Whether new namespaces begin paused, because a restore has left open which ones have issued IDs.
+    /// Whether new namespaces begin paused, because it is unknown after a restore which namespaces have issued IDs.
     paused: bool,
     /// The first ID of a new namespace, or `limit` if there is none.
     floor: u64,

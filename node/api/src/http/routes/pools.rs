@@ -59,9 +59,9 @@ pub(crate) struct PoolResponse {
     first: u16,
     /// How many worker IDs it has.
     size: u16,
-    /// How many of them are leased.
+    /// How many of the pool's worker IDs are leased.
     leased: u16,
-    /// How many of them are leased, or were released before the end of their lease.
+    /// How many of the pool's worker IDs are leased, or were released before the end of their lease.
     blocked: u16,
     /// Until when worker IDs that the pool had before may still be in use, RFC 3339. Null if none is.
     former_workers_until: Option<String>,
@@ -94,7 +94,7 @@ pub(crate) struct PoolLeaseResponse {
 /// The leases of a pool.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ListPoolLeasesResponse {
-    /// At most one for each worker ID, sorted by it.
+    /// At most one lease for each worker ID, sorted by worker ID.
     leases: Vec<PoolLeaseResponse>,
 }
 

@@ -54,8 +54,8 @@ pub(crate) struct ShortDomainSettings {
     pub(crate) unknown_url: Option<String>,
     /// Where visitors of expired and used-up links are sent. By default, they get 410.
     pub(crate) expired_url: Option<String>,
-    /// Only for a new domain: whether the names that the first domain has now answer on its host, and stay taken there.
-    /// Send false if the host has never served Stint. The default is true, unless such a name could be in the way.
+    /// Only for a new domain: whether the first domain's existing link names also work on the new host, and stay taken
+    /// there. Send false if the host has never served Stint. The default is true, unless names could collide.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inherits_names: Option<bool>,
 }
@@ -66,7 +66,7 @@ pub(crate) struct OtherHostResponse {
     /// The host, in lower case and Punycode.
     #[schema(example = "www.go.example.com")]
     host: String,
-    /// Whether the names that the first domain had before answer on it.
+    /// Whether the link names that the first domain had when this host was added also work on this host.
     inherits_names: bool,
     /// False while it is being added or removed. If that was interrupted, repeat the request.
     ready: bool,
@@ -87,7 +87,7 @@ pub(crate) struct ShortDomainResponse {
     has_logo: bool,
     /// False while it is being registered or removed. If that was interrupted, repeat the request.
     ready: bool,
-    /// Whether the names that the first domain had before answer on its host.
+    /// Whether the link names that the first domain had when this domain was registered also work on this domain.
     inherits_names: bool,
     /// The further hosts on which its links answer.
     other_hosts: Vec<OtherHostResponse>,

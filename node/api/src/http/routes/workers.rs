@@ -54,7 +54,7 @@ pub(crate) struct WorkerLeaseResponse {
     lease_until_ms: u64,
     /// The epoch of Stint's own Snowflake IDs, in Unix milliseconds.
     epoch_ms: u64,
-    /// How many bits they have for the timestamp, the worker ID and the sequence number.
+    /// How many bits Stint's Snowflake IDs have for the timestamp, the worker ID and the sequence number.
     bits: [u32; 3],
 }
 

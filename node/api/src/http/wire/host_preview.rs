@@ -15,13 +15,13 @@ const SHOWN_BYTES: usize = 300;
 pub struct HostPreviewResponse {
     /// Up to 1,000 of the newest names of the first domain, which the host would inherit.
     pub inherited_names: Vec<String>,
-    /// Those of them whose links are deleted. On the host, they would answer 410, and no new link could get them.
+    /// The inherited names whose links are deleted. On the host, they would answer 410, and no new link could get them.
     pub deleted_names: Vec<String>,
-    /// Whether the first domain has more links than these.
+    /// Whether the first domain has more links than `inherited_names` lists.
     pub inherits_more: bool,
     /// The links whose target is on the host. Stint would answer for these targets.
     pub links_to_host: Vec<LinkToHost>,
-    /// The names in the request, and those of the host's domain, that an inherited name would take.
+    /// The names from the request, or from the host's domain, that would collide with an inherited name.
     pub taken_names: Vec<TakenHostName>,
     /// False if there were too many links to the host, or on its domain. Only the newest were checked then.
     pub complete: bool,
@@ -43,9 +43,9 @@ pub struct PreviewedLink {
 pub struct LinkToHost {
     /// The link.
     pub link: PreviewedLink,
-    /// The link whose name would take that target, if the host inherits names.
+    /// The link that the target URL would resolve to, if the host inherits the first domain's names.
     pub taken_by: Option<PreviewedLink>,
-    /// Whether that is the link itself.
+    /// Whether `taken_by` is `link` itself, which would be a redirect loop.
     pub loops: bool,
 }
 
@@ -54,7 +54,7 @@ pub struct LinkToHost {
 pub struct TakenHostName {
     /// The name.
     pub name: String,
-    /// The link of the first domain that has it, a shorter part of it, or the same in another case.
+    /// The first domain's link that collides: it has this name, a prefix of the name, or the name in another case.
     pub taken_by: PreviewedLink,
 }
 

@@ -56,7 +56,7 @@ pub(crate) struct QrParams {
     count_scans: Option<bool>,
     /// Which of the link's names the short URL has: its `code`, which is the default, or one of its `former_codes`.
     name: Option<String>,
-    /// [`Name`] reads it.
+    /// Only declared so that `?domain=` isn't refused as unknown. The extractor [`Name`] reads the value.
     #[serde(rename = "domain")]
     #[param(ignore)]
     _domain: Option<String>,

@@ -22,7 +22,7 @@ use crate::http::wire::host_preview::HostPreviewResponse;
 #[serde(default, deny_unknown_fields)]
 #[schema(examples(json!({ "names": ["jobs", "https://go.example.com/sale"] })))]
 pub(crate) struct PreviewHostRequest {
-    /// The host of the short domain that would get it as another host. By default, it would be a new domain.
+    /// The existing short domain to which the new host would be added. By default, the host would be a new domain.
     domain: Option<String>,
     /// Names or short URLs that the host has had on another shortener.
     #[schema(max_items = 1000)]
@@ -34,8 +34,8 @@ pub(crate) struct PreviewHostRequest {
 #[serde(default, deny_unknown_fields)]
 #[schema(examples(json!({ "inherits_names": false })))]
 pub(crate) struct OtherHostRequest {
-    /// Whether the names that the first domain has now answer on the host, even if its domain has them too. Send false
-    /// if the host has never served Stint. The default is true, unless such a name could be in the way.
+    /// Whether the first domain's existing link names also work on the new host, even if the host's own domain has the
+    /// same names. Send false if the host has never served Stint. The default is true, unless names could collide.
     inherits_names: Option<bool>,
 }
 

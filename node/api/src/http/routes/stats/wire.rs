@@ -43,7 +43,8 @@ pub(crate) struct StatsParams {
     pub(super) campaign: Option<String>,
     /// Only links with this tag.
     pub(super) tag: Option<String>,
-    /// Which clicks a `tag` has. The default is `then`.
+    /// With `tag`: count the clicks that links got while they had the tag (`then`, the default), or all clicks of the
+    /// links that have the tag `now`.
     #[param(inline)]
     pub(super) tagged: Option<Tagged>,
     /// Only links on the short domain with this host. It can't be used with `tag`.
@@ -79,11 +80,11 @@ pub(crate) enum StatsInterval {
     Month,
 }
 
-/// Which clicks a tag has.
+/// Which clicks count for a tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Tagged {
-    /// Those that links got while they had the tag.
+    /// The clicks that links got while they had the tag.
     Then,
     /// All clicks of the links that have it now. With more than 1,000 links, this is the same as `then`.
     Now,
@@ -118,7 +119,7 @@ pub(crate) struct StatsResponse {
     /// How many different people clicked. Somebody who comes back on another day (in UTC) counts again. Exact up to 319
     /// people a day; above, the error is usually below 3 %.
     pub(super) visitors: u64,
-    /// The same numbers for each interval, the earliest first.
+    /// `people`, `bots` and `visitors` for each interval, the earliest first.
     pub(super) intervals: Vec<IntervalStats>,
     /// What is known about the clicks by people, by group. The most frequent values come first.
     pub(super) groups: BTreeMap<String, Vec<ValueStats>>,
@@ -146,7 +147,7 @@ pub(crate) struct IntervalStats {
     pub(super) visitors: u64,
 }
 
-/// How many clicks had a value.
+/// The clicks for one value of a group, such as one country.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ValueStats {
     /// The value. An empty `referrer` means that the browser sent none. Null stands for all less frequent values.
@@ -157,7 +158,7 @@ pub(crate) struct ValueStats {
     pub(super) short_url: Option<String>,
     /// Clicks by people.
     pub(super) people: u64,
-    /// True if there were too many values to keep all, so that this one can lack clicks. Otherwise left out.
+    /// True if `people` can be too low, because the group had too many values to store all. Otherwise left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) cut: Option<bool>,
 }

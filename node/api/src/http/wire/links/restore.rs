@@ -29,7 +29,7 @@ pub(crate) struct RestoreRequest {
     /// The hash of its password, from a list with `password_hashes=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) password_hash: Option<String>,
-    /// The clicks with which its total starts. They count for no day. This needs the scope `links:write`.
+    /// The link's initial click total. These clicks belong to no day. This needs the scope `links:write`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(maximum = 1_000_000_000_000_u64)]
     clicks: Option<u64>,

@@ -38,7 +38,7 @@ enum AuditEventBody {
         limit: u64,
         /// The distance between neighbouring IDs.
         stride: u64,
-        /// Which of the interleaved sequences it uses.
+        /// What is added to `start`, from 0 to `stride` - 1.
         offset: u64,
         /// How many IDs nodes can receive in total.
         quota: Option<u64>,
