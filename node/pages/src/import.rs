@@ -95,7 +95,7 @@ fn domains(api: &Api, caller: Caller) -> Domains {
 async fn next_step(api: &Arc<Api>, session: &Session, mut parts: Parts, body: Body) -> Result<Response, Problem> {
     let creator = creator(&mut parts, api).await?;
     let request_id = parts.extensions.get::<RequestId>().cloned().unwrap_or_default();
-    let _place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
+    let _permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     let layout = || Layout::new(api, Some(session), Section::Links);
     let begin_again = |status, list, error| Ok(page(status, &Start { layout: layout(), list, error: Some(error) }));
     let upload = match Upload::read(api, parts, body, session).await {

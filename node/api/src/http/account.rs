@@ -20,7 +20,7 @@ const FREE_WEIGHT: usize = 16 << 10;
 const FREE_ANSWER: usize = 32 << 10;
 /// The largest body frame, in bytes. hyper copies each frame into a write buffer, which never shrinks while the
 /// connection is open.
-const PIECE: usize = 16 << 10;
+const MAX_FRAME: usize = 16 << 10;
 
 tokio::task_local! {
     static ACCOUNT: Account;
@@ -34,7 +34,7 @@ struct Account {
 }
 
 /// A response body that is sent in small frames. Its memory stays charged until the last frame is sent.
-struct Pieces {
+struct SmallFrames {
     body: Body,
     rest: Bytes,
     _share: Option<Share>,
@@ -86,10 +86,10 @@ pub(super) fn charge_answer(memory: &Shares, party: Party, response: &Response) 
 }
 
 /// Splits a large response into small frames, and holds the memory permit `share` until the client has read all frames.
-pub(super) fn send_in_pieces(response: &mut Response, share: Option<Share>) {
+pub(super) fn send_in_frames(response: &mut Response, share: Option<Share>) {
     if size(response).is_none_or(|size| size > FREE_ANSWER) {
         let body = std::mem::take(response.body_mut());
-        *response.body_mut() = Body::new(Pieces { body, rest: Bytes::new(), _share: share });
+        *response.body_mut() = Body::new(SmallFrames { body, rest: Bytes::new(), _share: share });
     }
 }
 
@@ -97,7 +97,7 @@ fn size(response: &Response) -> Option<usize> {
     response.body().size_hint().exact().and_then(|size| usize::try_from(size).ok())
 }
 
-impl HttpBody for Pieces {
+impl HttpBody for SmallFrames {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -111,7 +111,7 @@ impl HttpBody for Pieces {
                 end => return Poll::Ready(end),
             }
         }
-        let length = self.rest.len().min(PIECE);
+        let length = self.rest.len().min(MAX_FRAME);
         Poll::Ready(Some(Ok(Frame::data(self.rest.split_to(length)))))
     }
 
@@ -154,11 +154,11 @@ mod tests {
         let (memory, answer) = (memory(), || Response::new(Body::from(vec![7; 100_000])));
         let mut unread = answer();
         let share = charge_answer(&memory, OWNER, &unread).unwrap();
-        send_in_pieces(&mut unread, share);
+        send_in_frames(&mut unread, share);
         assert_eq!(charge_answer(&memory, OWNER, &answer()).unwrap_err(), Busy::Own("things"));
         let first = unread.body_mut().frame().await.unwrap().unwrap().into_data().unwrap();
-        assert_eq!((first.len(), size(&unread)), (PIECE, Some(100_000 - PIECE)));
-        assert_eq!(unread.into_body().collect().await.unwrap().to_bytes(), vec![7; 100_000 - PIECE]);
+        assert_eq!((first.len(), size(&unread)), (MAX_FRAME, Some(100_000 - MAX_FRAME)));
+        assert_eq!(unread.into_body().collect().await.unwrap().to_bytes(), vec![7; 100_000 - MAX_FRAME]);
         assert!(charge_answer(&memory, OWNER, &answer()).is_ok());
     }
 }

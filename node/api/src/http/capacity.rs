@@ -9,7 +9,7 @@ use super::account;
 
 const MIB: u32 = 1 << 20;
 /// How long CPU-heavy work waits for a permit before its request is refused.
-const PATIENCE: Duration = Duration::from_secs(6);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(6);
 /// The minimum average speed of a long body, in bytes a second.
 const MIN_BYTES_PER_SECOND: u128 = 1024;
 
@@ -38,12 +38,12 @@ impl Capacity {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Busy> {
-        self.computing.compute(account::party(), PATIENCE, work).await
+        self.computing.compute(account::party(), PERMIT_TIMEOUT, work).await
     }
 
     /// Runs `work`, which parses an uploaded file, once the current request's sender gets a permit for imports.
     pub async fn read_file<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Busy> {
-        self.reading.compute(account::party(), PATIENCE, work).await
+        self.reading.compute(account::party(), PERMIT_TIMEOUT, work).await
     }
 }
 

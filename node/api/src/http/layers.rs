@@ -221,7 +221,7 @@ impl<'a> Layers<'a> {
         } else if let Some(ShownProblem(problem)) = response.extensions().get() {
             api.failures.note(self.exchange.work(), problem, self.exchange.id(), self.exchange.span.context());
         }
-        account::send_in_pieces(&mut response, share);
+        account::send_in_frames(&mut response, share);
         self.exchange.end(&mut response);
         response
     }

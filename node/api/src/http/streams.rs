@@ -23,10 +23,10 @@ pub(super) fn stay_open<A: AsRef<IdApi> + Send + Sync + 'static>(
     mut request: Parts,
 ) -> Result<impl Future<Output = ()> + Send + use<A>, Problem> {
     let common: &IdApi = A::as_ref(api);
-    let place = common.capacity.streams.try_take(account::party(), 1)?;
+    let permit = common.capacity.streams.try_take(account::party(), 1)?;
     let (api, stopping) = (Arc::clone(api), common.stopping.clone());
     Ok(async move {
-        let _place = place;
+        let _permit = permit;
         let access_ends = async {
             let mut first = None;
             loop {

@@ -46,13 +46,13 @@ pub(super) async fn download(
     filter: Filter,
     request: Parts,
 ) -> Result<Response, Problem> {
-    let place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
+    let permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     // Always sort by age: the order by clicks changes during the download, so some links would be skipped.
     let filter = Filter { sort: String::new(), ..filter };
     let has_domains = api.short_domains.newest().is_some();
     let (rows, next) = read(&api, &session, &filter, "", has_domains).await?;
     let first = once(ready(Ok([titles(&api, has_domains).as_bytes(), &rows].concat())));
-    let others = try_unfold((next, (api, filter, request, place)), move |(next, mut state)| async move {
+    let others = try_unfold((next, (api, filter, request, permit)), move |(next, mut state)| async move {
         let Some(cursor) = next else { return Ok(None) };
         let (api, filter, request, _) = &mut state;
         let session = <Session as OptionalFromRequestParts<Arc<Api>>>::from_request_parts(request, api).await?;

@@ -30,7 +30,7 @@ pub(super) async fn check_password(
         return Ok(());
     };
     if let Some(password) = given.and_then(|given| given.parse().ok()) {
-        let _place = api.capacity.password_checks.try_take(account::party(), 1)?;
+        let _permit = api.capacity.password_checks.try_take(account::party(), 1)?;
         if api.passwords.check(account::party(), password, hash).await? {
             return Ok(());
         }

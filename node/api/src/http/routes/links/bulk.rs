@@ -86,7 +86,7 @@ pub(crate) async fn create_links(State(api): State<Arc<Api>>, request: Request) 
         let detail = format!("use an Idempotency-Key of at most {LONGEST_IDEMPOTENCY_KEY} characters here");
         return Err(Problem::new(ProblemKind::InvalidIdempotencyKey, detail));
     }
-    let place = api.capacity.bulk_requests.try_take(account::party(), 1)?;
+    let permit = api.capacity.bulk_requests.try_take(account::party(), 1)?;
     let reader = BodyReader {
         api: Arc::clone(&api),
         party: account::party(),
@@ -100,7 +100,7 @@ pub(crate) async fn create_links(State(api): State<Arc<Api>>, request: Request) 
     match outcomes.as_slice() {
         // The only result is an error about the body, so the whole request fails.
         [Outcome::Failed(problem)] if is_about_the_body(problem) => Err((**problem).clone()),
-        _ => Ok(answer(Arc::clone(&api), shape, request_id, outcomes, allowance, place)),
+        _ => Ok(answer(Arc::clone(&api), shape, request_id, outcomes, allowance, permit)),
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) fn answer(
     RequestId(id): RequestId,
     outcomes: Vec<Outcome>,
     allowance: Option<Allowance>,
-    place: Share,
+    permit: Share,
 ) -> Response {
     let mut headers = HeaderMap::new();
     if let Some(allowance) = &allowance {
@@ -81,7 +81,7 @@ pub(super) fn answer(
     let end = if outcomes.is_empty() && shape == Shape::Lines { "" } else { end };
     let (mut transfer, mut asked_at) = (Pace::new(api.settings.request_timeout), api.clock.monotonic());
     let results = stream::iter(outcomes).enumerate().chunks(ENCODED_TOGETHER).map(move |outcomes| {
-        let _place = &place;
+        let _permit = &permit;
         let mut text = String::new();
         for (index, outcome) in outcomes {
             if index > 0 {
