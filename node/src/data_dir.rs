@@ -65,10 +65,7 @@ pub enum DataDirError {
         "the data directory {path} was written by a newer version of Stint (format {found}, this one reads {FORMAT}); \
              use that version or newer"
     )]
-    Newer {
-        path: PathBuf,
-        found: u32,
-    },
+    Newer { path: PathBuf, found: u32 },
     #[error(
         "the data directory {path} was moved to the database {database}, and would issue the same IDs as that fleet; \
          use `stint serve`, or run `stint move` again if it was interrupted (see docs/running/move-to-fleet.md)"
@@ -79,22 +76,13 @@ pub enum DataDirError {
         database: String,
     },
     #[error("{path} is not a data directory of `stint dev`, because it has no {missing}; name one with --data-dir")]
-    NothingToMove {
-        path: PathBuf,
-        missing: &'static str,
-    },
+    NothingToMove { path: PathBuf, missing: &'static str },
     #[error("{path} is not a data directory of Stint, and not empty; choose another with --data-dir")]
-    Foreign {
-        path: PathBuf,
-    },
+    Foreign { path: PathBuf },
     #[error("{path} doesn't contain a format number; restore it from a backup")]
-    Unreadable {
-        path: PathBuf,
-    },
+    Unreadable { path: PathBuf },
     #[error("the data directory {path} is in use by another process: stop that one first")]
-    InUse {
-        path: PathBuf,
-    },
+    InUse { path: PathBuf },
     /// A file doesn't contain a valid key. The error doesn't show what it contains.
     #[error("{path} doesn't contain {expected}; restore it from a backup")]
     BadSecret {
@@ -106,9 +94,7 @@ pub enum DataDirError {
         "code.key is missing from {path}; restore it from a backup: every code in stint.db depends on it \
          (or set codes.key to the key that was used first)"
     )]
-    LostCodeKey {
-        path: PathBuf,
-    },
+    LostCodeKey { path: PathBuf },
 }
 
 impl DataDir {

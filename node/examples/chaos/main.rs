@@ -37,7 +37,7 @@ pub(crate) struct Options {
     /// How often to repeat faults whose effect depends on timing [default: 7, with --short 1]
     #[arg(long, value_name = "TIMES")]
     repeat: Option<u32>,
-    /// The program to test [default: `stint` in the directory of this program]
+    /// The program to test [default: `stint` in the directory above this program's]
     #[arg(long, value_name = "FILE")]
     stint: Option<PathBuf>,
     /// Keep the nodes' logs in this directory [default: they are deleted]

@@ -5,7 +5,7 @@ use stint_api::http::state::Api;
 use stint_model::domain::access::{Caller, Scope};
 use stint_model::domain::permit::{ManageTeam, Permit};
 
-/// The hosts of the additional short domains on which the caller can create links. Operators can use any team's.
+/// The hosts of the further short domains on which the caller can create links. Operators can use any team's.
 pub(super) fn open_hosts(api: &Api, caller: Caller) -> Vec<String> {
     let is_operator = caller.scopes.allow(Scope::Admin);
     let domains = if is_operator { api.short_domains.all() } else { api.short_domains.open_to(caller.owner) };

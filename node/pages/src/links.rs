@@ -74,7 +74,7 @@ struct LinksPage {
 struct Row {
     /// The link's name in `/ui/links/{name}`.
     page: String,
-    /// The name that identifies the link in bulk actions. On an additional short domain, it is the generated code.
+    /// The name that identifies the link in bulk actions. On a further short domain, it is the generated code.
     code: String,
     short_url: String,
     /// The short URL before the name, without its scheme, such as `sho.rt/`.

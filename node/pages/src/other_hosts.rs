@@ -1,4 +1,4 @@
-//! On an additional short domain, `/` shows the domain's own front page. All other pages redirect to the public URL,
+//! On a further short domain, `/` shows the domain's own front page. All other pages redirect to the public URL,
 //! where browsers have their session cookies.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use stint_api::http::hosts;
 use stint_api::http::html::message;
 use stint_api::http::state::Api;
 
-/// Middleware that redirects pages on an additional short domain to the public URL, except for the front page.
+/// Middleware that redirects pages on a further short domain to the public URL, except for the front page.
 pub(crate) async fn divert(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let Some(domain) = hosts::domain_of(&api, &request) else { return next.run(request).await };
     if request.uri().path() == "/" && request.method().is_safe() {

@@ -125,9 +125,7 @@ pub enum MemberState {
     /// The allocator is the leader.
     Leads,
     /// The allocator follows the leader, and lacks `behind` log entries.
-    Follows {
-        behind: u64,
-    },
+    Follows { behind: u64 },
     /// The allocator doesn't answer the leader.
     Silent {
         /// The time since its last answer, if the current leader ever got one.

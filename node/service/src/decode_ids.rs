@@ -40,11 +40,7 @@ pub enum DecodeError {
     NoLinks,
     /// The namespace doesn't contain this ID.
     #[error("the namespace `{namespace}` has no ID {id}: {why}")]
-    Foreign {
-        namespace: NamespaceName,
-        id: u64,
-        why: &'static str,
-    },
+    Foreign { namespace: NamespaceName, id: u64, why: &'static str },
     /// The allocator refused the request, or didn't respond.
     #[error("the request to the allocator failed")]
     Source(#[from] IdError),

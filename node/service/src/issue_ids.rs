@@ -29,10 +29,7 @@ pub enum IssueError {
     NotReservable,
     /// The request is for no IDs, or for too many.
     #[error("{asked} IDs were requested; the maximum is {most}")]
-    BadCount {
-        asked: u64,
-        most: u64,
-    },
+    BadCount { asked: u64, most: u64 },
     #[error("this node issues no Snowflake IDs")]
     NoSnowflakes,
     #[error("the ID source returned no IDs")]

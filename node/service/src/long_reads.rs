@@ -56,7 +56,7 @@ impl LongReads {
         owner: OwnerId,
         read: impl Future<Output = Result<T, StoreError>> + Send + 'static,
     ) -> Result<T, ReadError> {
-        let permit = self.shares.turn(owner.into(), PERMIT_TIMEOUT).await?;
+        let permit = self.shares.acquire(owner.into(), PERMIT_TIMEOUT).await?;
         let (reply, outcome) = oneshot::channel();
         {
             let mut running = self.running.lock();

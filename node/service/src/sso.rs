@@ -153,7 +153,7 @@ impl SingleSignOn {
         if back.code.is_empty() || !back.error.is_empty() {
             return Err(Refusal::Declined(format!("{:?} {:?}", back.error, back.error_description)));
         }
-        let _permit = self.shares.turn(party, PERMIT_TIMEOUT).await?;
+        let _permit = self.shares.acquire(party, PERMIT_TIMEOUT).await?;
         let proof = self.provider.redeem(attempt, &back.code, back.iss.as_deref()).await?;
         if self.admission.needs_more_than(&proof.claims) {
             return Ok(self.provider.complete(proof).await?);

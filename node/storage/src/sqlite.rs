@@ -66,10 +66,7 @@ pub enum OpenError {
     #[error(
         "the database {path} was written by a newer version of Stint (schema {version}); use that version or newer"
     )]
-    Newer {
-        path: String,
-        version: i64,
-    },
+    Newer { path: String, version: i64 },
     #[error("the schema of the database {path} can't be brought up to date")]
     Migrate {
         path: String,

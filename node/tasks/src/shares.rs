@@ -124,7 +124,7 @@ impl Shares {
     ///
     /// # Errors
     /// [`Busy`] after the timeout `patience`.
-    pub async fn turn(&self, party: Party, patience: Duration) -> Result<Share, Busy> {
+    pub async fn acquire(&self, party: Party, patience: Duration) -> Result<Share, Busy> {
         let taken = tokio::time::timeout(patience, self.take(party, 1)).await;
         taken.or_else(|_| self.try_take(party, 1))
     }
@@ -139,7 +139,7 @@ impl Shares {
         patience: Duration,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Busy> {
-        let permit = self.turn(party, patience).await?;
+        let permit = self.acquire(party, patience).await?;
         // The thread holds the permit, because the work continues even if the request is cancelled.
         let computing = tokio::task::spawn_blocking(move || {
             let _permit = permit;

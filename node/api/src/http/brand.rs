@@ -48,7 +48,7 @@ impl Brand {
         Self { name, version: hex::encode(&hash.finalize()[..8]), color: color.and_then(|it| it.parse().ok()), files }
     }
 
-    /// The brand of an additional short domain: the domain's own name and logo, without the main site's colour.
+    /// The brand of a further short domain: the domain's own name and logo, without the main site's colour.
     pub(super) fn on(&self, domain: &ShortDomain) -> Self {
         let logo = domain.logo.as_ref();
         let version = format!("{}-{:x}", self.version, logo.map_or(0, Logo::fingerprint));

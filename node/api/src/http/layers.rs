@@ -162,7 +162,7 @@ pub(super) struct Layers<'a> {
     page: Option<Uri>,
     /// The request's URI, if it follows a link, and an error may redirect to `unknown_url` or `expired_url`.
     visit: Option<Uri>,
-    /// The additional short domain that the request was sent to. Only set along with `page` or `visit`.
+    /// The further short domain that the request was sent to. Only set along with `page` or `visit`.
     domain: Option<Arc<ShortDomain>>,
     may_refuse: bool,
     session: Option<KnownSession>,

@@ -46,9 +46,7 @@ pub enum StoreError {
     },
     /// The store contains an invalid value.
     #[error("the link store contains an invalid value: {what}")]
-    Corrupt {
-        what: &'static str,
-    },
+    Corrupt { what: &'static str },
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -148,7 +148,7 @@ fn option_cells(options: &RedirectOptions) -> [(&'static str, String); 5] {
 /// The other names that lead to the link.
 fn name_cells(api: &Api, link: Option<&Link>) -> [(&'static str, String); 2] {
     let former: Vec<_> = link.iter().flat_map(|link| &link.naming.former_codes).map(ToString::to_string).collect();
-    // On an additional short domain, an import keeps the link's generated code only if `drawn_code` has it.
+    // On a further short domain, an import keeps the link's generated code only if `drawn_code` has it.
     let drawn =
         link.filter(|link| link.alias.is_some() || link.domain().is_some()).map(|link| api.code_of(link.key, None));
     [("former_codes", former.join(", ")), ("drawn_code", shown(drawn))]

@@ -87,14 +87,10 @@ pub enum BadSetting {
     },
     /// The offset isn't below the stride.
     #[error("use an offset from 0 to {}: it must be below the stride", stride - 1)]
-    Offset {
-        stride: u64,
-    },
+    Offset { stride: u64 },
     /// The remainder isn't below the stride, or comes with an offset.
     #[error("use a remainder from 0 to {}, which is below the `stride`, and leave `offset` out", stride - 1)]
-    Remainder {
-        stride: u64,
-    },
+    Remainder { stride: u64 },
     /// The block size is 0, or larger than the default.
     #[error("use a block size from 1 to {MAX_BLOCK}")]
     MaxBlock,
@@ -128,16 +124,10 @@ pub enum BadSetting {
     },
     /// The setting makes no sense for this kind of namespace.
     #[error("leave `{field}` out, because {why}")]
-    NotForKind {
-        field: &'static str,
-        why: &'static str,
-    },
+    NotForKind { field: &'static str, why: &'static str },
     /// The digits are missing, too few or too many.
     #[error("use {least} to {most} digits")]
-    Digits {
-        least: u8,
-        most: u8,
-    },
+    Digits { least: u8, most: u8 },
     /// A periodic namespace has no period.
     #[error("say when the counter starts again: use the period `day`, `month` or `year`")]
     Period,

@@ -44,17 +44,12 @@ pub enum SchemaError {
     Encoding(Warning),
     /// There is no schema yet.
     #[error("the database {server} has no schema yet: run `stint migrate`")]
-    Missing {
-        server: String,
-    },
+    Missing { server: String },
     #[error(
         "the database {server} has Stint's tables in the schema {schema}, which this role doesn't see: grant it USAGE \
          on the schema and add the schema to its search_path, or run `stint migrate` to start a second deployment"
     )]
-    Hidden {
-        server: String,
-        schema: String,
-    },
+    Hidden { server: String, schema: String },
     #[error("the database {server} has schema {version}, and this program needs {known}: run `stint migrate`")]
     Older {
         server: String,

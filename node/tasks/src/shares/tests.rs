@@ -47,6 +47,6 @@ async fn a_party_with_many_waiting_requests_takes_turns_with_the_others() {
 async fn a_turn_that_does_not_come_says_whose_share_is_used_up() {
     let shares = Shares::new("things", Sizes { total: 1, owner: 1, strangers: 1, stranger: 1 });
     let _taken = shares.take(owner(2), 1).await;
-    assert_eq!(shares.turn(owner(2), Duration::from_secs(1)).await.unwrap_err(), Busy::Own("things"));
-    assert_eq!(shares.turn(owner(3), Duration::from_secs(1)).await.unwrap_err(), Busy::Others("things"));
+    assert_eq!(shares.acquire(owner(2), Duration::from_secs(1)).await.unwrap_err(), Busy::Own("things"));
+    assert_eq!(shares.acquire(owner(3), Duration::from_secs(1)).await.unwrap_err(), Busy::Others("things"));
 }

@@ -71,12 +71,12 @@ impl ClickMetrics {
         );
         registry.describe_counter(
             "stint_click_chunks_total",
-            "Batches of clicks, by outcome: sent to Redis (`streamed`), moved from Redis to the database \
+            "Chunks of clicks, by outcome: sent to Redis (`streamed`), moved from Redis to the database \
              (`consumed`), sent to the database without Redis (`direct`), or not counted (`damaged`, `stale`).",
         );
         registry.describe_gauge(
             "stint_click_stream_entries",
-            "Batches of clicks that wait in Redis, updated once a second. NaN while Redis is unavailable.",
+            "Chunks of clicks that wait in Redis, updated once a second. NaN while Redis is unavailable.",
         );
         registry.describe_gauge(
             "stint_click_delay_seconds",

@@ -183,7 +183,7 @@ pub fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
     domain.settings.home_url.as_ref().map_or_else(plain, send_to)
 }
 
-/// The layout of pages for visitors. An additional short domain has its own name and logo, and no path prefix.
+/// The layout of pages for visitors. A further short domain has its own name and logo, and no path prefix.
 fn layout(api: &IdApi, domain: Option<&ShortDomain>) -> Layout {
     let mut layout = Layout::new(api, None, Section::None);
     if let Some(domain) = domain {

@@ -61,7 +61,7 @@ async fn find(api: &Api, request: &Parts, holder: &Holder, names: NameSet, name:
     links::find(api, &unique_name(api, holder, names, name).await?, &reader).await
 }
 
-/// Resolves a name on an additional short domain to the link's generated code, which is unique across domains.
+/// Resolves a name on a further short domain to the link's generated code, which is unique across domains.
 async fn unique_name(api: &Api, holder: &Holder, names: NameSet, name: &str) -> Result<String, Problem> {
     if names == NameSet::FIRST {
         return Ok(name.to_owned());

@@ -75,7 +75,7 @@ impl ClickQueue for PgClickStore {
         let take = |pool: PgPool| async move {
             sqlx::query(take).bind(format!("{process:032x}")).bind(time.as_secs_f64()).execute(&pool).await
         };
-        Ok(self.write("take the turn to count clicks", take).await?.rows_affected() > 0)
+        Ok(self.write("acquire the lease to count clicks", take).await?.rows_affected() > 0)
     }
 
     async fn batches(&self, per_owner: u32) -> Result<Vec<Batch>, StoreError> {

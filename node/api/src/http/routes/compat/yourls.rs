@@ -174,7 +174,7 @@ fn name_in(api: &Api, params: &Params, called: NameSet) -> (NameSet, String) {
     (names, percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// The additional short domain in the request's `Host`, and the set of link names that this host serves. YOURLS has no
+/// The further short domain in the request's `Host`, and the set of link names that this host serves. YOURLS has no
 /// parameter for the domain.
 fn called_domain(api: &Api, request: &Parts) -> (Option<Arc<ShortDomain>>, NameSet) {
     let peer = request.extensions.get().map(|ConnectInfo::<SocketAddr>(peer)| peer.ip());
