@@ -51,6 +51,7 @@ pub(crate) async fn tested_status(
     let mut tested = now;
     tested.paused = condition.paused;
     tested.shapes = condition.shapes;
+    tested.compact = condition.compact;
     tested.commit_error = commit_error.filter(|_| has_leader);
     Ok((status, tested))
 }

@@ -24,6 +24,11 @@ async fn a_start_on_the_next_day_leaves_no_gap_and_nothing_can_be_reserved() {
 
     let shown = client.get("/api/v1/namespaces/tickets").await.json();
     assert_eq!([&shown["compact"], &shown["ordered"]], [true, true]);
+    let cluster = client.get("/api/v1/cluster").await.json();
+    assert_eq!(
+        cluster["namespaces"].as_array().unwrap().iter().find(|it| it["name"] == "tickets").unwrap()["compact"],
+        true
+    );
     for other in [json!({ "name": "tickets", "ordered": true }), json!({ "name": "events", "compact": true })] {
         assert!(client.post(NAMESPACES, &other).await.problem(409, "namespace-differs").contains("compact"));
     }
