@@ -21,7 +21,7 @@ pub use epoch::{Epoch, Epochs, NotAnEpoch};
 pub use range::{NotAWorkerRange, WorkerRange};
 
 /// Timestamp 0 in Unix milliseconds. It is 2017-12-31 16:00 UTC, which is midnight of 2018 in the time zone of the
-/// crate's author.
+/// author of snowflake-rs.
 pub const EPOCH_MS: u64 = 1_514_736_000_000;
 
 /// The number of bits for the timestamp.

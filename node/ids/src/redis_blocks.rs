@@ -62,7 +62,7 @@ impl RedisBlocks {
         Ok(self.server.key_space().await.map_err(redis_failed)?.key(self.counter.as_str()))
     }
 
-    /// Reads the lane's mark. Claims the lane if no source has claimed it.
+    /// Reads from the database how far Redis' range of link keys is used. Claims the range if no source has it yet.
     async fn read_mark(&mut self) -> Result<u64, NoBlock> {
         let known = self.store.claim_lane(Lane::Redis, REDIS_SOURCE).await?;
         if known.source != REDIS_SOURCE {

@@ -396,7 +396,7 @@ impl CreateLinks {
             None => self.draw().await?,
         };
         let names = self.domains.names_on(request.domain);
-        // Get the place last, so that it is still current when the link is stored.
+        // `place` records which short domains exist. Read it last, so that it is current when the link is stored.
         let place = self.domains.place(request.domain).await?;
         Ok(NewLink {
             key,

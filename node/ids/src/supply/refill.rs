@@ -98,7 +98,8 @@ impl Refill {
                 // After a refusal, a block is requested only when a caller needs an ID, and not every second.
                 continue;
             }
-            // Idle namespaces of a pattern skip the timer. A draw still wakes this task when the next block is due.
+            // A node can have thousands of tenants' namespaces, so idle ones skip the periodic check below. A request
+            // for IDs still wakes this task when the next block is due.
             let claimed = supply.pool.claimed();
             let rests = last_claimed.replace(claimed) == Some(claimed) && supply.is_one_of_many;
             tokio::select! {

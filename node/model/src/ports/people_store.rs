@@ -134,9 +134,9 @@ pub trait PeopleStore: Send + Sync + std::fmt::Debug + 'static {
     /// next sign-in.
     async fn let_back_in(&self, id: PersonId, team: Option<OwnerId>) -> Result<(), StoreError>;
 
-    /// Deletes the invitations that a person may no longer make, and the person too if no rights or "removed" marks
-    /// remain. A person who got no role from single sign-on is kept while they have API keys or shared statistics,
-    /// because no admin has reviewed those yet.
+    /// Deletes the invitations that a person may no longer make. Also deletes a person without rights, unless the row
+    /// must remember that an admin removed them. If single sign-on took the last role away, the person stays while they
+    /// have API keys or shared statistics, so that an admin can still find and revoke these.
     async fn tidy_person(&self, id: PersonId) -> Result<(), StoreError>;
 
     /// Stores an invitation in place of the team's earlier one for its address. Deletes all that have expired by `now`.

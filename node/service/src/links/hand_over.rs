@@ -180,7 +180,8 @@ impl ManageLinks {
         stored
     }
 
-    /// Resolves the link or pointer with this key. `None` if it leads to `link` itself, or shares no host with `link`.
+    /// The link that the name with this key leads to. `None` if that is `link` itself, or if no short domain serves
+    /// both names.
     async fn neighbour(&self, link: &Link, key: Key, is_above: bool) -> Result<Option<Neighbour>, StoreError> {
         let answers_beside = |one: &Link, other: &Link| one.place.is_in(self.domains.names_on(other.domain()));
         let meets = |row: &Link| answers_beside(row, link) || answers_beside(link, row);

@@ -14,7 +14,7 @@ use crate::lists::LinkFilter;
 /// Clicks that a sender may see.
 #[derive(Clone, Debug)]
 pub struct Selection {
-    /// The owner whose read permits the queries use.
+    /// The queries count against this owner's limit of concurrent reads.
     pub(super) viewer: OwnerId,
     pub(super) source: Source,
     pub(super) campaign: Option<String>,

@@ -18,7 +18,7 @@ struct Seen {
     spec: NamespaceSpec,
     /// The counters that were granted or skipped.
     spent: Intervals,
-    /// The highest floor that was requested and reached.
+    /// The highest counter to which a command has successfully raised the namespace. No later block may begin below it.
     floor: u64,
 }
 

@@ -34,8 +34,9 @@ pub(crate) struct PreviewHostRequest {
 #[serde(default, deny_unknown_fields)]
 #[schema(examples(json!({ "inherits_names": false })))]
 pub(crate) struct OtherHostRequest {
-    /// Whether the first domain's existing link names also work on the new host, even if the host's own domain has the
-    /// same names. Send false if the host has never served Stint. The default is true, unless names could collide.
+    /// Any host that points at Stint serves the first domain's links until it is registered. True keeps those URLs
+    /// working on this host, even if the domain that it joins has links with the same names. Send false if the host has
+    /// never pointed at Stint. The default is true, unless names could collide.
     inherits_names: Option<bool>,
 }
 

@@ -65,7 +65,7 @@ async fn an_old_dump_brings_no_old_target_back() {
     // The change was deleted: the record begins with number 12.
     node.replay(at(11), &[]).await;
     assert_eq!(node.version(7).await, None, "the link lacks a change that is no longer in the record");
-    // If the record began earlier, the node would trust the value.
+    // If the replayed change record lacked the edit, the node would trust the old value in Redis.
     node.replay(at(10), &[]).await;
     assert_eq!(node.version(7).await, Some(1));
     // The record still contains the change.
