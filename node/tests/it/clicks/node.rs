@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use stint_clicks::{self, ClickOptions, Collector, Target, Visit};
+use stint_clicks::{ClickOptions, Collector, Target, Visit};
 use stint_idgen::Key;
 use stint_model::domain::access::OwnerId;
 use stint_model::domain::link::Link;
@@ -229,7 +229,7 @@ impl Node {
         let (tasks, registry) = (Tasks::default(), Registry::new().unwrap());
         let sink = {
             let _inside = runtime.enter();
-            clicks::start(
+            stint_clicks::start(
                 options,
                 redis
                     .map(|redis| RedisServer::open(&redis.url().parse().unwrap()).unwrap())
