@@ -74,7 +74,8 @@ async fn readyz(State(admin): State<Admin>) -> (StatusCode, String) {
     readiness(&admin, admin.health.report())
 }
 
-/// Like `/readyz`, but reserved IDs aren't enough: ordered, periodic and Snowflake IDs must work too.
+/// Like `/readyz`, but IDs in the node's memory aren't enough. The kinds of IDs that depend on the allocators (ordered,
+/// periodic and Snowflake) must work too.
 async fn readyz_for_ids(State(admin): State<Admin>) -> (StatusCode, String) {
     readiness(&admin, admin.health.report().into_iter().map(Check::for_all_ids).collect())
 }

@@ -1,4 +1,5 @@
-//! The diagnosis in words, for `stint doctor`, its route, and the page "Cluster".
+//! A report for operators on what works, what doesn't, and what to do. `stint doctor`, `/api/v1/diagnosis` and the page
+//! "Cluster" show it.
 
 mod advice;
 

@@ -45,7 +45,7 @@ impl IdsConfig {
 pub enum IdSourceKind {
     /// Blocks from the allocators.
     Raft,
-    /// Blocks from Redis, which Postgres confirms.
+    /// Blocks of IDs from a counter in Redis. Postgres confirms each block, in case Redis has lost data.
     Redis,
     /// Blocks from Postgres.
     Postgres,

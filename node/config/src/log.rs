@@ -118,8 +118,9 @@ impl LogFilter {
         let by_length: Vec<_> = self.targets.iter().collect();
         let moved =
             by_length.into_iter().rev().flat_map(|(name, level)| current_names(name).map(move |it| (it, level)));
-        // For duplicate paths, the last directive wins. So a longer former path overrides a shorter one, and a path
-        // written in the filter overrides both.
+        // For duplicate module paths, the last directive wins. So among the directives translated from old module
+        // paths, the more specific one wins, and a directive that the operator wrote with the current path overrides
+        // both.
         self.targets.clone().with_targets(moved).with_targets(&self.targets)
     }
 

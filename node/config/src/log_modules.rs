@@ -1,7 +1,7 @@
 //! Keeps operators' log filters working when a module moves to another crate.
 
-/// Pairs of a module's path in an earlier release and its current path. Filters may also write `stint::` for the
-/// earlier crate.
+/// Pairs of a module's path in an earlier release and its current path. A log filter may also begin an old path with
+/// `stint::` instead of its crate's name.
 const MOVED: [(&str, &str); 26] = [
     ("stint::import", "stint_import"),
     ("stint::service", "stint_service"),

@@ -12,7 +12,8 @@ const MIN_HEADER_SIZE: u64 = 8 << 10;
 /// Caches remember the versions of changed links for a minute. A request must end before that, or it could store an
 /// outdated link.
 const MAX_REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
-/// Cached links must expire long before the change record forgets their changes.
+/// The upper limit of `cache.l1_ttl`. A link in a node's memory must expire long before its changes are dropped from
+/// the change record, the table that nodes poll to invalidate their caches.
 const MAX_L1_TTL: Duration = Duration::from_mins(1);
 /// The minimum length of a secret. Shorter ones are too easy to guess.
 const MIN_SECRET: usize = 16;

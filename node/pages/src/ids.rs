@@ -56,7 +56,8 @@ struct IdsPage {
     more: usize,
     /// The namespace patterns. Empty unless the user is an admin.
     patterns: Vec<PatternRow>,
-    /// Whether the namespace is a text input instead of a `<select>`, because patterns can have too many namespaces.
+    /// Whether the user types the namespace instead of choosing it from a `<select>`, because a pattern such as
+    /// `tickets.*` can match too many namespaces.
     names_are_typed: bool,
     create_forms: Vec<CreateForm>,
     /// The namespaces from which the user can get IDs.

@@ -89,7 +89,7 @@ async fn show(
     let Some(link) = find_live(&api, &session, &code).await? else {
         return bin::deleted(&api, &session, &code, false).await;
     };
-    // The total is read first, so that it never has a click that the statistics lack.
+    // Load the page header first, so that its click total never includes a click that the statistics below lack.
     let head = Head::load(&api, &session, &link, &Look::default()).await?;
     let selection = Selection::link(&session.permit()?, &link)?;
     let statistics = match Statistics::load_or_save(&api, selection, query, &zone, Audience::Team).await? {

@@ -127,7 +127,8 @@ impl LinkForm {
             ..Self::default()
         };
         form.set_rows(rules.iter().map(rules::Row::of).collect());
-        // Tick the box if applying the link's UTM parameters would change a rule's target, which nobody has edited.
+        // Saving normally copies the link's UTM parameters to the targets of its redirect rules. Turn that off if it
+        // would change a rule that the user hasn't edited.
         form.rules_as_typed = tick(form.rows_to_save(target, target) != form.filled_rows());
         let others = [form.hash_of_rules(), hash(&form.typed_notes()), hash(&form.rules_as_typed)];
         let others = others.into_iter().chain(form.response_values().map(|(_, value)| hash(value)));
@@ -139,7 +140,7 @@ impl LinkForm {
     /// The form for a new link that is like this one, except for its names.
     pub(super) fn duplicate(link: &Link, domain: String, zone: &Zone) -> Self {
         let mut form = Self { domain, ..Self::of(String::new(), link, zone) };
-        // Takes the campaign out of the rules' targets, so that they get the duplicate's campaign.
+        // Remove the original's UTM parameters from the redirect rules' targets, so that they get the duplicate's.
         form.set_rows(form.rows_to_save(link.content_or_blank().url.as_str(), &form.url));
         if link.options().password_hash.is_some() {
             // This marker makes the page require a password, so that the duplicate isn't unprotected by accident.

@@ -81,7 +81,7 @@ struct Entered {
     next: String,
 }
 
-/// The limit on guesses, for a request that may contain a wrong password or key.
+/// Applies the rate limit on wrong passwords and API keys to the client of one request.
 #[derive(Clone, Copy)]
 pub(super) struct Guesser(Option<Sender>);
 

@@ -188,7 +188,7 @@ fn rights(person: &Person) -> Vec<(&'static str, Option<Team>)> {
     rights
 }
 
-/// How pages name a rank.
+/// The display name of a rank, which is a role in a team or "Operator".
 pub(super) const fn title(rank: Rank) -> &'static str {
     match rank {
         Rank::Member(Role::Viewer) => "Viewer",
@@ -208,7 +208,7 @@ pub(super) const fn help(rank: Rank) -> &'static str {
     }
 }
 
-/// The ranks that the visitor can give.
+/// The roles that the signed-in user may assign, as form options. Only operators can assign "Operator".
 fn choices(by: &Permit<ManageTeam>, chosen: Option<Rank>) -> Vec<Choice> {
     let ranks = Rank::ALL.into_iter().filter(|rank| by.is_operator() || *rank != Rank::Operator);
     let choice = |rank: Rank| Choice {

@@ -82,7 +82,8 @@ impl Statistics {
             depth: Depth::Overview,
             before: period.before.clone(),
             top_links: if query.all.is_empty() { ROWS } else { ALL_ROWS },
-            // For "All", rank over the longest period: a link can have clicks from before it joined the team or tag.
+            // For the period "All", rank the top links over the longest possible period: a link can have clicks from
+            // before it joined the team or got the tag.
             top_period: if query.wants_all() { query.longest(api, &period.zone)? } else { period.calendar.whole() },
         };
         if query.format == "csv" {

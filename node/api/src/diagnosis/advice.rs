@@ -342,7 +342,7 @@ pub fn short_name(address: &str) -> &str {
     [":7101", ":5432"].into_iter().find_map(|port| address.strip_suffix(port)).unwrap_or(address)
 }
 
-/// How long reserved IDs last. Nodes don't measure more than a day.
+/// Formats how long the IDs in a node's memory will last at the current rate. Nodes don't measure more than a day.
 pub fn headroom(lasts: Duration) -> String {
     if lasts >= Duration::from_hours(24) { "a day or more".to_owned() } else { span(lasts) }
 }

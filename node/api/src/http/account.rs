@@ -1,8 +1,8 @@
 //! Charges the memory of a request to its sender: the body from its first byte until the request is answered, and the
 //! answer until the client has read it.
 //!
-//! Ordinary requests and answers are free, so redirects, IDs and new links work even if all shares are used up. The
-//! number of connections limits what they take.
+//! Small requests and answers aren't charged, so redirects, IDs and new links work even if the memory budget is used
+//! up. The limit on connections bounds their memory.
 
 use std::cell::{Cell, RefCell};
 use std::pin::Pin;
@@ -46,8 +46,8 @@ pub(super) fn weight(bytes: &[u8]) -> usize {
     bytes.iter().map(|byte| if matches!(byte, b'"' | b'&') { 36 } else { 4 }).sum()
 }
 
-/// Runs a request's handler with a task-local [`Account`]. Returns the handler's output and the sender, which is
-/// `stranger` unless the handler has called [`identify`].
+/// Runs a request's handler with a task-local [`Account`], which tracks the request's memory. Returns the handler's
+/// output and the sender: the API key's owner if the handler has called [`identify`], or else `stranger`.
 pub(super) fn open<F: Future>(stranger: Party, handler: F) -> impl Future<Output = (F::Output, Party)> {
     let account = Account { party: stranger.into(), charged: Cell::default(), shares: RefCell::default() };
     ACCOUNT.scope(account, futures_util::FutureExt::map(handler, |output| (output, party())))
@@ -55,7 +55,7 @@ pub(super) fn open<F: Future>(stranger: Party, handler: F) -> impl Future<Output
 
 /// Records that the current request has a valid API key of this owner.
 pub(super) fn identify(owner: OwnerId) {
-    // There is no account when a streaming response checks its API key again after the handler has ended.
+    // The task-local `ACCOUNT` is unset when a streaming response rechecks its API key after the handler has ended.
     let _ = ACCOUNT.try_with(|account| account.party.set(Party::Owner(owner)));
 }
 
@@ -80,7 +80,8 @@ pub fn charge_body(memory: &Shares, weight: usize) -> Result<(), Busy> {
     })
 }
 
-/// Charges the sender for a large answer. Streams aren't charged: their routes limit how many a sender can have.
+/// Counts a large response against its sender's memory limit. Streams don't count: their routes limit
+/// how many a sender can have.
 pub(super) fn charge_answer(memory: &Shares, party: Party, response: &Response) -> Result<Option<Share>, Busy> {
     size(response).filter(|size| *size > FREE_ANSWER).map(|size| memory.try_take(party, size)).transpose()
 }

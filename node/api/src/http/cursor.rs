@@ -1,5 +1,6 @@
-//! Pagination cursors for lists of links. They are encrypted and authenticated, because a position contains a link's
-//! raw key, and keys reveal how many links were created in between. Every node with the same code key can read them.
+//! Pagination cursors for lists of links. They are encrypted and authenticated, because a position contains a link key
+//! (the link's numeric ID), and two link keys reveal how many links were created in between. Every node with the same
+//! code key can read the cursors.
 
 use std::sync::Arc;
 
@@ -11,7 +12,8 @@ use stint_model::ports::link_store::ListPosition;
 
 use super::sealer::Sealer;
 
-/// Encrypts and decrypts cursors. Each kind of list has its own key, so a cursor isn't accepted for the other one.
+/// Encrypts and decrypts pagination cursors. Each sort order has its own encryption key, so a cursor of the list by
+/// time isn't accepted for the list by clicks.
 #[derive(Debug)]
 pub struct Cursors {
     by_time: Sealer,

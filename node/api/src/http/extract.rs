@@ -74,9 +74,9 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
     }
 }
 
-/// Extracts a link's name from the path: the route's parameter, or the last segment of a fixed route, because a link
-/// may be named `bulk`. A name that isn't UTF-8 gives `link-not-found`. With `?domain=HOST`, the name is replaced by
-/// the link's generated code, which is unique across domains.
+/// Extracts a link's name (its code or alias) from the path. A route without a parameter, such as `/api/v1/links/bulk`,
+/// gives its last segment, because a link may be named `bulk`. A name that isn't UTF-8 gives `link-not-found`. With
+/// `?domain=HOST`, the name is replaced by the link's generated code, which is unique across domains.
 pub struct Name(pub String);
 
 impl FromRequestParts<Arc<Api>> for Name {
@@ -115,7 +115,7 @@ impl Authenticated {
         Some(Self { identity: api.callers.in_memory(key)?, credential: Credential::key(key) })
     }
 
-    /// The sender, for a use case that accepts one of several rights.
+    /// The sender's identity, for an operation that checks permissions itself because any of several rights is enough.
     pub(super) fn identity(&self) -> &Identity {
         &self.identity
     }

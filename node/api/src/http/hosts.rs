@@ -22,7 +22,8 @@ pub(super) fn requested<'a>(api: &IdApi, uri: &'a Uri, headers: &'a HeaderMap, p
     uri.host().map(str::as_bytes).or_else(|| headers.get(header::HOST).map(HeaderValue::as_bytes)).unwrap_or_default()
 }
 
-/// The further short domain that a request was sent to. `None` for the first domain and for unknown hosts.
+/// The further short domain (one that an operator has added) that a request was sent to. `None` for the public URL's
+/// host and for unknown hosts.
 pub fn domain_of<B>(api: &IdApi, request: &Request<B>) -> Option<Arc<ShortDomain>> {
     let known = api.known_domains.as_ref().filter(|known| known.newest().is_some())?;
     known.of_request(of(api, request))

@@ -1,5 +1,5 @@
-//! What every answer in HTML is made of: the frame, the visitor's session and forms, and the messages for visitors of
-//! links. The pages use it, and so do redirects and errors when a browser asks.
+//! The building blocks of HTML responses: the page layout, the visitor's session and forms, and the messages for
+//! visitors of links. The web pages use them, and so do redirects and errors when a browser asks.
 
 pub mod form;
 pub mod format;

@@ -83,7 +83,7 @@ impl<'a> Exchange<'a> {
     /// Assigns the request's ID and opens its span. `started` is the monotonic time of its arrival.
     pub(super) fn begin<B>(api: &'a IdApi, route: &'a str, request: &Request<B>, started: Duration) -> Self {
         let method = method_label(request.method());
-        // Most requests have neither header, and one pass costs less than hashing both names.
+        // Most requests have neither `X-Request-Id` nor `traceparent`, and one scan costs less than two hash lookups.
         let given = Some(request.headers())
             .filter(|headers| headers.keys().any(|name| matches!(name.as_str(), "x-request-id" | "traceparent")));
         let id = given.and_then(given_id).unwrap_or_else(|| api.request_ids.next());
@@ -265,7 +265,7 @@ fn another_node_may_help(route: &str, kind: ProblemKind) -> bool {
 }
 
 /// Whether a large response may be replaced by an error if the sender is over its memory limit. The result of a write
-/// must be delivered, but dropped IDs only leave a gap.
+/// must be delivered. New IDs may be dropped, because that only leaves a gap in their sequence.
 fn may_refuse_answer(route: &str, method: &Method) -> bool {
     method.is_safe() || route == IDS
 }

@@ -37,7 +37,7 @@ impl LimitedClients {
         Self { limits, trusted_proxies, metrics, has_warned: AtomicBool::new(false) }
     }
 
-    /// Counts a refusal.
+    /// Counts a rate-limited request in the metric of the limit that it has exceeded.
     pub(super) fn count(&self, excess: &Excess) {
         match excess.policy {
             Policy::Create => &self.metrics.create,

@@ -11,7 +11,8 @@ impl IdApi {
     /// Creates a namespace, unless it exists with these settings.
     ///
     /// # Errors
-    /// The problem of the use case. The allocators' refusal names no shape, so the existing namespace is read for it.
+    /// Why the namespace can't be created. If it exists with other settings, the error lists them. That takes another
+    /// read, because the allocators' refusal lacks the kind, digits and period.
     pub async fn create_namespace(
         &self,
         admin: &Permit<Administer>,

@@ -58,7 +58,7 @@ impl Sessions {
         }
     }
 
-    /// The cookie's value for a session. Nodes of earlier releases show `name` as the name of the key.
+    /// Encrypts a new session as a cookie value. `name` is the API key's name, which nodes of earlier releases display.
     pub fn begin(&self, credential: &Credential, name: &str, end: UnixMs) -> String {
         let (holder, team) = match credential {
             Credential::Key { hash, team: None } => {

@@ -117,7 +117,7 @@ pub struct Api {
     pub targets: Arc<TargetPolicy>,
     /// Checks the passwords of links.
     pub passwords: Passwords,
-    /// Finds the countries of visitors, for rules.
+    /// Finds a visitor's country, for links that redirect by country.
     pub countries: Option<Arc<Countries>>,
     pub entropy: Arc<dyn Entropy>,
     /// Blocked and allowed domains.
@@ -137,7 +137,7 @@ pub struct Api {
     pub keys: Arc<ManageKeys>,
     /// People and teams.
     pub people: ManagePeople,
-    /// The tokens of API keys.
+    /// Handles the tokens that clients of YOURLS and Shlink send in place of an API key.
     pub tokens: Tokens,
     /// Single sign-on, if it is set up.
     pub sso: Option<Sso>,
@@ -251,12 +251,13 @@ impl AsRef<Self> for IdApi {
 }
 
 impl Api {
-    /// The name of a link in its short URL: its alias, or the code of its key.
+    /// The name of a link in its short URL: its alias, or else the code that is generated from its link
+    /// key (numeric ID).
     pub fn code(&self, link: &Link) -> String {
         self.code_of(link.key, link.alias.as_ref())
     }
 
-    /// The name in a link's short URL: `alias` if there is one, or else the code of `key`.
+    /// The name in a link's short URL: `alias`, or else the code that is generated from the link key (numeric ID).
     pub fn code_of(&self, key: Key, alias: Option<&Alias>) -> String {
         match alias {
             Some(alias) => alias.as_str().to_owned(),
@@ -288,7 +289,7 @@ impl Api {
         )
     }
 
-    /// The host of a link's further domain. `None` on the first domain.
+    /// The host of a link's short domain. `None` if the link is on the first domain, which is the public URL's host.
     pub fn host_of(&self, link: &Link) -> Option<String> {
         let known = self.short_domains.by_id(link.domain()?);
         Some(

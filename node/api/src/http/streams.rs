@@ -1,5 +1,5 @@
-//! Responses that stay open, such as the live number of clicks. One client can have only some of them, and each ends
-//! when its API key or session ends, when its person gets another role, or when the server stops.
+//! Streaming responses, such as the live number of clicks. Their number per client is limited. A stream ends when its
+//! API key or session ends, when the signed-in person gets another role, or when the server stops.
 
 use std::sync::Arc;
 use std::time::Duration;

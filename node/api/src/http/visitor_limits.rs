@@ -16,7 +16,7 @@ pub async fn admit(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), P
     Ok(())
 }
 
-/// Counts a report of abuse as a guess, which limits how many reports a client can send.
+/// Limits how many abuse reports a client can send, by counting each against the rate limit on guessing codes.
 pub async fn count_report(api: &Api, sender: Option<Extension<Sender>>) -> Result<(), Problem> {
     if let Some(Extension(Sender(sender))) = sender {
         api.clients.limits.note_guess(sender).await?;

@@ -47,7 +47,8 @@ impl Failures {
 
     /// If the server caused a problem, notes it for the diagnosis, and logs it unless it repeats an earlier one.
     pub fn note(&self, work: Work<'_>, problem: &Problem, request_id: &str, trace: Option<&TraceContext>) {
-        // A caller's own limit, or a feature that isn't set up, is no outage.
+        // It isn't an outage if one caller has exceeded its own limit, or has asked for a feature that
+        // isn't configured.
         let is_expected = problem.source().is_some_and(|cause| {
             cause.is::<Busy>() || cause.downcast_ref().is_some_and(CoordinationError::is_unconfigured)
         });

@@ -1,4 +1,5 @@
-//! The problems of periodic and scrambled namespaces, and of patterns.
+//! API errors about periodic namespaces (IDs that begin with a date), scrambled namespaces (IDs in no visible order),
+//! and namespace patterns such as `tickets.*`.
 
 use stint_idgen::allocator::{PeriodUnit, Periodic, Refusal, Shape};
 use stint_model::domain::timestamp::UnixMs;
@@ -35,7 +36,8 @@ impl Problem {
     }
 }
 
-/// The problem for a refusal of the allocators, if it is about a periodic or scrambled namespace, or a pattern.
+/// Converts the allocators' refusal to an API error. `None` unless it is about a periodic (date-prefixed) or scrambled
+/// namespace, or a namespace pattern such as `tickets.*`.
 pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
     let with = |kind, advice: &str| Problem::new(kind, format!("{refusal}; {advice}"));
     Some(match refusal {

@@ -97,7 +97,8 @@ fn describe(Entry { version, at: _, by, action, changes }: &Entry) -> String {
     format!("version {version}: {} {what}", by.as_ref().map_or("somebody", |by| &by.name))
 }
 
-/// The error for a link that doesn't exist or belongs to another owner. Such a request may be a guess.
+/// Converts a link error to an API error. A request for a missing link or another owner's link counts against the rate
+/// limit on guessing codes, unless the caller is an admin.
 pub fn refused(error: LinkError, caller: Caller) -> Problem {
     let is_guess = matches!(error, LinkError::Missing | LinkError::Foreign) && !caller.scopes.allow(Scope::Admin);
     let problem = Problem::from(error);

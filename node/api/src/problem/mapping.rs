@@ -55,7 +55,8 @@ impl From<StoreError> for Problem {
             StoreError::Unavailable { .. } => {
                 Self::new(ProblemKind::Unavailable, "the database is not available; try again shortly")
             }
-            // The log deduplicates by detail, so naming the operation logs each operation's first refusal.
+            // Errors with the same text are logged only once. Name the operation, so that each
+            // operation gets a log line.
             StoreError::Refused { operation, .. } => Self::new(
                 ProblemKind::DatabaseRefused,
                 format!(

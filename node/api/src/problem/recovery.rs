@@ -1,10 +1,11 @@
-//! The problems of allocators that recover from a loss.
+//! API errors while the allocators are being restored from a backup, or upgraded.
 
 use stint_idgen::allocator::Refusal;
 
 use super::{Problem, ProblemKind};
 
-/// The problem for a refusal of the allocators, if it is about a pause, an import or an upgrade.
+/// Converts the allocators' refusal to an API error. `None` unless it is about a namespace that is paused after a
+/// restore, an unfinished `stint cluster import`, or an allocator that isn't upgraded yet.
 pub(super) fn refused(refusal: &Refusal) -> Option<Problem> {
     Some(match refusal {
         Refusal::Paused(_) => Problem::new(

@@ -1,7 +1,8 @@
-//! Batches the increments of a pipeline into one commit.
+//! Batches the `INCR` commands of a Redis pipeline into one Raft commit.
 //!
-//! An increment of an ordered namespace also draws the IDs for the increments that are already in the input buffer. The
-//! order still holds: the client has sent these commands, so their IDs are above all IDs issued before it did.
+//! In an ordered namespace (whose IDs rise across nodes), an increment also fetches the IDs for the increments that are
+//! already in the input buffer. The order still holds: the client has already sent these commands, so their IDs are
+//! above all IDs that were issued before it sent them.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -23,7 +24,7 @@ pub(super) type Drawn = Result<u64, Box<Problem>>;
 
 /// The increments of one namespace.
 struct Increments {
-    /// `None` if the namespace isn't known to be ordered.
+    /// The distance between the namespace's IDs. `None` unless it is known to be ordered (its IDs rise across nodes).
     stride: Option<u64>,
     /// For each increment: its index in the pipeline, and how many IDs it asks for.
     counts: Vec<(usize, u64)>,
@@ -45,7 +46,7 @@ pub(super) async fn draw_ahead(
             let new =
                 |namespace: &NamespaceName| Increments { stride: ids.stride_if_ordered(namespace), counts: Vec::new() };
             let increments = by_namespace.entry(namespace).or_insert_with_key(new);
-            // Don't batch an `INCRBY` of several IDs if the stride is above 1: it must fail on its own.
+            // An `INCRBY` of several IDs must fail if the IDs aren't consecutive (`stride` above 1), so don't batch it.
             if increments.stride.is_some_and(|stride| count == 1 || stride == 1 && count > 0) {
                 increments.counts.push((results.len(), count));
             }

@@ -29,7 +29,7 @@ const ROUNDING_LIBRARIES: [&str; 2] = ["node-redis", "ioredis"];
 /// digit's ASCII code before it subtracts 48 (`'0'`).
 const MAX_UNROUNDED: u64 = (1 << 53) - 48;
 
-/// What the commands of all connections use. The public port has the same use cases.
+/// The services that all Redis connections share. The HTTP API calls the same services.
 #[derive(Debug)]
 pub struct Commands {
     pub ids: IssueIds,

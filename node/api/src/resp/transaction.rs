@@ -153,7 +153,7 @@ impl Draws {
         count: u64,
     ) -> Result<u64, Problem> {
         if !mem::replace(&mut self.has_begun, true) {
-            // Ordered namespaces draw at the same time, so that they share a commit.
+            // Ordered namespaces need a Raft commit for each request. Fetch their IDs concurrently, so they share one.
             let mut ordered: Vec<_> =
                 self.by_namespace.iter_mut().filter(|(name, _)| ids.stride_if_ordered(name).is_some()).collect();
             for some in ordered.chunks_mut(NAMESPACES_AT_ONCE) {

@@ -57,7 +57,7 @@ pub struct AllocatorArgs {
 }
 
 impl AllocatorArgs {
-    /// Whether an allocator without data may found a group.
+    /// Whether an allocator without data may bootstrap a new Raft group.
     pub const fn may_found(&self, config: &Config) -> bool {
         self.bootstrap || (self.bootstrap_once && config.cluster.id.is_none())
     }

@@ -1,4 +1,5 @@
-//! `stint namespaces counters`: turns scrambled IDs into their counters, and finds the floor to resume with.
+//! `stint namespaces counters`: decrypts scrambled IDs to their counters (1, 2, 3, …). It also finds the floor: the
+//! counter at which the namespace can safely continue after a restore.
 //!
 //! A floor that is too low repeats IDs. So none is printed for an empty input, or if a line can't be understood.
 
@@ -55,7 +56,7 @@ pub(super) async fn run(args: &CountersArgs, client: &ApiClient, console: &mut C
         convert(&args.ids, args, client, console).await?
     };
     let Some(above) = above else { bail!("the input has no IDs") };
-    // The server refuses to resume below the floor that it has stored.
+    // The server refuses to resume a namespace below its stored floor (the first counter that no node has received).
     let floor = above.max(namespace.floor);
     if args.only_floor {
         return console.print(floor);
@@ -64,7 +65,7 @@ pub(super) async fn run(args: &CountersArgs, client: &ApiClient, console: &mut C
     Ok(())
 }
 
-/// Reads IDs from standard input, and passes them to [`convert`] in batches. Returns the highest floor.
+/// Reads IDs from standard input, and passes them to [`convert`] in batches. Returns their highest counter plus 1.
 async fn convert_input(
     args: &CountersArgs,
     client: &ApiClient,

@@ -1,4 +1,5 @@
-//! Asks before a floor takes most of the IDs that a namespace or a pattern has left, because a floor never goes down.
+//! Asks for confirmation before `--floor` skips most of the remaining IDs of a namespace or namespace pattern. The
+//! floor is the lowest ID that nodes can still receive, and it can never be lowered again.
 
 use std::io::{BufRead, Write};
 
@@ -7,7 +8,8 @@ use serde_json::Value;
 use super::Console;
 use super::record::Record;
 
-/// Fails unless the floor is harmless, or the person at the terminal wants it. `new_max` is set in the same request.
+/// Asks the user if the new `floor` (the lowest ID still to be issued) skips over half of the remaining IDs, and fails
+/// unless they agree. `new_max` is the `--max` of the same command.
 pub(super) fn confirm(
     current: &Record,
     floor: u64,
@@ -27,14 +29,14 @@ fn ask(
     let number = |name: &str| current.get(name).and_then(Value::as_u64).unwrap_or(0);
     let size = 10_u64.saturating_pow(u32::try_from(number("digits"))?);
     let (limit, of_what) = match current.get("kind").and_then(Value::as_str) {
-        // A scrambled namespace's floor is a counter from 1, and its IDs have no leading zero.
+        // For scrambled IDs, `--floor` is a position from 1. They have no leading zero, so 6 digits give 900,000 IDs.
         Some("scrambled") => (size - size / 10 + 1, ""),
         Some("periodic") => ((number("floor") / size + 1) * size, " of this period"),
         _ => (number("limit").max(new_max.map_or(0, |max| max.saturating_add(1))), ""),
     };
     let left_above = |floor: u64| limit.saturating_sub(floor).div_ceil(number("stride").max(1));
     let (before, after) = (left_above(number("floor")), left_above(floor));
-    // The server refuses a floor past the limit.
+    // Don't ask if the server will refuse the value anyway, or if at least half of the remaining IDs stay usable.
     if floor > limit || after >= before.div_ceil(2) {
         return Ok(());
     }

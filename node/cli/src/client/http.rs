@@ -300,7 +300,7 @@ fn connector(is_encrypted: bool) -> io::Result<HttpsConnector<HttpConnector>> {
     let tls = if is_encrypted {
         tls.with_provider_and_native_roots(stint_config::tls::provider())?
     } else {
-        // Commands also run in containers without certificates.
+        // Don't load the system's root certificates for plain HTTP, because a container may have none.
         tls.with_tls_config(stint_config::tls::client(RootCertStore::empty()))
     };
     Ok(tls.https_or_http().enable_http1().wrap_connector(http))

@@ -24,7 +24,8 @@ pub(super) async fn run(args: &IdsArgs, connection: &Connection, console: &mut C
     let mut missing = args.count;
     while missing > 0 {
         let count = missing.min(PER_REQUEST);
-        // If an answer is lost, its IDs only become a gap. Not every kind of namespace gives ranges.
+        // Retrying is safe: the IDs of a lost response just stay unused. Ask for a list, because not every kind of
+        // namespace supports `"as": "ranges"`.
         let request = json!({ "namespace": args.namespace, "count": count });
         let ids = client.send(&Call::repeatable_post("/api/v1/ids", &request), |answer| read(answer, count)).await?;
         write_lines(&mut *console.stdout, &ids).context("cannot write the output")?;

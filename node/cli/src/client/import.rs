@@ -239,7 +239,7 @@ impl Import {
     /// Reports the result. `end` is `None` if the import was interrupted.
     fn finish(self, end: Option<anyhow::Result<()>>, console: &mut Console<'_>) -> anyhow::Result<ExitCode> {
         let Self { state: State { line, mut tally, .. }, state_path, resumed, layout, .. } = self;
-        // The undeleted links were already listed before the import began.
+        // Don't list the deleted links that the import has brought back: the user saw them before it began.
         tally.first_returns.clear();
         if line > 0 {
             tally.report(&layout).iter().for_each(|line| console.note(printable(line)));

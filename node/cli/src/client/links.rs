@@ -162,7 +162,8 @@ pub(super) async fn delete(
 ) -> anyhow::Result<()> {
     let client = connection.client(BRIEF)?;
     let (path, query) = address_of(&client, &args.link, args.domain.as_deref(), connection).await?;
-    // A link in the bin can't be read, and a key may only be allowed to write.
+    // Fetch the link only for the message. That fails if it is already in the bin (410), or the API key
+    // is write-only (403).
     let deleted = match client.json::<Record>(&Call::get(format!("{path}{query}"))).await {
         Ok(link) => format!("{}, which led to {}", link.text("short_url"), link.text("url")),
         Err(error) if matches!(error.status(), Some(403 | 410)) => args.link.clone(),

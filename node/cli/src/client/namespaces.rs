@@ -224,7 +224,8 @@ pub(super) fn in_terms_of_commands(mut error: anyhow::Error) -> anyhow::Error {
             detail = format!("{before}`stint namespaces set {name} --quota N`");
         }
         if let Some(field) = problem.field.as_deref().filter(|field| FLAGS.contains(field)) {
-            // Other kinds of errors quote the namespace's name, which could be `max` or another flag's name.
+            // Replace field names by flags only in `invalid-field`. Other errors quote the namespace's name, which
+            // could be `max` or another field's name.
             if problem.kind.ends_with("/invalid-field") {
                 detail = FLAGS.iter().fold(detail, |text, name| text.replace(&format!("`{name}`"), &flag(name)));
             }

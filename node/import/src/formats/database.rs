@@ -25,7 +25,7 @@ pub struct Related {
     pub(super) splats: HashMap<String, String>,
 }
 
-/// The tables without links that a dump has shown so far.
+/// What was read so far from a database dump's tables that don't hold links, such as domains and visits.
 #[derive(Debug, Default)]
 pub(crate) struct OtherTables {
     pub(crate) related: Related,

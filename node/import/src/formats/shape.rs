@@ -192,7 +192,7 @@ fn without_names(
         |row: &str| row.starts_with('"') || holds_two_urls(row) || row.contains(is_delimiter) && !is_one_url(row);
     let is_table = is_table || rows.iter().any(|(_, row)| has_cells(row));
     let regular: Vec<_> = DELIMITERS.into_iter().filter_map(|delimiter| Grid::read(rows, delimiter)).collect();
-    // A single cell counts as a row only if no delimiter splits the lines.
+    // The input counts as a table with one column only if no delimiter splits its lines.
     let is_row = |grid: &&Grid<'_>| grid.width() > 1 || is_table && regular.len() == DELIMITERS.len();
     let widest = regular.iter().max_by_key(|grid| grid.width()).filter(is_row);
     let refusal = match widest.map(Grid::table) {

@@ -47,7 +47,8 @@ pub(super) fn pair(line: &str) -> Option<(&str, &str)> {
     (is_one_url(url) && is_well_formed(name) && name.contains(char::is_alphabetic)).then_some((name, url))
 }
 
-/// Whether a line can be a URL with a space, or a URL and its name. A query or a file's name often has a space.
+/// Whether the word after a URL may be the link's name, as in `https://example.com/a sale`. If the URL has a query or
+/// the word has a dot, the word is more likely the rest of a URL with a space.
 pub(super) fn may_have_name(line: &str) -> bool {
     pair(line).is_some_and(|(name, url)| line.trim().starts_with(url) && !url.contains('?') && !name.contains('.'))
 }
@@ -64,7 +65,8 @@ impl Spaced {
         }
     }
 
-    /// The cells of a line, and whether it loses a wildcard, as `/old/* https://example.com/` does.
+    /// Splits a line into name, target and `forward_path`. Also returns whether a wildcard is dropped: the line
+    /// `/old/* https://example.com/` becomes a link that only matches `/old`.
     pub(super) fn read<'a>(&mut self, number: u64, line: &'a str) -> Result<([&'a str; 3], bool), Refusal> {
         if !self.is_redirects {
             return Ok((named(line)?, false));

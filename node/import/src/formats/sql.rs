@@ -33,7 +33,7 @@ const BEGINNINGS: [&str; 15] = [
 ];
 /// The columns of YOURLS' table, for a dump that has only its rows.
 const YOURLS: [&str; 6] = ["keyword", "url", "title", "timestamp", "ip", "clicks"];
-/// Words that begin a part of `CREATE TABLE` that is no column.
+/// Keywords that begin a constraint or an index in `CREATE TABLE`, instead of a column.
 const CONSTRAINTS: [&str; 8] = ["primary", "key", "unique", "index", "constraint", "foreign", "fulltext", "check"];
 /// How many columns a table can have.
 const MAX_COLUMNS: usize = 1000;

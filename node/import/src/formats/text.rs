@@ -118,7 +118,7 @@ impl Read for Utf16 {
     }
 }
 
-/// Decodes lines, and remembers what they have shown about the encoding.
+/// Decodes lines, and collects evidence for detecting the input's encoding.
 pub(super) struct Charset {
     chosen: Option<&'static Encoding>,
     /// Lines that are UTF-8, but not ASCII.

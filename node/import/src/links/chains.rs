@@ -24,9 +24,10 @@ use crate::refusal::Refusal;
 /// What becomes of the rows that point at other rows.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Chains {
-    /// The decision for each pointing row, by row number.
+    /// The decision for each row whose target is another row's short URL, by row number.
     verdicts: HashMap<u64, Verdict>,
-    /// For each row whose link gets additional names: the first row that sends this link's create request.
+    /// Rows that are merged into one link all send its create request. Maps the number of the link's own row to the
+    /// number of the first of these rows.
     first_rows: HashMap<u64, u64>,
 }
 
@@ -35,7 +36,8 @@ pub(super) enum Verdict {
     NameOf(Arc<Link>),
     /// The row gets a link of its own to this URL.
     Target(String),
-    /// The row's target is a path that no row defines. This is that path on the user's `--site`.
+    /// The row's target is a bare path, such as `/rules.pdf`, and no row's short URL. Holds its full
+    /// URL under `--site`.
     OnSite(String),
     Refused(Refusal),
 }
@@ -95,8 +97,8 @@ impl Chains {
     }
 }
 
-/// Copies the request `link`, with the names of `pointer` as its additional names. The link's own row sends the
-/// additional names that this replaces.
+/// Builds the request for the row `pointer`, which redirects to `link`: a copy of `link` with the names of `pointer` as
+/// its additional names. The link's original additional names are left out, because its own row sends them.
 fn with_names(link: &Record, pointer: &Record) -> Record {
     let mut request = link.clone();
     let mut restore = if let Some(Value::Object(restore)) = request.take("restore") { restore } else { Map::new() };

@@ -31,16 +31,17 @@ use crate::refusal::{Refusal, Remedy, quote};
 const PASSWORD_SIZE: usize = 8 << 10;
 const MAX_UNSETTLED: usize = 50;
 
-/// Converts rows, and remembers what they have shown about the input.
+/// Converts rows to create requests, and collects evidence about the input, such as its date order.
 #[derive(Debug)]
 pub(super) struct Converter {
     pub(super) options: Options,
     pub(super) dates: Dates,
     pub(super) names: NameReader,
     pub(super) survey: Survey,
-    /// Whether a row had something that needs [`Options::may_restore`].
+    /// Whether any row had a creation date, clicks or additional names, which need [`Options::may_restore`].
     pub(super) has_history: bool,
-    /// Refusals that need a decision from the user: the first for each remedy, with its row number.
+    /// Row errors that the user can fix with an import option, such as the date order. Holds the first error for each
+    /// fix, with its row number.
     pub(super) unsettled: Vec<(u64, Refusal)>,
 }
 
@@ -274,7 +275,7 @@ impl Converter {
         Ok(())
     }
 
-    /// A request for each domain. There is none if the row is skipped.
+    /// Builds a create request for each short domain on which the row has names. Empty if the row is skipped.
     fn finish(&mut self, draft: &mut Draft, mapping: &Mapping, groups: Vec<Group>) -> Result<Vec<Record>, Refusal> {
         let (mut link, mut restore) = (std::mem::take(&mut draft.link), std::mem::take(&mut draft.restore));
         if draft.is_deleted {
@@ -348,8 +349,9 @@ fn named(mut link: Record, mut restore: Map<String, Value>, group: Group, mappin
         link.take("alias_length");
     }
     if !names.is_empty() {
-        // A name that looks like a generated code can supply the link key, which saves the server a transaction. But
-        // all domains share the link keys, so on a further domain that would block the name on the first domain.
+        // A name that looks like a generated code can be decoded to the new link's link key (its numeric ID), which
+        // saves the server a transaction. But link keys are shared by all domains, so doing this on a further domain
+        // would block the name on the first domain.
         let is_code = |(at, name): &mut (usize, String)| {
             (domain.is_none() || mapping.columns[*at].field == Field::DrawnCode)
                 && name.len() <= 10

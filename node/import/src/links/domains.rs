@@ -95,7 +95,8 @@ impl Domains {
         // In hand-made tables, the column `domain` can hold the target's host.
         let candidates = || stated.into_iter().chain(printed.first().map(String::as_str));
         let of_row = candidates().find(|host| self.has(host)).or_else(|| candidates().next_back());
-        // A registered host in the column `domain` that no short URL has is a request to move the names there.
+        // If the column `domain` names a registered short domain that differs from the hosts of the row's short URLs,
+        // the user wants to move the link to that domain.
         let chosen = stated.filter(|stated| self.has(stated) && printed.iter().all(|host| host != stated));
         let mut placed = Placed { groups: Vec::new(), routes: Vec::new(), printed: Vec::new() };
         for Found { column, name, host, may_repeat } in found {
@@ -112,7 +113,8 @@ impl Domains {
 }
 
 impl Placed {
-    /// Picks the short domain for `host`, records the route, and returns that domain's list of names.
+    /// Picks the short domain for names from `host`, notes the choice in `routes`, and returns that
+    /// domain's list of names.
     fn names_of(&mut self, domains: &Domains, host: Option<&str>, chosen: Option<&str>) -> Result<&mut Names, Refusal> {
         let to = host.filter(|host| domains.has(host)).or(chosen).or(domains.default.as_deref());
         if let Some(closed) = to.filter(|to| domains.closed.contains(*to)) {

@@ -73,7 +73,8 @@ impl Forecast {
         }
     }
 
-    /// Corrects `alone`, the row's outcome in isolation, for names that earlier rows take. A refused row takes no name.
+    /// Corrects the predicted outcome `alone`, which ignores other rows, if an earlier row already uses one of this
+    /// row's link names. Refused rows don't reserve their names.
     pub fn after_earlier_rows(&mut self, row: &Row, unit: &str, alone: Outcome) -> Outcome {
         match alone.has_link().then(|| self.of(row, unit)).flatten() {
             Some(forecast) => row.foreseen(forecast, alone),
@@ -89,7 +90,8 @@ impl Forecast {
             let (Some(url), Some(alias)) = (url, request.text("alias")) else { continue };
             let is_known = self.names.contains_key(&self.hasher.hash_one((request.text("domain"), alias)));
             let outcome = self.take_names(request, Some(&url), line, unit);
-            // A row that points at a link only adds its name. The link's own row changes it, even if it comes later.
+            // A row that redirects to another row's link only adds a name to that link. Only the link's own row updates
+            // the other fields, even if it comes later in the input.
             if row.pointer.is_some() || is_known && !row.shares_link {
                 request.set_mode("update", vec!["other_names"]);
             }

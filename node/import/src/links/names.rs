@@ -15,7 +15,7 @@ use crate::plan::columns::Mapping;
 use crate::plan::products::Product;
 use crate::refusal::{Refusal, Remedy, quote};
 
-/// Reads names, and remembers whether all short URLs had the same folder.
+/// Reads link names, and remembers whether all short URLs had the same folder, such as `go` in `example.com/go/sale`.
 #[derive(Debug, Default)]
 pub(super) struct NameReader {
     folder: Option<String>,
@@ -24,7 +24,7 @@ pub(super) struct NameReader {
 }
 
 impl NameReader {
-    /// [`Folder::Both`] if there were several short URLs, and all had the same folder.
+    /// [`Folder::Both`] if there were several short URLs, and all had the same folder (path prefix), such as `go/`.
     pub(super) fn settled(&self) -> Option<Folder> {
         let has_folder = self.folder.as_ref().is_some_and(|folder| !folder.is_empty());
         (has_folder && self.short_urls > 1 && !self.folders_differ).then_some(Folder::Both)
@@ -115,7 +115,8 @@ impl NameReader {
         }
         let (folder, last) = path.rsplit_once('/').unwrap_or(("", &path));
         let choice = options.folder.unwrap_or_else(|| match product {
-            // YOURLS has no slashes in names, and Stint writes such names into a column of their own.
+            // Keep only the last path segment. YOURLS has no slashes in names, and Stint's export has names with
+            // slashes in the column `code`.
             Some(Product::Stint | Product::Yourls) => Folder::Drop,
             Some(Product::Dub) => Folder::Keep,
             _ => {
@@ -157,7 +158,7 @@ fn add_secret_key(
     Ok(())
 }
 
-/// The host in the row's column `domain`. In Stint's own table, it must be a domain here too.
+/// The host in the row's column `domain`. In a CSV export from Stint, it must be a short domain of this server.
 fn stated_host(mapping: &Mapping, cells: &[Cow<'_, str>], options: &Options) -> Result<Option<String>, Refusal> {
     let Some(at) = mapping.find(Field::Domain) else { return Ok(None) };
     // Shlink's tables can have `DEFAULT` for its first domain.

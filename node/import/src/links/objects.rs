@@ -154,7 +154,7 @@ impl Objects {
         }
         let code = record.take("code");
         let team = code.as_ref().and_then(|_| record.take("team"));
-        // A new link couldn't have an expiry that has passed, or a rule for a country that doesn't exist.
+        // Only with `restore` does the server accept an expiry in the past, or a redirect rule for an unknown country.
         let needs_restore = code.is_some() && ["expires_at", "rules"].iter().any(|field| record.get(field).is_some());
         notes.extend((code.is_some() && !keep_codes).then_some(Note::NewCode));
         let code = code.filter(|_| keep_codes);
@@ -174,7 +174,8 @@ impl Objects {
                 notes.push(Note::NoHistory);
             }
         }
-        // The deleted links of a removed team have no team. They only keep their names taken.
+        // A deleted link may lack `team`, because its team may have been removed. It is imported only
+        // to reserve its names.
         if self.converter.options.keep_teams && (team.is_some() || restore.get("deleted") != Some(&Value::Bool(true))) {
             let cause = "the line names no `team`; export it again with this version, or remove --keep-teams";
             restore.insert("team".to_owned(), team.ok_or_else(|| Refusal::invalid(cause))?);

@@ -35,14 +35,14 @@ pub struct Preview {
     pub doubts: Vec<Stop>,
     /// The likely fields of unclear columns. The rest of the preview assumes that the user accepts them.
     pub suggested: Vec<(String, Field)>,
-    /// Whether the input has something that needs [`Options::may_restore`].
+    /// Whether the input has creation dates, clicks or additional names, which need [`Options::may_restore`].
     pub has_history: bool,
     search: Search,
 }
 
-/// Reads the input that `open` returns. If that settles an option, such as the order of dates, reads it once more. Rows
-/// that may point at each other take up to three more readings. If a doubt has a likely answer, the input is read again
-/// with that answer, to find the doubts that would follow.
+/// Predicts what importing the input from `open` would do. If the first pass detects an option, such as the order of
+/// dates, there is a second pass. Rows that may redirect to each other take up to three more. If a question for the
+/// user has a likely answer, the input is read again with that answer, to find the questions that would follow.
 ///
 /// # Errors
 /// [`ReadError`] if the input can't be read to its end.

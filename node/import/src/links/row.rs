@@ -30,7 +30,8 @@ pub struct Row {
     /// Warnings about what the link loses or what changes.
     pub notes: Vec<Note>,
     pub(super) origin: Option<Origin>,
-    /// The row's original request, if pointing at another row has made it an additional name or got it refused.
+    /// The row's original create request, if its target is another row's short URL, and the row was therefore merged
+    /// into that row's link or refused.
     pub(super) pointer: Option<Record>,
     /// Whether an earlier row of the input has the same link, because one points at the other.
     pub(super) shares_link: bool,

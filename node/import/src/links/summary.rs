@@ -189,7 +189,7 @@ impl Summary {
         self.routes.iter().map(describe).chain(more).collect()
     }
 
-    /// How many links the rows have. A further name is no link of its own.
+    /// How many distinct links the rows result in. Rows that only add a name to another row's link don't count.
     pub const fn links(&self) -> u64 {
         self.created + self.reused + self.incomplete - self.further_names
     }

@@ -24,7 +24,8 @@ const CLEARABLE: [Field; 9] = [
 /// The fields that an update only clears for `never` or `unlimited`, not for an empty cell.
 const LIMITS: [Field; 3] = [Field::ValidFrom, Field::ExpiresAt, Field::MaxVisits];
 
-/// The fields that a table row sets or clears in an update. `mark_as_update` adds those that protect the link.
+/// The fields that a table row sets or clears in an update. `mark_as_update` adds access restrictions,
+/// such as a password.
 pub(super) fn fields_of_cells(mapping: &Mapping, cells: &[Cow<'_, str>]) -> Vec<Field> {
     let is_set = |(at, column): &(usize, &Column)| {
         let cell = cells.get(*at).map_or("", |cell| cell.trim());

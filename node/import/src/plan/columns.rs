@@ -69,7 +69,7 @@ impl Assignment {
         if !has_names && ["target", "destination", "dest"].iter().any(|name| self.has_column(name)) {
             self.give("source", Field::Alias);
         }
-        // Without its domain, a name would work at another address.
+        // Fall back to the column `domain_id`. Otherwise, the links could end up on another domain than before.
         if self.has(Field::Alias) && !self.has(Field::Domain) && !self.has(Field::ShortUrl) {
             self.give("domainid", Field::Domain);
         }

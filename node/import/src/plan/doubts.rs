@@ -42,7 +42,7 @@ pub(crate) struct Today {
 pub(crate) struct Doubt {
     kind: Kind,
     sign: Option<Sign>,
-    /// The first row that would lose its protection.
+    /// The first row whose link would lose an access restriction, such as a password or an expiry.
     protected: Option<u64>,
     /// The first name that would be lost, and its row.
     first: Option<(u64, String)>,
@@ -76,7 +76,8 @@ enum Rival {
     No,
 }
 
-/// The host of a target that could be a short URL of a link with the names `kept`.
+/// The host of `target`, if `target` looks like the row's own short URL: its path is one plain segment, which equals
+/// each name that the row imports (`kept`).
 pub(crate) fn short_host<'a>(target: &'a str, kept: &Names) -> Option<&'a str> {
     let (host, path) = host_and_path(target);
     let is_name = is_well_formed(path) && !path.contains(['/', '.']) && !target.contains('?');
@@ -93,7 +94,7 @@ enum Kind {
     Unknown,
 }
 
-/// Whether the cell restricts access to its link, in a column whose restricting values look like `sign`.
+/// Whether the cell restricts access to its link. `sign` says which values do so in this column, such as a future date.
 fn protects(sign: Sign, cell: &str, today: &Today) -> bool {
     match sign {
         Sign::Anything => flag(cell) != Some(false) && !is_never(cell),
@@ -122,7 +123,8 @@ fn is_id(text: &str) -> bool {
 }
 
 impl Doubt {
-    /// `is_decided` is for a column that is imported, or that the user or the product's schema has dropped.
+    /// Starts checking a column. `is_decided` is true if the column is imported, or is ignored on purpose: by the
+    /// user's choice, or as a known column of the exporting shortener.
     pub(crate) fn new(heading: &str, is_decided: bool) -> Self {
         let (sign, heading) = (protection(heading).filter(|_| !is_decided).map(|(sign, _)| sign), plain(heading));
         let is_other = |end: &&str| heading.strip_suffix(*end).is_some_and(|start| is_among(start, OTHER));
@@ -149,7 +151,8 @@ impl Doubt {
         }
     }
 
-    /// Compares a cell with the [`short_host`] of its row's target.
+    /// Collects evidence that this column has the real targets: the row's supposed target looks like a short URL on
+    /// `short_host`, and `cell` is a URL on another host.
     pub(crate) fn compare(&mut self, line: u64, cell: &str, short_host: Option<&str>) {
         if matches!(self.rival, Rival::No) || is_placeholder(cell) {
             return;
@@ -164,7 +167,8 @@ impl Doubt {
         }
     }
 
-    /// Looks at a cell of a row whose link keeps the names `kept`.
+    /// Checks whether ignoring this cell would lose a link name or an access restriction. `kept` has the names that the
+    /// row imports from other columns.
     pub(crate) fn examine(&mut self, line: u64, cell: &str, kept: &Names, today: &Today) {
         if self.protected.is_some() || is_placeholder(cell) {
             return;
@@ -238,7 +242,8 @@ impl Doubt {
         self.is_certain || self.has_word && self.names.len() * 4 >= self.cells * quarters
     }
 
-    /// The first row that would lose something, if the column seems to have names or protection.
+    /// If this ignored column seems to hold targets, link names or access restrictions: the first affected row, and the
+    /// error to show.
     pub(crate) fn verdict(&self, heading: &str) -> Option<(u64, Refusal)> {
         let (line, cause, likely): (_, _, &[Field]) = if let Rival::Since(line, host) = &self.rival {
             (

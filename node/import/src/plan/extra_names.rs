@@ -76,7 +76,7 @@ impl Evidence {
         }
         self.others += 1;
         let host = host.unwrap_or_default();
-        // A shortener has at most a folder before its codes.
+        // Real short URLs share one host, and have a path of one or two segments, such as `/go/sale`.
         self.is_odd |= self.host.get_or_insert_with(|| host.to_owned()) != host
             || path.is_empty()
             || path.matches('/').count() > 1;

@@ -1,15 +1,18 @@
-//! Headings that hint at protection, but aren't clear enough to import their columns without asking.
+//! Column headings that hint at an access restriction (a password, an expiry, a disabled link), but aren't clear enough
+//! to import their columns without asking.
 
 use crate::field::{Field, has_part, is_among, plain};
 
-/// Parts of headings of columns with protection, and the fields that they can be.
+/// Substrings of column headings that suggest an access restriction, each with the link fields that the
+/// column may hold.
 const PARTS: [(&str, &[Field]); 4] = [
     ("passw protected", &[Field::Password]),
     ("expir ablauf", &[Field::ExpiresAt]),
     ("deleted", &[Field::Deleted]),
     ("banned disabled archived", &[Field::Disabled]),
 ];
-/// Whole headings that suggest protection. As a word of a longer heading, they count only if a cell matches the `Sign`.
+/// Column headings that suggest an access restriction. Within a longer heading, such as `Promo end`, these words count
+/// only if a cell has the kind of value that the `Sign` names, such as a date.
 const WORDS: [(&str, Sign, &[Field]); 5] = [
     ("end ends ende endson endtime until deadline gültigbis gueltigbis enddatum", Sign::Date, &[Field::ExpiresAt]),
     (
@@ -21,7 +24,7 @@ const WORDS: [(&str, Sign, &[Field]); 5] = [
     ("pin", Sign::Number, &[Field::Password]),
     ("private isprivate hidden locked offline gesperrt deaktiviert", Sign::Yes, &[Field::Disabled]),
 ];
-/// Whole headings of columns in which "no" protects a link.
+/// Headings of columns in which "no" means that visitors can't follow the link.
 const OPENING: &str = "live islive public ispublic published online aktiv";
 /// Words that turn `from` or `to` into a link's start or expiry, as in `valid from`.
 const WORKING: &str = "valid good active available live visible gültig gueltig aktiv";
@@ -49,7 +52,8 @@ pub(crate) fn words(heading: &str) -> Vec<String> {
     spaced.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-/// Which cells under this heading would protect a link, and the fields that they can be.
+/// If the heading suggests an access restriction, such as an expiry: which cell values confirm that, and which link
+/// fields the column may hold.
 pub(crate) fn protection(heading: &str) -> Option<(Sign, &'static [Field])> {
     let (words, heading) = (words(heading), plain(heading));
     // Columns such as `banned_by_id` and `expired_url` don't restrict a link themselves.

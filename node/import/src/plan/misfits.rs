@@ -7,15 +7,16 @@ use super::products::Product;
 use crate::field::{Field, is_among, plain};
 use crate::refusal::{Refusal, Remedy, quote};
 
-/// Words in the heading of a column of things that have their own start and end.
+/// If a heading has one of these words, `start_date` and `end_date` may be the dates of an event, not of the link.
+/// not of the link.
 const OCCASIONS: &str = "event conference course webinar workshop session venue trip tour";
 
 #[derive(Debug)]
 pub(super) struct Misfit {
     meaning: OtherMeaning,
-    /// The number of cells with the other meaning, minus the number of remaining cells.
+    /// How many cells don't fit the column's assumed field (such as `301` as a link name), minus how many do.
     surplus: i64,
-    /// The row and text of the first cell with the other meaning.
+    /// The row number and text of the first cell that doesn't fit the column's assumed field.
     first: Option<(u64, String)>,
 }
 
@@ -65,7 +66,8 @@ impl Misfit {
         }
     }
 
-    /// The first row that shows the other meaning, if most rows do.
+    /// If most cells don't fit `field`, such as HTTP statuses under the heading `code`: the first such
+    /// row, and its error.
     pub(super) fn verdict(&self, heading: &str, field: Field) -> Option<(u64, Refusal)> {
         let (line, cell) = self.first.as_ref().filter(|_| self.surplus > 0)?;
         let meaning = match &self.meaning {

@@ -91,7 +91,7 @@ impl Product {
 
     /// The options that are on for all links of this product, unless a column says otherwise.
     pub(crate) fn implied(self, has_column: impl Fn(&str) -> bool) -> &'static [Field] {
-        // People's own tables can have a short code and a long URL too.
+        // Hand-made tables can have Shlink's headings `shortCode` and `longUrl` too, so also require its creation date.
         let is_export = has_column("datecreated") || has_column("createdat") && has_column("shorturl");
         match self {
             Self::Shlink if is_export && !has_column("forwardquery") => &[Field::ForwardQuery],

@@ -134,7 +134,8 @@ impl Survey {
             Some((Arc::clone(mapping), mapping.columns.iter().zip(&mapping.is_decided).map(place).collect()));
     }
 
-    /// Looks at a row. `names` has the names of its link, unless they are refused.
+    /// Adds a row's cells to the samples and checks of their columns. `names` has the link's names,
+    /// unless they are refused.
     pub(crate) fn examine(&mut self, line: u64, mapping: &Mapping, cells: &[Cow<'_, str>], names: Option<&Names>) {
         self.extra_names.examine(mapping, cells, &self.choices);
         let is_vague = |at: &usize| {

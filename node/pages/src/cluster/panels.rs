@@ -129,7 +129,7 @@ fn databases(overview: &Overview) -> Vec<Row> {
     let replica = |replica: &Replica| {
         let (level, state) = match (replica.is_reachable, replica.exclusion.is_none()) {
             (false, _) => (Level::Bad, "No connection"),
-            // A primary that this node can't write to is read like a replica, but has no lag.
+            // If this node can't write to the Postgres primary, it lists the primary among the replicas, without a lag.
             (true, true) if replica.lag.is_none() => (Level::Warn, "Only read"),
             (true, false) => (Level::Warn, "Not in use"),
             (true, true) if replica.is_behind() => (Level::Warn, "Replica"),

@@ -6,7 +6,7 @@ use stint_api::http::html::format::number;
 use stint_idgen::allocator::{PatternStatus, PeriodUnit, Periodic, Shape};
 use stint_service::namespaces::Supply;
 
-/// How many namespaces of each pattern the page names.
+/// How many of the namespaces that match one pattern, such as `tickets.*`, the page lists.
 const PER_PATTERN: usize = 10;
 
 /// A pattern in its table.
@@ -30,7 +30,8 @@ impl PatternRow {
     }
 }
 
-/// Keeps only the first namespaces of each pattern, so that they don't push all others off the page.
+/// Keeps only the first few namespaces that match each pattern, such as `tickets.*`, so that they don't push all other
+/// namespaces off the page.
 pub(super) fn thin_out(supplies: &[Supply]) -> Vec<&Supply> {
     let (mut seen, mut kept) = (HashMap::<&str, usize>::new(), Vec::new());
     for supply in supplies {

@@ -97,7 +97,7 @@ pub(super) async fn import(
 /// Refines the predicted outcomes with a dry run against the existing links and the server's settings.
 pub(super) async fn dry_run(api: &Arc<Api>, creator: Creator, request_id: &RequestId, reading: &mut Reading) {
     let unit = reading.layout.unit;
-    // A row that the server refuses takes no name, so duplicates are found only after the server has answered.
+    // Look for duplicate link names only after the server's dry run, because a refused row doesn't reserve its name.
     let mut each_alone = Forecast::new(&Options { finds_duplicates: false, ..reading.options.clone() });
     reading.outcomes = reading.rows.iter().map(|row| each_alone.of(row, unit)).collect();
     let links: Vec<_> = reading.requests().into_iter().map(|(at, link)| (at, link.as_dry_run())).collect();
@@ -122,7 +122,7 @@ async fn create_siblings(
     rows: &[Row],
     outcomes: &mut [Option<Outcome>],
 ) {
-    // A sibling's number is part of its idempotency key, so it must not depend on which other rows succeeded.
+    // Each link's number is part of its idempotency key, so the number must not depend on which other rows succeeded.
     let mut siblings = Vec::new();
     for (index, row) in
         rows.iter().enumerate().filter(|(index, _)| outcomes[*index].as_ref().is_some_and(Outcome::has_link))

@@ -60,7 +60,7 @@ struct Conflict {
     contested: String,
 }
 
-/// The query `?seen=3`: the outdated link version because of which an action was refused.
+/// The query `?seen=3`. It means that an action was refused because the link has changed since the user saw version 3.
 #[derive(Deserialize)]
 pub(super) struct Seen {
     seen: Option<i64>,

@@ -150,8 +150,9 @@ impl ActionForm {
         if adjustment.is_some() {
             session.permit::<ReadLinks>()?;
         }
-        // Codes from the browser run sequentially, so that a request can guess only one code. So do hand-overs, because
-        // each checks the owners of other links, which a concurrent hand-over could change.
+        // Codes that the browser has sent are processed one at a time, so that a request can try only one unknown code.
+        // Transfers to another team are sequential too: each checks the owners of other links, which a concurrent
+        // transfer could change.
         let at_once = if self.all.is_some() && self.action != Action::HandOver { AT_ONCE } else { 1 };
         let applying =
             stream::iter(0..self.code.len()).map(|at| self.apply(api, session, adjustment.as_ref(), &self.code[at]));

@@ -26,7 +26,8 @@ pub(crate) struct OnDomain {
     domain: Option<String>,
 }
 
-/// Resolves `name` on the domain in `?domain=` to the link's generated code. On the first domain, returns `name`.
+/// Looks up the link `name` on the domain in `?domain=`, and returns its generated code, which is unique across
+/// domains. On the first domain (the public URL's host), returns `name` unchanged.
 pub(super) async fn unique_name(parts: &mut Parts, api: &Arc<Api>, name: String) -> Result<String, Problem> {
     let query = parts.uri.query().unwrap_or_default().as_bytes();
     let host = form_urlencoded::parse(query).find(|(name, _)| name == "domain").map(|(_, host)| host.into_owned());

@@ -1,7 +1,7 @@
 //! Keeps a form that was sent after its session had ended, so that the visitor can send it again after signing in.
 //!
-//! The fields travel in the page that answers, so no node stores them. **A held form gets the token of the new session
-//! only if the browser says that it comes from one of our pages, and is sent only when the visitor confirms it.**
+//! The fields are sent back in the response page, so no node stores them. **The form gets the new session's CSRF token
+//! only if the browser says that it comes from one of our pages, and is resent only when the visitor confirms it.**
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -18,9 +18,11 @@ use crate::http::state::Api;
 const MAX_FIELDS: usize = 500;
 /// The password of a link. It is asked for again, because no page shows a password.
 const PASSWORD: &str = "password";
-/// The fields of the form that changes an account's password. That form is never held: it has nothing else to keep.
+/// The fields of the form that changes an account's password. That form is never kept for resubmitting after a sign-in,
+/// because it has only passwords.
 const SECRETS: [&str; 2] = ["old", "new"];
-/// Fields that aren't held. The user must confirm again, because the new session may be in a team with other links.
+/// Fields that are left out when a form is kept for resubmitting after a sign-in. The user must confirm a bulk action
+/// again, because the new session may be in a team with other links.
 const DROPPED: [&str; 3] = ["csrf", "confirmed", "counted_at"];
 
 #[derive(Template)]

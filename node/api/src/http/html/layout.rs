@@ -110,7 +110,7 @@ impl Layout {
         Header { layout: self }.render()
     }
 
-    /// The frame of a page for the visitor with this session, if any.
+    /// The page layout (brand, menu and account) for the visitor with this session, if any.
     pub fn new(api: &IdApi, session: Option<&Session>, section: Section) -> Self {
         let scopes = session.map_or_else(Scopes::default, |session| session.identity.caller.scopes);
         Self {
@@ -143,7 +143,8 @@ impl Layout {
         self.scopes.allow(Scope::LinksWrite)
     }
 
-    /// Whether the header names the team. A key that is named after its owner, like the admin key, is named only once.
+    /// Whether the page header shows the team's name. It doesn't if the signed-in API key has the same name as its
+    /// team, as the admin key does.
     pub fn shows_team(&self) -> bool {
         self.is_person || self.signed_in.as_ref() != Some(&self.team)
     }

@@ -113,7 +113,7 @@ pub fn send_to(url: &TargetUrl) -> Response {
     (StatusCode::FOUND, [(header::LOCATION, url.as_str()), (header::CACHE_CONTROL, "no-store")]).into_response()
 }
 
-/// Sets the headers of a page whose form leads to the target of a link.
+/// Sets the headers of the password page or confirmation page, whose form redirects to a link's target.
 fn before_redirect(mut response: Response) -> Response {
     // No `form-action`: browsers would apply it to the redirect behind the form as well.
     const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; \
@@ -139,7 +139,7 @@ pub(crate) fn problem(
         let form = PasswordPage { layout: layout(api, domain), is_wrong, origin: problem.origin() };
         return before_redirect(page(kind.status(), &form));
     }
-    // Owners' pages also have a code in their path, but they aren't short URLs that a visitor may have mistyped.
+    // Pages such as `/ui/links/{code}` can fail with this error too, but they aren't mistyped short URLs.
     let is_short_url = kind == ProblemKind::LinkNotFound && !address.path().starts_with("/ui/");
     let address = is_short_url.then(|| {
         let path = percent_decode_str(address.path()).decode_utf8_lossy();
@@ -151,7 +151,7 @@ pub(crate) fn problem(
     let (title, text) = match words(problem) {
         // The visitors' advice "Ask the sender" makes no sense for signed-in users, so they get the problem's detail.
         (title, _) if kind == ProblemKind::LinkDeleted && session.is_some() => (title, sentence(problem.detail())),
-        // The usual title speaks of an API key.
+        // The default title of `forbidden` mentions an API key, but this user has signed in as a person.
         (_, text) if kind == ProblemKind::Forbidden && session.is_some_and(|session| session.person.is_some()) => {
             ("You can’t do this", text)
         }
@@ -177,7 +177,7 @@ pub(crate) fn explanation(api: &IdApi, kind: ProblemKind) -> Response {
     page(StatusCode::OK, &Explanation { layout: layout(api, None), kind })
 }
 
-/// The front page of a further domain.
+/// Answers `/` on a further domain (an added short domain): redirects to its `home_url`, or shows its name and logo.
 pub fn front_page(api: &IdApi, domain: &ShortDomain) -> Response {
     let plain = || page(StatusCode::OK, &FrontPage { layout: layout(api, Some(domain)), host: domain.readable_host() });
     domain.settings.home_url.as_ref().map_or_else(plain, send_to)

@@ -24,8 +24,9 @@ use crate::http::state::{Api, RequestId};
 use crate::http::wire::links::CreateLinkRequest;
 use crate::http::wire::links::mode::ModeRequest;
 
-/// The minimum number of bytes charged for a row. It is low enough that an owner's memory limit covers all rows that
-/// are created concurrently, and high enough that the rows of all senders fit into the queue for new links.
+/// Each row of a bulk request counts as at least this many bytes against its sender's memory limit. It is low enough
+/// that one owner's limit covers all rows that are created concurrently, and high enough that the rows of all senders
+/// fit into the queue for new links.
 const LEAST_WEIGHT: usize = 8 << 10;
 
 pub(crate) type Outcome = bulk::Outcome<Arc<Problem>>;

@@ -49,7 +49,8 @@ fn admit(api: &Api, request: &Parts) -> Result<(), Problem> {
     request.extensions.get::<Sender>().map_or(Ok(()), |Sender(sender)| Ok(api.clients.limits.admit(*sender)?))
 }
 
-/// Applies the rate limit on guesses to a request that reveals whether a link exists. Admins are exempt.
+/// Refuses a client that has tried too many unknown codes or API keys. Call it before revealing whether a link exists.
+/// Admins are exempt.
 fn admit_guess(api: &Api, request: &Parts, holder: &Holder) -> Result<(), Problem> {
     if holder.caller().scopes.allow(Scope::Admin) { Ok(()) } else { admit(api, request) }
 }
@@ -78,7 +79,7 @@ fn is_not_found(problem: &Problem) -> bool {
     }
 }
 
-/// How often people have followed the link. 0 if the holder may not read that.
+/// How often people have followed the link. 0 if the request's token doesn't allow reading links.
 async fn clicks(api: &Api, holder: &Holder, link: &Link) -> Result<u64, Problem> {
     let Ok(reader) = holder.reader() else { return Ok(0) };
     Ok(api.stats.totals(&reader, std::slice::from_ref(link)).await?.into_values().sum())

@@ -390,11 +390,12 @@ fn record(api: &Api, visit: Visit<'_>, headers: &HeaderMap, uri: &Uri, peer: Opt
     let sender = || peer.map(|peer| api.clients.address(peer, headers));
     let country = named_country(api, headers, peer);
     let profile = if visit.is_person { profile(headers, uri.query(), sender(), country) } else { None };
-    // UTM parameters in the short URL override the target's. They aren't recorded for an untracked visitor (no
-    // profile), so that click has no campaign at all.
+    // UTM parameters in the short URL override the target's. They aren't recorded for a visitor who opts out of
+    // tracking (`profile` is `None`), so that click has no campaign at all.
     let is_replaced = profile.is_none() && uri.query().is_some_and(|query| query.contains("utm_"));
     let target_query = if is_replaced { "" } else { visit.target_query };
-    // If there is a profile, bots are detected later in the background, so the redirect needn't parse `User-Agent`.
+    // `profile` includes the `User-Agent`, in which a background task detects bots. Parse it here only
+    // without `profile`.
     let is_person = visit.is_person && (profile.is_some() || agent(headers).kind == AgentKind::Person);
     let is_scan = uri.query().is_some_and(|query| query.split('&').any(is_scan_marker));
     api.clicks.record(Visit { target_query, is_person, is_scan, profile, ..visit });
@@ -456,7 +457,8 @@ fn refuse(missed: &Follow, path: &str) -> Problem {
             let shown: String = path.chars().take(64).collect();
             let detail = format!("no link has the code `{shown}`; codes are case-sensitive");
             let problem = Problem::new(ProblemKind::LinkNotFound, detail);
-            // A name that no link can have, such as favicon.ico, is not a guess.
+            // A name that no link can have, such as favicon.ico, doesn't count against the rate limit
+            // on guessing codes.
             let first = path.split('/').next().unwrap_or_default();
             if first.parse::<Alias>().is_ok() { problem.guessed() } else { problem }
         }

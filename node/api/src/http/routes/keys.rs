@@ -24,7 +24,8 @@ use crate::http::state::Api;
 
 /// For how many seconds a rotated key keeps working by default.
 const DEFAULT_GRACE_S: u32 = 86_400;
-/// Owners that always exist. A new API key gets one of them only through an explicit `owner`, never through its name.
+/// Owners that always exist. A new API key's owner defaults to the key's name, but these two must be requested
+/// explicitly with `owner`.
 const BUILT_IN_OWNERS: [&str; 2] = ["anonymous", "admin"];
 
 /// A request for an API key.

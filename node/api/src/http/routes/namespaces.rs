@@ -212,7 +212,7 @@ impl CounterBody {
 
 impl NamespaceSettingsBody {
     fn new(name: NamespaceName, mut spec: NamespaceSpec, ordered: bool, compact: bool, shape: Option<Shape>) -> Self {
-        // The spec of a scrambled namespace has the range of its counters. Show the range of its IDs instead.
+        // Scrambled IDs are encrypted counters, and `spec` has the range of the counters. Show the range of the IDs.
         if let Some(Shape::Scrambled { digits }) = shape
             && let Some(ids) = scramble::ids(digits)
         {

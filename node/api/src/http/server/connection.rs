@@ -25,9 +25,9 @@ use super::ServerLimits;
 use super::own_wakes::OwnWakes;
 use crate::http::shortcut::Routes;
 
-/// After the stop, a connection may still begin a request for this long, because a client may just have sent one. hyper
-/// would close an idle connection immediately, and the clients of a proxy that doesn't repeat requests would see an
-/// error. Responses in this time ask the client to close the connection.
+/// The grace period at shutdown in which an idle connection may still begin a request, because a client may just have
+/// sent one. hyper would close the connection immediately, and the clients of a proxy that doesn't retry would see an
+/// error. Responses in this period ask the client to close the connection.
 const LAST_REQUEST_WITHIN: Duration = Duration::from_millis(500);
 
 /// What all connections of a server share.
@@ -83,7 +83,7 @@ impl Connections {
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        // Reads have their own limits: a timer for headers, and the time limit of the request for bodies.
+        // Only writes need a timeout here: reading headers has hyper's timeout, and reading a body has the request's.
         let mut stream = TimeoutStream::new(stream);
         stream.set_write_timeout(Some(self.write_timeout));
         let own_wakes = OwnWakes::default();

@@ -181,8 +181,8 @@ impl CreateLinkRequest {
         }
     }
 
-    /// Marks a request as coming from a web form, which reclaims a deleted link only if the user lists all its names.
-    /// `is_separate` forbids reusing an existing link.
+    /// Marks a request as coming from a web form. If its alias belongs to a deleted link, that link is brought back
+    /// only if the user lists all its names. `is_separate` forbids reusing an existing link.
     #[must_use]
     pub fn by_person(self, is_separate: bool) -> Self {
         Self { is_by_person: true, reuse: is_separate.then_some(false), ..self }

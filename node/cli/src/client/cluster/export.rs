@@ -1,8 +1,8 @@
 //! `stint cluster export` and `stint cluster import`, and the file between them.
 //!
-//! The file is JSON with a checksum of its values. So it can be formatted or saved in another way, but a floor or a time
-//! that has changed is refused, because it could repeat IDs. The file has the keys of scrambled namespaces, so only its
-//! owner can read it.
+//! The file is JSON with a checksum of its values. So it can be reformatted, but it is refused if a time or a floor
+//! (the point where a namespace's unused IDs begin) has changed, because that could repeat IDs. The file has the
+//! encryption keys of scrambled namespaces, so only its owner can read it.
 
 use std::fs::File;
 use std::io::{self, Read, Write as _};
@@ -21,7 +21,8 @@ use crate::client::{Console, GroupAccess};
 
 /// The version of the file.
 const FORMAT: u32 = 3;
-/// The version without compact namespaces. It is written while there are none, so that older programs can read it.
+/// The file version that is written if no namespace has the setting `compact`, so that older releases
+/// can read the file.
 const UNCOMPACT_FORMAT: u32 = 2;
 /// The file version without the state's field `more`. It is written while `more` is empty, so that older
 /// programs can read the file.

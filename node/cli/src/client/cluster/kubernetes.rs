@@ -2,8 +2,8 @@
 //! its volumes are lost.
 //!
 //! The Helm chart gives this ID to all pods as `cluster.id`, and starts no node without it. So no ID is issued before
-//! the record exists, and once it exists, allocators found no other group. The record is immutable, so the API server
-//! refuses to replace one group by another.
+//! the ConfigMap exists, and once it exists, allocators bootstrap no other group. The ConfigMap is immutable, so the
+//! API server refuses to replace one group by another.
 
 use std::time::Duration;
 
@@ -56,8 +56,8 @@ pub(super) async fn record(args: &RecordArgs, access: &GroupAccess, console: &mu
     Ok(())
 }
 
-/// Waits until every member has stored the group, and returns its ID. A founder that restarts without the group after
-/// it was recorded could no longer join it.
+/// Waits until every allocator has stored the new Raft group, and returns the group's ID. Once the ID is in the
+/// ConfigMap, an allocator that restarts without data can no longer join by bootstrapping.
 async fn founded_group(access: &GroupAccess, console: &mut Console<'_>) -> anyhow::Result<String> {
     let (started, mut shown) = (Instant::now(), String::new());
     loop {

@@ -29,7 +29,7 @@ impl Hosts {
             (Ok(Some(listed)), _) => listed,
             (Ok(None), Some(_)) => bail!("{TOO_OLD}; leave out --domain"),
             (Ok(None), None) => return Ok(Self::default()),
-            // Without a key, links can at most go to the first domain.
+            // Without a valid API key, links can at most be created on the first domain (the public URL's host).
             (Err(error), None) if matches!(error.status(), Some(401 | 403)) => return Ok(Self::default()),
             (Err(error), _) => return Err(error.into()),
         };
@@ -64,7 +64,8 @@ impl Hosts {
         Ok(self.domains.closed.len() > before)
     }
 
-    /// Refuses rows on closed or other teams' domains that the preview missed. Returns whether the server was asked.
+    /// Refuses rows for short domains on which the team can't create links, including hosts that the import's preview
+    /// didn't see. Returns whether the server was asked about new hosts.
     pub(super) async fn check(&mut self, client: &ApiClient, rows: &mut [Row]) -> Result<bool, ClientError> {
         let hosts = rows.iter().flat_map(|row| &row.routes).map(|route| &route.host);
         let new: Vec<String> = hosts.filter(|host| self.is_new(host)).cloned().collect();

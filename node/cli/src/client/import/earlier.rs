@@ -15,7 +15,8 @@ pub(super) const WARNING: &str = "warning: an earlier release began this import.
 /// The fields that the earlier release read from a table.
 const FIELDS: [&str; 6] = ["url", "alias", "title", "tags", "expires_at", "max_visits"];
 
-/// Whether the earlier release sent a row that is now skipped or refused. The only cell it checked was `has_options`.
+/// Whether the older Stint release that began this import sent a row that this release skips or refuses. The only
+/// column that the older release validated was `has_options`.
 pub(super) fn has_sent(row: &Row, layout: &Layout) -> bool {
     let is_checked = |name: &String| layout.columns.iter().any(|it| it.name == *name && it.field == Field::HasOptions);
     match &row.link {

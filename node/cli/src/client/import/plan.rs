@@ -36,7 +36,8 @@ impl Plan {
         let mut hosts = hosts(args, client, saved, console).await?;
         let mut options = options(args, hosts.domains.clone());
         if saved.is_some_and(State::is_of_earlier_release) {
-            // The earlier release only sent UTF-8 lines, and each row must keep its index in a request.
+            // The older release that began this import skipped lines that aren't UTF-8. Do the same, because a row's
+            // idempotency key depends on its index in the request.
             options.encoding = Some(encoding_rs::UTF_8);
         }
         console.show_progress("reading the input");

@@ -40,7 +40,7 @@ struct Resolver<'a> {
     chains: Chains,
 }
 
-/// Whether a row has clicks or labels that it would lose as a mere name of the `other` link.
+/// Whether the row `own` would lose clicks, a title, tags or similar data if it only became a name of the `other` link.
 fn has_more(own: &Record, other: &Record) -> bool {
     let differs = |field: &str| {
         own.get(field).is_some_and(|value| {
@@ -98,7 +98,8 @@ impl Resolver<'_> {
             }
         };
         for pointer in path.into_iter().rev() {
-            // A row has a link on each of its domains, and they all lead to the same target.
+            // A row with names on several domains becomes one link per domain, all with the same target. Use the link
+            // on the domain that this row redirects to.
             if let (End::Link(link), Some(to)) = (&mut end, &pointer.to)
                 && link.line == to.line
                 && link.request.text("domain") != to.request.text("domain")
@@ -110,7 +111,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// Decides about a row whose target leads to `end`. Returns where the row's own names then lead.
+    /// Decides how to import a row whose redirect chain ends at `end`: as a name of the final link, as its own link, or
+    /// not at all. Returns the end of the chain for rows that redirect to this row.
     fn decide(&mut self, pointer: &Pointer, end: End) -> End {
         let (number, url) = (pointer.own.line, pointer.own.request.text("url").unwrap_or_default());
         let is_circle = matches!(end, End::Circle);
@@ -134,7 +136,8 @@ impl Resolver<'_> {
                 return End::Link(own);
             }
             End::Circle => ("link-loop", "the row leads into a circle of short URLs, and never to a final target"),
-            // The target is on the old shortener, which the server accepts, so the row stays unchanged.
+            // The target is a URL of the shortener that exported the file. Stint accepts it, so the row
+            // stays unchanged.
             _ if !pointer.is_internal => return End::Link(Arc::clone(&pointer.own)),
             End::Link(_) => (
                 "link-loop",
@@ -150,7 +153,7 @@ impl Resolver<'_> {
         if is_circle { End::Circle } else { End::Nowhere }
     }
 
-    /// Decides about a row whose target is a path that no row has.
+    /// Prepends `--site` to a target that is a bare path and no row's short URL. Without `--site`, refuses the row.
     fn place_on_site(&mut self, own: &Link, path: &str) -> End {
         let Some(site) = self.site else {
             let cause =

@@ -16,7 +16,8 @@ use crate::plan::products::Product;
 use crate::record::Record;
 use crate::refusal::ReadError;
 
-/// How many short hosts are tracked. If a file has more, its column `domain` probably holds the hosts of targets.
+/// How many distinct hosts of short URLs are tracked. If a file has more, its column `domain` probably
+/// holds the hosts of targets.
 pub const MAX_HOSTS: usize = 200;
 /// How many hosts of targets are remembered.
 const MAX_TARGET_HOSTS: usize = 50_000;
@@ -145,7 +146,7 @@ impl Search {
         }
         let links = if found.is_empty() { HashMap::new() } else { links_at(&found, open()?, budget)? };
         let complete = |(address, pointer): (Address, Pointer)| {
-            // A table of redirects can lead from `http://a.example/x` to `https://a.example/x`.
+            // A row from `http://a.example/x` to `https://a.example/x` seems to redirect to itself, but isn't a loop.
             let to = links.get(&address).filter(|to| pointer.is_internal || to.line != pointer.own.line).cloned();
             (pointer.own.line, Pointer { to, ..pointer })
         };

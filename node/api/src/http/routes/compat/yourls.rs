@@ -83,7 +83,8 @@ async fn call(api: &Api, request: &Parts, params: &Params, format: &Format) -> R
     let named = async {
         let (names, name) = name_in(api, params, called_names);
         let found = find(api, request, &holder, names, &name).await;
-        // If the team can't create links on the called domain, its new links go to the first domain. Look there too.
+        // If the team can't create links on the request's host, its new links go to the first domain (the public URL's
+        // host). Look there too.
         let (of_new_links, _) = name_in(api, params, own.map_or(NameSet::FIRST, |_| called_names));
         if found.as_ref().is_err_and(is_not_found) && of_new_links != names {
             return find(api, request, &holder, of_new_links, &name).await;
@@ -130,7 +131,8 @@ async fn shorten(
     let (url, alias) = (params.get("url"), Some(params.get("keyword")).filter(|keyword| !keyword.is_empty()));
     let author = if alias.is_some() { holder.author() } else { holder.shortener() }?;
     let allowance = take_one(api, holder, author).await?;
-    // YOURLS refuses to shorten its own short URLs. Stint does so only without `reuse`, so turn that off for them.
+    // YOURLS refuses to shorten its own short URLs. With `reuse`, Stint would return the existing link instead of
+    // refusing, so turn `reuse` off for these URLs.
     let is_own = url.parse::<TargetUrl>().is_ok_and(|url| api.targets.own_host.matching_host(&url).is_some());
     let (host, label) = (domain.map(|it| &it.host), fit_title(params.get("title")));
     let body = json!({ "url": url, "alias": alias, "domain": host, "title": label, "reuse": !is_own });

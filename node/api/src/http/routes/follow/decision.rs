@@ -11,8 +11,8 @@ use stint_model::domain::timestamp::UnixMs;
 use crate::http::error::ProblemKind;
 use crate::http::visitors::is_prefetch;
 
-/// Proof that a request has passed the checks that need no link. They run before the lookup: a refused request doesn't
-/// count as a guess, so it must not reveal whether the link exists.
+/// Proof that a request has passed the checks that need no link, such as the refusal of prefetches. They run before the
+/// lookup: a refused request escapes the rate limit on guessing codes, so it must not reveal whether the link exists.
 #[derive(Clone, Copy)]
 pub(super) struct Screened(());
 

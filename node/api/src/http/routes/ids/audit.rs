@@ -46,11 +46,13 @@ pub(crate) struct AuditParams {
     follow: bool,
 }
 
-/// The specs of the namespaces, which are needed to convert counters to IDs.
+/// The settings of each namespace. Audit records have counters (positions in a namespace), and converting them to IDs
+/// needs the namespace's start, stride and offset.
 struct Specs(HashMap<NamespaceName, NamespaceSpec>);
 
 impl Specs {
-    /// Converts a record to a line of JSON. Also remembers the spec in a `Namespace` record, for later grants.
+    /// Converts an audit record to a line of JSON. If the record creates or changes a namespace, its settings are
+    /// remembered for converting later records.
     fn line(&mut self, record: AuditRecord) -> String {
         if let AuditEvent::Namespace { name, spec } = &record.event {
             self.0.insert(name.clone(), *spec);

@@ -95,7 +95,7 @@ pub(crate) async fn list_links(
     authenticated: Authenticated,
     Query(params): Query<ListLinksParams>,
 ) -> Result<Json<ListLinksResponse>, Problem> {
-    // This comes first, so that a key that can only write links also learns whether a host is a short domain.
+    // Check the domain before the scope, so that even a write-only API key learns whether a host is a short domain.
     let domain = on_domain(&api, params.domain.as_deref()).await?;
     let reader = authenticated.permit()?;
     let (whose, limit) = (whose(params.owner.as_deref())?, page_size(params.limit)?);

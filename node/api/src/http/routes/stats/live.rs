@@ -26,7 +26,7 @@ const LONGEST: Duration = Duration::from_mins(10);
 const UNBUFFERED: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
 
-/// The total number of the selected clicks, now and after each change, as the response to `request`.
+/// Streams the click total of the selected links as server-sent events: at once, and then after each change.
 pub(crate) fn live(api: Arc<Api>, request: Parts, of: Selection) -> Result<Response, Problem> {
     let end = timeout(LONGEST, stay_open(&api, request)?);
     let events = unfold((api, of, None), |(api, of, shown)| async move {

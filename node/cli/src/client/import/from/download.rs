@@ -130,7 +130,8 @@ impl<'a> Download<'a> {
         Ok(self.deleted == deleted_before && still_existing >= total)
     }
 
-    /// The last page that begins with a link in the file. Links may have been deleted since the earlier run.
+    /// The page at which an interrupted download resumes: the last page whose first link is already downloaded. It must
+    /// be searched for, because links that were deleted meanwhile shift the pages.
     async fn where_to_continue(&mut self, size: usize) -> anyhow::Result<usize> {
         let mut number = self.known.len().min(self.total).saturating_sub(1) / size;
         while number > 0 {

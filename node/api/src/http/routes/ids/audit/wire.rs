@@ -116,7 +116,8 @@ struct LeaseBody {
 }
 
 impl AuditLine {
-    /// Converts an audit record. A grant lists IDs besides its counters only if `spec` finds the namespace.
+    /// Converts an audit record. A granted block always has its counters (positions in the namespace). It also has its
+    /// IDs if `spec` returns the namespace's settings, except in the namespace `links`.
     pub(super) fn new<'a>(record: AuditRecord, spec: impl Fn(&NamespaceName) -> Option<&'a NamespaceSpec>) -> Self {
         let event = match record.event {
             AuditEvent::Namespace { name, spec } => namespace(name, &spec),

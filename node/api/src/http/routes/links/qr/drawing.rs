@@ -12,7 +12,7 @@ use super::DEFAULT_MARGIN;
 /// A QR code that can be drawn as an image.
 #[derive(Debug)]
 pub(super) struct Drawing {
-    /// Modules on each side, without the quiet zone.
+    /// The QR code's width in modules (its small squares), without the white margin.
     width: u32,
     /// Whether each module is dark, row by row.
     modules: Vec<bool>,
@@ -61,7 +61,7 @@ impl Drawing {
         Self { color, margin, ..self }
     }
 
-    /// Modules on each side, with the quiet zone.
+    /// The QR code's width in modules (its small squares), including the white margin on both sides.
     const fn whole(&self) -> u32 {
         self.width + 2 * self.margin
     }
